@@ -32,7 +32,7 @@ def test_sums_are_exact() -> None:
 
 def test_a_sum_refuses_what_is_no_number() -> None:
     for wrong in ("n/a", "1e5", "", [1], True):
-        with pytest.raises(StepError, match=r"sum.s: must give numbers, gave"):
+        with pytest.raises(StepError, match="sum.s: must return numbers, but returned"):
             summed(1, wrong)
 
 
@@ -79,7 +79,7 @@ def test_a_document_without_its_group_fails_the_step_and_null_is_a_group() -> No
         {"k": None, "n": 1},
         {"k": "null", "n": 1},
     ]
-    with pytest.raises(StepError, match=r"by.k: k yields nothing for document 1"):
+    with pytest.raises(StepError, match="by.k: k returned no value for document 1"):
         values(config, {"k": 1}, {})
 
 
@@ -87,8 +87,8 @@ def test_a_document_without_its_group_fails_the_step_and_null_is_a_group() -> No
     ("config", "told"),
     [
         ("by: {a: a}", "aggregate needs count, to or one of sum"),
-        ("count: a, sum: {a: b}", "two fields are called a"),
-        ("sum: {'a[]': b}", r"a name may end in \[\] in to alone"),
+        ("count: a, sum: {a: b}", "more than one output field is named a"),
+        ("sum: {'a[]': b}", r"only names under `to` may end in \[\]"),
     ],
 )
 def test_fields_that_make_no_sense_are_refused(config: str, told: str) -> None:

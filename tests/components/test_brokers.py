@@ -31,11 +31,11 @@ def test_equal_messages_without_an_id_are_messages_of_their_own() -> None:
 @pytest.mark.parametrize(
     ("type_", "settings", "told"),
     [
-        ("amqp", "{url: 'amqp://a@b'}", "not encrypted; write amqps://"),
-        ("mqtt", "{url: 'mqtts://a@b', tls: off}", "does not go with mqtts://"),
+        ("amqp", "{url: 'amqp://a@b'}", "not encrypted; use amqps://"),
+        ("mqtt", "{url: 'mqtts://a@b', tls: off}", "cannot be combined with mqtts://"),
         ("mqtt", "{url: 'amqp://a@b', tls: off}", "must be mqtts://"),
-        ("amqp", "{url: 'amqps://a:word@b'}", "must not hold a password"),
-        ("amqp", "{url: 'amqps://a@b/c?heartbeat=1'}", "takes no options"),
+        ("amqp", "{url: 'amqps://a:word@b'}", "must not contain a password"),
+        ("amqp", "{url: 'amqps://a@b/c?heartbeat=1'}", "must not contain a query string"),
         ("mqtt", "{url: 'mqtts://a@b:port'}", "url: "),
     ],
 )
@@ -47,8 +47,8 @@ def test_an_address_that_cannot_be_meant_is_refused(type_: str, settings: str, t
 @pytest.mark.parametrize(
     ("fields", "told"),
     [
-        ("headers: {a: [1]}", "headers.a: must be a text"),
-        ("headers: '${n}'", "must be names with values"),
+        ("headers: {a: [1]}", "headers.a: must be a string"),
+        ("headers: '${n}'", "must be a map of names to values"),
         ("message_type: '${long}'", "longer than 255 bytes"),
     ],
 )

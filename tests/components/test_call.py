@@ -61,12 +61,12 @@ REFUSED: tuple[tuple[str, dict[str, str], str], ...] = (
     (
         calling("p", "prize"),
         {"price": called("price")},
-        "there is no process prize (did you mean price?)",
+        "unknown process prize (did you mean price?)",
     ),
-    (calling("p", "none"), {}, "there is no process none"),
-    (calling("p", "p"), {}, "p calls p: it would never end"),
+    (calling("p", "none"), {}, "unknown process none"),
+    (calling("p", "p"), {}, "recursive calls are not allowed: p calls p"),
     (TO_Q, {"q": calling("q", "r"), "r": calling("r", "p")}, "q calls r calls p calls q"),
-    (TO_Q, {"q": calling("q", "q")}, "q calls q: it would never end"),
+    (TO_Q, {"q": calling("q", "q")}, "recursive calls are not allowed: q calls q"),
     (
         TO_Q,
         {"q": calling("q", "r", trigger="manual"), "r": called("r")},
@@ -75,10 +75,10 @@ REFUSED: tuple[tuple[str, dict[str, str], str], ...] = (
     (
         TO_Q,
         {"q": called("q").replace("stop", "stpo")},
-        "the process q has faults of its own (such as processes/q.yaml:4:23",
+        "the called process q has errors (such as processes/q.yaml:4:23",
     ),
     ("molecule: 1\nprocess: p\nsteps: [{id: c, type: call}]\n", {}, "process is missing"),
-    (called("p") + "options: {timeout: 5s}\n", {}, "options of a called process have no effect"),
+    (called("p") + "options: {timeout: 5s}\n", {}, "a called process cannot have options"),
 )
 
 
@@ -94,13 +94,18 @@ def test_calls_that_go_too_deep_are_refused() -> None:
     deep = {f"d{at}": calling(f"d{at}", f"d{at + 1}") for at in range(8)} | {"d8": called("d8")}
     assert faults_of(calling("p", "d1"), deep) == []
     found = faults_of(calling("p", "d0"), deep)
-    assert any("calls go deeper than 8 (call_depth_max)" in fault for fault in found)
+    assert any(
+        "calls are nested deeper than the limit of 8 (call_depth_max)" in fault for fault in found
+    )
 
 
 def test_steps_of_called_processes_count() -> None:
     wide = {f"w{at}": calling(f"w{at}", *[f"w{at + 1}"] * 6) for at in range(6)}
     found = faults_of(calling("p", "w0"), wide | {"w6": called("w6")})
-    assert any("with what it calls, more than 500 steps" in fault for fault in found)
+    assert any(
+        "the process and those it calls have more than the limit of 500 steps" in fault
+        for fault in found
+    )
 
 
 @pytest.mark.parametrize(
@@ -113,7 +118,7 @@ def test_steps_of_called_processes_count() -> None:
 def test_return_is_refused_where_the_documents_go_on_elsewhere(path: str) -> None:
     step = f"{{id: a, type: parallel, paths: {{x: {path}}}}}"
     found = faults_of(f"molecule: 1\nprocess: p\nsteps: [{step}]\n")
-    assert any("from a path of branch or parallel" in fault for fault in found), found
+    assert any("inside a path of branch or parallel" in fault for fault in found), found
 
 
 def test_a_called_process_may_return_inside_a_branch_of_its_caller() -> None:
@@ -154,4 +159,4 @@ def test_a_version_holds_what_it_calls_and_changes_with_it() -> None:
 def test_a_repository_of_called_processes_alone_has_nothing_to_run() -> None:
     alone = {"environments/test.yaml": ENVIRONMENT, "processes/a.yaml": called("a").encode()}
     told = [str(finding) for finding in build(alone, "test", REGISTRY).findings]
-    assert told == ["processes:1:1 only processes that are called below it"]
+    assert told == ["processes:1:1 there are only called processes"]

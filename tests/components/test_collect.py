@@ -61,7 +61,7 @@ def test_what_comes_with_its_list_goes_on_without_a_word_to_the_cluster() -> Non
 
 @pytest.mark.parametrize("parts", [0, "2", True, None, 1.5])
 def test_how_many_belong_together_is_a_number(parts: Any) -> None:
-    with pytest.raises(StepError, match="max: must give a whole number from 1 on"):
+    with pytest.raises(StepError, match="max: must return a positive integer"):
         perform(Lists(), a_document({"order": "a", "parts": parts, "last": True}))
 
 

@@ -42,5 +42,7 @@ def test_a_format_writes_the_list_as_bytes() -> None:
 
 
 def test_a_document_without_the_key_fails_the_step() -> None:
-    with pytest.raises(StepError, match="by: k must give a text, gave nothing"):
+    with pytest.raises(
+        StepError, match="by: k must return a non-empty string, but returned nothing"
+    ):
         combined("{type: combine, by: k}", {"k": 1}, {})

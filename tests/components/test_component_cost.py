@@ -51,5 +51,5 @@ def test_two_components_of_one_name_are_refused(package: Path) -> None:
     (package / "shout.py").write_text(ONE_FILE)
     (package / "louder.py").write_text(ONE_FILE)
     importlib.invalidate_caches()
-    with pytest.raises(InvalidConfig, match="two components are called shout"):
+    with pytest.raises(InvalidConfig, match="two components have the type shout"):
         discover(("throwaway_components",), extensions=False)

@@ -72,7 +72,7 @@ async def test_a_service_says_that_it_is_not_ready_or_does_not_know_the_credenti
         base = f'base_url: "http://127.0.0.1:{port}'
         assert (await refusal("http", f'{{{base}/503"}}'))[0] == "not_ready"
         code, told = await refusal("http", f'{{{base}/401"}}')
-        assert (code, "wants a credential" in told) == ("credential", True)
+        assert (code, "a credential is required" in told) == ("credential", True)
         known = 'auth: {type: bearer}, credential: "env:KEY"'
         code, told = await refusal("http", f'{{{base}/401", {known}}}')
         assert (code, "was rejected" in told) == ("credential", True)
@@ -106,9 +106,9 @@ async def test_a_sqlite_file_is_looked_at_and_never_made(tmp_path: Path) -> None
     assert (await refusal("sql", settings))[0] == "storage"
     assert not path.exists()
     path.touch()
-    assert await seen("sql", settings) == "answered SELECT 1"
+    assert await seen("sql", settings) == "SELECT 1 succeeded"
     path.write_bytes(b"flight,minutes\n" * 9)
-    assert "no SQLite database" in (await refusal("sql", settings))[1]
+    assert "not a SQLite database" in (await refusal("sql", settings))[1]
 
 
 async def test_a_folder_tells_its_rights(tmp_path: Path) -> None:
@@ -118,7 +118,7 @@ async def test_a_folder_tells_its_rights(tmp_path: Path) -> None:
     assert (await refusal("file", f"{{root: {tmp_path}/file}}"))[0] == "not_allowed"
     (tmp_path / "sealed").mkdir(mode=0o500)
     told = await seen("file", f"{{root: {tmp_path}/sealed}}")
-    assert told.endswith("but not written") == (os.geteuid() != 0), "root may write everywhere"
+    assert told.endswith("but not writable") == (os.geteuid() != 0), "root may write everywhere"
 
 
 async def test_keys_are_read_as_they_are_written() -> None:

@@ -80,7 +80,7 @@ def test_line_ends_inside_of_base64_are_passed_over() -> None:
 
 
 def test_xml_is_never_given_what_it_cannot_hold() -> None:
-    refused("encode, as: xml", "a\x00b", r"XML cannot hold '\\x00'")
+    refused("encode, as: xml", "a\x00b", r"XML does not allow the character '\\x00'")
 
 
 @pytest.mark.parametrize("form", ["gzip", "zip", "bz2", "zlib"])
@@ -116,7 +116,9 @@ def test_a_bomb_is_not_unpacked(form: str) -> None:
 def test_files_of_several_parts_are_unpacked_whole() -> None:
     assert made("decompress", gzip.compress(b"a") + gzip.compress(b"b")) == b"ab"
     assert made("decompress, as: bz2", bz2.compress(b"a") + bz2.compress(b"b")) == b"ab"
-    refused("decompress, as: zlib", zlib.compress(b"a") + b"more", "more or less than one")
+    refused(
+        "decompress, as: zlib", zlib.compress(b"a") + b"more", "not exactly one complete stream"
+    )
     for form, module in (("gzip", gzip), ("bz2", bz2)):
         packed = module.compress(b"a" * 9) + module.compress(b"b" * 9)
         assert made(f"decompress, as: {form}", packed + bytes(3)) == b"a" * 9 + b"b" * 9
@@ -133,10 +135,10 @@ def test_a_zip_has_one_file() -> None:
     assert made("decompress, as: zip, charset: utf-8", packed.getvalue()) == "a"
     with zipfile.ZipFile(packed, "a") as archive:
         archive.writestr("b.txt", "b")
-    refused("decompress, as: zip", packed.getvalue(), "it holds 2 files, not one")
+    refused("decompress, as: zip", packed.getvalue(), "the archive contains 2 files instead of one")
     named = a_step("{type: data.compress, as: zip, name: '${n}.txt', from: t}").component
     for name in ("../a", "a/../../b", "..\\a"):
-        with pytest.raises(StepError, match="names no file"):
+        with pytest.raises(StepError, match="is not a valid file name"):
             named.process(a_document({"n": name, "t": "x"}), a_context())
     emitted = named.process(a_document({"n": 7, "t": "x"}), a_context())
     assert zipfile.ZipFile(io.BytesIO(emitted.document.value)).namelist() == ["7.txt"]
@@ -182,12 +184,12 @@ def test_a_result_that_would_grow_without_bounds_is_not_made() -> None:
 def test_parts_of_a_document_are_found_by_name() -> None:
     assert made("hash, from: [a, 'b.c']", {"a": {"b.c": b""}})[:8] == "e3b0c442"
     refused("hash, from: [a, b]", {"a": {}}, "the document has no field a / b")
-    refused("hash", {"a": 1}, "from: must be a text or bytes, is")
-    refused("replace, texts: {a: b}", b"a", "from: must be a text, is bytes")
+    refused("hash", {"a": 1}, "from: must be a string or bytes, but is")
+    refused("replace, texts: {a: b}", b"a", "from: must be a string, but is bytes")
 
 
 def test_a_slip_in_the_name_is_told() -> None:
-    with pytest.raises(AssertionError, match=r"there is no step data\.hsah"):
+    with pytest.raises(AssertionError, match=r"unknown step type data\.hsah"):
         a_step("{type: data.hsah}")
 
 
@@ -195,11 +197,11 @@ def test_a_slip_in_the_name_is_told() -> None:
     ("config", "told"),
     [
         ("charset", "needs read, write or both"),
-        ("decode, as: html, charset: utf-8", "reads and gives a text"),
-        ("replace", "needs one of texts and pattern"),
-        ("replace, texts: {a: b}, pattern: a", "needs one of texts and pattern"),
-        ("replace, texts: {'': b}", "no text is empty"),
-        ("replace, pattern: '(a'", "is no regular expression"),
+        ("decode, as: html, charset: utf-8", "converts strings to strings"),
+        ("replace", "needs exactly one of texts and pattern"),
+        ("replace, texts: {a: b}, pattern: a", "needs exactly one of texts and pattern"),
+        ("replace, texts: {'': b}", "no key of texts may be empty"),
+        ("replace, pattern: '(a'", "is not a valid JavaScript regular expression"),
     ],
 )
 def test_settings_that_make_no_sense_are_refused(config: str, told: str) -> None:

@@ -67,7 +67,9 @@ async def test_a_name_that_leaves_the_root_is_an_error_of_the_document(
     tmp_path: Path, name: str
 ) -> None:
     for config in ("{type: file.write, connection: o, path: '${name}'}",):
-        with pytest.raises(StepError, match="no name below the root") as raised:
+        with pytest.raises(
+            StepError, match="not a valid path relative to the connection root"
+        ) as raised:
             await perform(tmp_path / "in", config, {"name": name})
         assert raised.value.error_class is ErrorClass.DATA
     assert files(tmp_path) == []
@@ -79,7 +81,7 @@ async def test_a_link_out_of_the_root_is_not_followed(tmp_path: Path) -> None:
     (tmp_path / "in" / "way").symlink_to(tmp_path)
     for type_ in ("read", "write"):
         config = f"{{type: file.{type_}, connection: i, path: way/secret.json}}"
-        with pytest.raises(StepError, match="leaves the root"):
+        with pytest.raises(StepError, match="outside the connection root"):
             await perform(tmp_path / "in", config, {})
     assert (tmp_path / "secret.json").read_text() == "1"
 
@@ -112,7 +114,7 @@ async def test_a_pipe_holds_up_no_thread(tmp_path: Path, large: str) -> None:
 
     os.mkfifo(tmp_path / "a")
     config = f"{{type: file.read, connection: i, path: a, format: bytes, large: {large}}}"
-    with pytest.raises(StepError, match="a: is no file"):
+    with pytest.raises(StepError, match="a: not a regular file"):
         await perform(tmp_path, config, {}, keep=keep)
 
 
@@ -133,9 +135,9 @@ async def test_a_packed_bomb_is_an_error_before_it_fills_the_memory(
     ("format_", "content", "told"),
     [
         ("csv", b"a,b\n1,2\n3\n", "a:3: 1 fields, the header has 2"),
-        ("json", b"{", "not JSON"),
-        ("text", b"\xff", "not utf-8"),
-        ("csv", b"", "must name each column"),
+        ("json", b"{", "not valid JSON"),
+        ("text", b"\xff", "not valid utf-8"),
+        ("csv", b"", "must give every column a unique"),
     ],
 )
 async def test_a_bad_record_is_a_data_error_with_its_line(
@@ -173,7 +175,7 @@ async def test_a_large_file_is_stored_part_by_part(
         return reference_of(content)
 
     monkeypatch.setattr(file_read, "PART_BYTES", 100)
-    with pytest.raises(StepError, match="a: changed while it was read"):
+    with pytest.raises(StepError, match="a: the file changed while it was being read"):
         await perform(tmp_path, read, {}, keep=write)
 
 

@@ -78,7 +78,7 @@ async def test_more_files_than_the_bound_are_an_error_and_so_is_no_folder(tmp_pa
 
 async def test_a_name_that_no_document_can_hold_is_told(tmp_path: Path) -> None:
     Path(os.fsdecode(os.fsencode(tmp_path) + b"/\xff.csv")).touch()
-    with pytest.raises(StepError, match="is not UTF-8") as raised:
+    with pytest.raises(StepError, match="is not valid UTF-8") as raised:
         await perform(tmp_path, LIST)
     assert raised.value.error_class is ErrorClass.DATA
 
@@ -92,7 +92,9 @@ async def test_no_name_leaves_the_root(tmp_path: Path, config: str) -> None:
     (root / "way").symlink_to(tmp_path / "out")
     names = ["../out", "/etc", "way/.."] + (["way"] if "list" in config else ["way/a.csv"])
     for name in names:
-        with pytest.raises(StepError, match=r"below the root|leaves the root") as raised:
+        with pytest.raises(
+            StepError, match=r"relative to the connection root|outside the connection root"
+        ) as raised:
             await perform(root, config, {"name": name})
         assert raised.value.error_class is ErrorClass.DATA
     assert (tmp_path / "out" / "a.csv").read_text() == "secret"
@@ -104,7 +106,9 @@ async def test_no_file_is_moved_out_of_the_root(tmp_path: Path) -> None:
     (root / "a.csv").write_text("x")
     (root / "way").symlink_to(tmp_path)
     for to in ("way/", "../", "way/b.csv"):
-        with pytest.raises(StepError, match=r"below the root|leaves the root"):
+        with pytest.raises(
+            StepError, match=r"relative to the connection root|outside the connection root"
+        ):
             await perform(root, MOVE.replace("done/", to))
     assert contents(root) == {"a.csv": "x"}
 
@@ -115,7 +119,7 @@ async def test_links_and_folders_are_left_alone(tmp_path: Path, config: str) -> 
     (tmp_path / "link").symlink_to(tmp_path / "a.csv")
     (tmp_path / "folder").mkdir()
     for name in ("link", "folder"):
-        with pytest.raises(StepError, match="is no file") as raised:
+        with pytest.raises(StepError, match="not a regular file") as raised:
             await perform(tmp_path, config, {"name": name})
         assert raised.value.error_class is ErrorClass.PERMANENT
         assert (tmp_path / name).exists()
@@ -140,7 +144,7 @@ async def test_a_file_that_never_was_is_not_taken_for_one_that_was_moved(
 ) -> None:
     (tmp_path / "done").mkdir()
     (tmp_path / "done" / "a.csv").write_text("of yesterday")
-    with pytest.raises(StepError, match="there is no such file") as raised:
+    with pytest.raises(StepError, match="no such file") as raised:
         await perform(tmp_path, config)
     assert raised.value.error_class is ErrorClass.PERMANENT
 
@@ -151,7 +155,7 @@ async def test_another_file_at_the_target_is_replaced_only_when_asked(tmp_path: 
         await perform(tmp_path, REPLACE, key=f"e{number}/a/0")
         (tmp_path / "a.csv").write_text("new")
         if config == MOVE:
-            with pytest.raises(StepError, match="another file is there") as raised:
+            with pytest.raises(StepError, match="the destination already exists") as raised:
                 await perform(tmp_path, config, key="e7/a/0")
             assert raised.value.error_code == "exists"
             assert contents(tmp_path) == {"a.csv": "new", "done/a.csv": "0"}
@@ -171,7 +175,7 @@ async def test_a_file_that_appears_at_the_last_moment_is_not_replaced(
             (tmp_path / "done" / "a.csv").write_text("of somebody else")
 
     (tmp_path / "a.csv").write_text("x")
-    with pytest.raises(StepError, match="another file is there"):
+    with pytest.raises(StepError, match="the destination already exists"):
         await perform(tmp_path, MOVE, fence=Rival())
     assert contents(tmp_path) == {"a.csv": "x", "done/a.csv": "of somebody else"}
 
@@ -223,7 +227,7 @@ async def test_without_attributes_a_repeat_says_that_there_is_no_such_file(
     monkeypatch.setattr(os, "setxattr", without_attributes)
     (tmp_path / "a.csv").write_text("x")
     await perform(tmp_path, MOVE)
-    with pytest.raises(StepError, match="there is no such file"):
+    with pytest.raises(StepError, match="no such file"):
         await perform(tmp_path, MOVE)
     assert contents(tmp_path) == {"done/a.csv": "x"}
 
@@ -241,7 +245,7 @@ async def test_with_its_stamp_a_later_file_of_the_same_name_stays(tmp_path: Path
     stamped = "{type: file.delete, connection: i, path: '${path}', stamp: '${stamp}'}"
     await perform(tmp_path, stamped, file)
     (tmp_path / "a.csv").write_text("new")
-    assert "another file" in (await perform(tmp_path, stamped, file)).detail
+    assert "stamp differs" in (await perform(tmp_path, stamped, file)).detail
     assert contents(tmp_path) == {"a.csv": "new"}
 
 
@@ -256,8 +260,8 @@ async def test_the_fence_leaves_the_file_where_it_is(tmp_path: Path, config: str
 @pytest.mark.parametrize(
     ("config", "told"),
     [
-        ("{type: file.list, connection: i, pattern: 'a/*'}", "without folders"),
-        ("{type: file.move, connection: i, path: a, to: a}", "is where the file is"),
+        ("{type: file.list, connection: i, pattern: 'a/*'}", "must not be empty, contain `/`"),
+        ("{type: file.move, connection: i, path: a, to: a}", "is the same as the source path"),
     ],
 )
 async def test_what_makes_no_sense_is_a_data_error(tmp_path: Path, config: str, told: str) -> None:

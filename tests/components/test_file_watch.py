@@ -205,8 +205,8 @@ async def test_bad_rows_are_kept_apart_with_line_and_reason_and_the_rest_goes_on
     ]
     assert [reason.split(":")[0] for _, reason in cluster.bad] == [
         "1 fields, the header has 2",
-        "not utf-8",
-        "not CSV",
+        "not valid utf-8",
+        "invalid CSV",
     ]
     assert names(tmp_path) == ["done/flights-1.csv"]
 
@@ -241,10 +241,10 @@ async def test_a_file_with_a_failed_execution_goes_to_failed(tmp_path: Path) -> 
 @pytest.mark.parametrize(
     ("content", "kept", "told"),
     [
-        (b"", 0, "must name each column once"),
-        (b"a,a\n1,2\n", 0, "must name each column once"),
-        (gzip.compress(CSV.encode())[:-200], 2000, "ends too early"),
-        (b"no gzip at all", 0, "not gzip"),
+        (b"", 0, "must give every column a unique"),
+        (b"a,a\n1,2\n", 0, "must give every column a unique"),
+        (gzip.compress(CSV.encode())[:-200], 2000, "is truncated"),
+        (b"no gzip at all", 0, "invalid gzip data"),
     ],
 )
 async def test_a_file_that_cannot_be_read_goes_to_failed_with_what_was_good(
@@ -337,11 +337,11 @@ async def test_a_folder_that_is_not_there_is_no_folder_without_files(tmp_path: P
     ("fields", "told"),
     [
         ({"after": "{completed: {move: done/}}"}, "needs completed and failed"),
-        ({"after": "{completed: {move: /x}, failed: {move: y}}"}, "below the root"),
-        ({"after": "{completed: {move: ../x}, failed: {move: y}}"}, "leaves the root"),
+        ({"after": "{completed: {move: /x}, failed: {move: y}}"}, "relative to the root"),
+        ({"after": "{completed: {move: ../x}, failed: {move: y}}"}, "must stay inside the root"),
         ({"after": "{completed: {delete: true}, failed: {move: y}}"}, "needs {move"),
-        ({"pattern": "in/flights.csv"}, "without folders"),
-        ({"every": "0s"}, "longer than nothing"),
+        ({"pattern": "in/flights.csv"}, "must not be empty, contain `/`"),
+        ({"every": "0s"}, "must be greater than 0"),
         ({"per": "batch"}, "must be one of document, event"),
     ],
 )

@@ -27,7 +27,7 @@ def test_a_line_of_one_server_or_another(line: str, entry: tuple[str, bool]) -> 
 
 def test_what_nobody_understands_is_no_empty_folder() -> None:
     odd = "QSYS  77824 02/23/26 15:09:55 *STMF a.csv"
-    with pytest.raises(OSError, match="in an unknown way: 'QSYS"):
+    with pytest.raises(OSError, match="format is not recognized: 'QSYS"):
         parse_listing(["total 1\r\n", odd])
     assert parse_listing(["total 0\r\n"]) == parse_listing([]) == []
     assert parse_listing([odd, next(iter(LINES))]) == [("a b.csv", True)]

@@ -35,7 +35,7 @@ async def test_an_answer_that_came_before_the_encryption_is_not_believed() -> No
     async with serving(between) as port:
         client = a_client("ftp", FTP % port, {"env:FTP_WORD": "s3cret-word"})
         await client.open()
-        with pytest.raises(ConnectionError, match="before the encryption began"):
+        with pytest.raises(ConnectionError, match="before the TLS handshake"):
             await client.log_in()
         await ended.wait()
     assert heard == [b"AUTH TLS\r\n"]
@@ -80,7 +80,7 @@ async def test_content_that_came_before_the_encryption_is_no_part_of_a_file(
     monkeypatch.setattr(ftp._FtpSession, "_data_port", port)
     monkeypatch.setattr(ftp._ResumingContext, "resuming", lambda _: None)
     session = ftp._FtpSession(cast("Any", wire), "files.example.com", supports_mlst=True)
-    with pytest.raises(ConnectionError, match="before the encryption began"):
+    with pytest.raises(ConnectionError, match="before the TLS handshake"):
         assert [chunk async for chunk in session.read("/upload/a.csv")] == []
     assert wire.ended
 
@@ -99,9 +99,9 @@ class Windows:
 @pytest.mark.parametrize("name", [r"..\..\secret", r"in\..\..\secret", "in/.. /x", r"...\x"])
 async def test_no_name_climbs_on_a_server_that_runs_windows(name: str) -> None:
     login = Login(cast("Session", Windows()), "/upload")
-    with pytest.raises(StepError, match="no name on a server"):
+    with pytest.raises(StepError, match="not a valid path on a server"):
         await login.place(name)
-    with pytest.raises(StepError, match="no name on a server"):
+    with pytest.raises(StepError, match="not a valid path on a server"):
         await login.folder(name)
     assert await login.place(r".in\a..b") == r"/upload/.in\a..b"
 
@@ -122,6 +122,6 @@ def test_who_names_an_authority_for_postgresql_has_the_server_checked(more: str,
     ],
 )
 def test_a_password_that_was_put_into_an_address_is_not_repeated(type_: str, settings: str) -> None:
-    with pytest.raises(InvalidConfig, match="a password has no place") as raised:
+    with pytest.raises(InvalidConfig, match="must not contain a password") as raised:
         a_client(type_, settings)
     assert "hunter" not in str(raised.value)

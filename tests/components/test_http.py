@@ -202,7 +202,7 @@ async def test_a_time_out_after_sending_is_unknown(desk: Desk, client: Http) -> 
     sending = asyncio.create_task(send(client, POST.replace("/late", "/slow")))
     await desk.arrived.wait()
     let_pass(60)
-    with pytest.raises(StepError, match="no answer in time, after sending") as raised:
+    with pytest.raises(StepError, match="timed out, after sending") as raised:
         await sending
     assert raised.value.error_class is ErrorClass.TRANSIENT_UNKNOWN
     assert raised.value.error_code == "timed_out"
@@ -331,7 +331,7 @@ async def test_a_text_is_read_in_the_charset_that_it_names(client: Http) -> None
 async def test_an_answer_that_is_not_the_json_it_says_is_a_data_error_of_a_read_only(
     client: Http,
 ) -> None:
-    with pytest.raises(StepError, match="not the JSON") as raised:
+    with pytest.raises(StepError, match="declared as JSON but cannot be parsed") as raised:
         await send(client, get("/broken"))
     assert raised.value.error_class is ErrorClass.DATA
     assert (await send(client, POST.replace("/late", "/broken"))).values == ("{",)
@@ -344,7 +344,7 @@ async def test_replaced_values_cannot_change_the_path(desk: Desk, client: Http) 
     path = desk.applied[0][0].removeprefix("GET ")
     assert path == "/late/a%2Fb%3Fc%3Dd%26e%23f%20g%252F%C3%BC/end"
     for climbing in ("..", ".", "../../admin", "..\\admin", "a/.."):
-        with pytest.raises(StepError, match="must not climb"):
+        with pytest.raises(StepError, match=r"must not contain `.` or `..` segments"):
             await send(client, config, {"x": climbing})
 
 

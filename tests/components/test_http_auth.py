@@ -191,12 +191,14 @@ async def test_without_a_token_nothing_is_sent_and_no_secret_is_told(
 async def test_a_token_server_that_is_away_or_slow_is_definite() -> None:
     async with a_site() as site:
         async with a_desk(site, token_url="http://127.0.0.1:1/token") as desk:
-            with pytest.raises(StepError, match="nothing listens there") as raised:
+            with pytest.raises(StepError, match="refused the connection") as raised:
                 await performed(desk, POST, {})
             assert raised.value.error_class is ErrorClass.TRANSIENT_DEFINITE
         async with a_desk(site) as desk:
             site.hold.clear()
-            with pytest.raises(StepError, match="no token in time, before sending") as raised:
+            with pytest.raises(
+                StepError, match="timed out waiting for an access token, before sending"
+            ) as raised:
                 await performed(desk, POST, {}, timeout_s=0.2)
             assert raised.value.error_class is ErrorClass.TRANSIENT_DEFINITE
             site.hold.set()
@@ -207,9 +209,9 @@ async def test_a_token_server_that_is_away_or_slow_is_definite() -> None:
 @pytest.mark.parametrize(
     ("settings", "told"),
     [
-        ({"token_url": None}, "needs a token_url"),
-        ({"credential": None}, "needs a credential"),
-        ({"auth": {"type": "bearer"}}, "token_url: is for auth of type"),
+        ({"token_url": None}, "requires a token_url"),
+        ({"credential": None}, "requires a credential"),
+        ({"auth": {"type": "bearer"}}, "token_url: applies only to auth of type"),
         ({"auth": {"type": "oauth2.client_credentials"}}, "auth.client is missing"),
         ({"auth": {**AUTH, "as": "query"}}, "auth.as: must be header or form"),
         ({"token_url": "https://shop:word@id"}, "token_url: must be"),
@@ -253,7 +255,10 @@ async def test_method_and_path_can_be_signed() -> None:
     [
         ({}, "auth.signature is missing"),
         ({"signature": "x-s", "written": "octal"}, "auth.written: must be"),
-        ({"signature": "x-s", "signed": "{x-id}{body}"}, "only timestamp can be signed"),
+        (
+            {"signature": "x-s", "signed": "{x-id}{body}"},
+            "the timestamp is the only header that can be signed",
+        ),
         ({"signature": "x-s", "header": "x"}, "unknown field header"),
     ],
 )
@@ -292,6 +297,6 @@ async def test_a_client_shows_its_certificate_to_a_server_that_asks(
 
 async def test_a_certificate_without_its_key_is_refused_and_not_repeated() -> None:
     settings = '{base_url: "https://desk", certificate: "env:WORD"}'
-    with pytest.raises(InvalidConfig, match="certificate: must hold") as raised:
+    with pytest.raises(InvalidConfig, match="certificate: must contain") as raised:
         await a_client("http", settings, SECRETS).open()
     assert "secret" not in raised.value.message

@@ -246,7 +246,7 @@ async def test_only_the_content_that_is_expected_gets_its_name(
     shelf.content = CONTENT
     assert (await fetch(shelf, tmp_path, right))["sha256"] == SUM
     error = await fails(shelf, tmp_path / "other", GET.replace("}", ", sha256: abc}"))
-    assert "sha256: 'abc' is none in hex" in str(error)
+    assert "sha256: 'abc' is not a SHA-256 digest in hex" in str(error)
 
 
 async def test_a_beginning_that_suffered_on_the_disk_is_loaded_again(
@@ -300,7 +300,7 @@ async def test_a_fault_of_the_disk_is_not_one_of_the_connection(
         ErrorClass.PERMANENT,
         "not_allowed",
     )
-    with pytest.raises(StepError, match="no name below the root"):
+    with pytest.raises(StepError, match="not a valid path relative to the connection root"):
         await fetch(shelf, tmp_path, GET.replace("in/a.bin", "../a.bin"))
 
 
@@ -309,6 +309,6 @@ def test_its_second_connection_is_checked_like_the_first() -> None:
     step = GET.replace("{", "{id: it, ")
     assert faults_of(step, connections=known) == []
     (unknown,) = faults_of(step.replace("files", "fils"), connections=known)
-    assert "steps[0].to_connection: there is no connection fils" in unknown
+    assert "steps[0].to_connection: unknown connection fils" in unknown
     (other,) = faults_of(step.replace("files", "desk"), connections=known)
-    assert "desk is of connector http" in other
+    assert "desk uses the http connector" in other

@@ -71,7 +71,7 @@ async def test_a_delete_that_finds_nothing_is_done_only_where_it_may_have_happen
     with pytest.raises(StepError, match="404"):
         await step.perform(Target(), request, a_call())
     reply = await step.perform(Target(), request, replace(a_call(), may_repeat=True))
-    assert reply.detail == "DELETE /7 -> 404: was gone already"
+    assert reply.detail == "DELETE /7 -> 404: already deleted"
 
 
 def test_a_charset_that_no_text_can_have_spoils_no_answer_to_a_write() -> None:
@@ -98,7 +98,7 @@ async def test_what_no_header_can_have_is_seen_before_a_write_may_have_left(
         client = a_client("http", settings + 'credential: "env:WORD"}', {"env:WORD": word})
         await client.open()
         post, fence = "{type: http.request, connection: d, method: POST}", Fence()
-        with pytest.raises(StepError, match="line end") as raised:
+        with pytest.raises(StepError, match="line break") as raised:
             await performed(client, post, {}, key=key, fence=fence)
         await client.close()
         assert await heard.get() == b""

@@ -146,7 +146,7 @@ async def test_a_next_page_outside_of_the_connection_is_not_asked_for(
     shelf: Shelf, client: Http, address: str
 ) -> None:
     shelf.links = [f"<{address}>; rel=next"]
-    with pytest.raises(StepError, match="outside of the connection") as raised:
+    with pytest.raises(StepError, match="outside the connection") as raised:
         await performed(client, LINK.replace("/link", "/odd"), {"of": "x"})
     assert raised.value.error_class is ErrorClass.PERMANENT
     assert len(shelf.asked) == 1
@@ -154,7 +154,7 @@ async def test_a_next_page_outside_of_the_connection_is_not_asked_for(
 
 async def test_a_next_page_cannot_climb_by_an_encoded_way(shelf: Shelf, client: Http) -> None:
     shelf.links = ["</v1/%2e%2e/v2>; rel=next"]
-    with pytest.raises(StepError, match="must not climb"):
+    with pytest.raises(StepError, match=r"must not contain `.` or `..` segments"):
         await performed(client, LINK.replace("/link", "/odd"), {"of": "x"})
 
 
@@ -162,9 +162,9 @@ async def test_a_next_page_cannot_climb_by_an_encoded_way(shelf: Shelf, client: 
     ("config", "told"),
     [
         (NEXT.replace("items: list", "items: lost"), "lost gives nothing"),
-        (NEXT.replace(", items: list", ""), "the page is no list"),
-        (NEXT.replace("more.at", "more"), "must give a text"),
-        (NEXT.replace("more.at", "true"), "must give a text"),
+        (NEXT.replace(", items: list", ""), "the page is not a list"),
+        (NEXT.replace("more.at", "more"), "must return a string"),
+        (NEXT.replace("more.at", "true"), "must return a string"),
     ],
 )
 async def test_a_page_that_is_not_as_it_should_be_is_a_data_error(
@@ -199,9 +199,9 @@ async def test_the_fence_is_asked_before_each_page(shelf: Shelf, client: Http) -
 @pytest.mark.parametrize(
     ("more", "told"),
     [
-        ("by: next", "next: goes with"),
-        ("next: a", "next: goes with"),
-        ("items: $parent.a", "sees the page alone, not $parent"),
+        ("by: next", "next: is required with"),
+        ("next: a", "next: is required with"),
+        ("items: $parent.a", "can refer only to the page body, not to $parent"),
     ],
 )
 def test_settings_that_make_no_sense_are_found_before_anything_runs(more: str, told: str) -> None:

@@ -78,15 +78,15 @@ def test_matches_are_bounded_together() -> None:
 
 
 def test_a_join_has_one_other_side() -> None:
-    with pytest.raises(AssertionError, match="join needs one of table and others"):
+    with pytest.raises(AssertionError, match="join needs exactly one of table and others"):
         a_step("{type: join, by: a, set: {b: b}}")
-    with pytest.raises(AssertionError, match="join needs one of table and others"):
+    with pytest.raises(AssertionError, match="join needs exactly one of table and others"):
         a_step("{type: join, table: t, others: a, by: a, set: {b: b}}")
 
 
 def test_a_document_without_fields_cannot_be_completed() -> None:
     config = "{type: join, table: rates, by: $, set: {rate: rate}}"
-    with pytest.raises(StepError, match="the document has no fields to write to"):
+    with pytest.raises(StepError, match="the document is not an object"):
         handed_on(config, "1", tables=RATES)
 
 

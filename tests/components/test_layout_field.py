@@ -49,7 +49,7 @@ async def test_a_watched_file_keeps_bad_lines_apart_with_line_and_column(tmp_pat
     cluster = Cluster()
     await live(tmp_path, cluster, a_trigger(format="fixed_width", layout=LAYOUT))
     assert cluster.values() == [{"who": "Ann", "n": "1"}, {"who": "Eve", "n": "3"}]
-    assert cluster.bad == [("flights-1.csv:2:5", "n: not a number: 'x'")]
+    assert cluster.bad == [("flights-1.csv:2:5", "n: expected a number, got 'x'")]
 
 
 @pytest.mark.parametrize(
@@ -63,9 +63,9 @@ async def test_a_watched_file_keeps_bad_lines_apart_with_line_and_column(tmp_pat
 )
 def test_a_fault_in_it_is_found_when_the_process_is_built(step: str) -> None:
     (told,) = faults_of(f"{{id: it, {step}, format: fixed_width, layout: {{columns: [{{}}]}}}}")
-    assert "steps[0]: layout.columns[0].name: must be a text, is nothing" in told
+    assert "steps[0]: layout.columns[0].name: must be a non-empty string, got nothing" in told
     (missing,) = faults_of(f"{{id: it, {step}, format: fixed_width}}")
-    assert "layout is missing: fixed_width needs its columns" in missing
+    assert "layout is missing: format fixed_width requires layout.columns" in missing
 
 
 async def test_one_thread_reads_a_watched_file_to_its_end(
@@ -109,7 +109,7 @@ async def test_a_bad_cell_of_a_watched_sheet_is_named(tmp_path: Path) -> None:
     cluster = Cluster()
     await live(tmp_path, cluster, a_trigger(format="excel", layout="{kinds: {n: number}}"))
     assert cluster.values() == [{"who": "Ann", "n": 1}, {"who": "Eve", "n": 3}]
-    assert cluster.bad == [("flights-1.csv:Sheet!B3", "holds the error #REF!")]
+    assert cluster.bad == [("flights-1.csv:Sheet!B3", "the cell contains the Excel error #REF!")]
     split = a_step("{type: split, format: excel}").component
-    with pytest.raises(StepError, match="Sheet!B3: holds the error"):
+    with pytest.raises(StepError, match="Sheet!B3: the cell contains the Excel error"):
         split.process(a_document((tmp_path / "flights-1.csv").read_bytes()), a_context())

@@ -91,10 +91,10 @@ def test_what_is_no_address_is_refused(who: Any) -> None:
 @pytest.mark.parametrize(
     ("more", "what"),
     [
-        (", attachments: [{from: nothing}]", "nothing: is neither a text nor bytes"),
+        (", attachments: [{from: nothing}]", "nothing: must be a string or bytes"),
         (", attachments: [photo]", "must be a list of"),
-        (", attachments: [{from: photo, media_type: jpeg}]", "cannot name"),
-        (', answers: "a\\r\\nBcc: b@example.com"', "one line"),
+        (", attachments: [{from: photo, media_type: jpeg}]", "invalid name or media type"),
+        (', answers: "a\\r\\nBcc: b@example.com"', "single line"),
         (", cc: 'a@example.com', recipients_max: 1", "at most 1"),
     ],
 )
@@ -106,7 +106,7 @@ def test_a_subject_of_several_lines_is_refused() -> None:
     head = SEND.replace("subject: s", "subject: '${who}'").replace(
         "to: '${who}'", "to: a@b.example"
     )
-    assert "one line" in refused(value={"who": "a\r\nBcc: b@example.com"}, head=head).message
+    assert "single line" in refused(value={"who": "a\r\nBcc: b@example.com"}, head=head).message
 
 
 @pytest.mark.parametrize(
@@ -122,7 +122,7 @@ def test_a_subject_of_several_lines_is_refused() -> None:
 )
 def test_a_line_end_in_an_encoded_word_adds_no_header(hidden: str, where: str) -> None:
     head = f"{{type: mail.send, connection: post, from: shop@example.com, {where}"
-    assert "one line" in refused(value={"it": hidden}, head=head).message
+    assert "single line" in refused(value={"it": hidden}, head=head).message
 
 
 @pytest.mark.parametrize("subject", ["10\u202f000\xa0€", "御注文\u3000七", "👨\u200d👩\u200d👧"])
@@ -134,7 +134,7 @@ def test_spaces_and_signs_of_any_language_are_text(subject: str) -> None:
 
 def test_a_text_that_is_looked_for_in_a_mailbox_is_no_command() -> None:
     head = "{type: mail.fetch, connection: post, subject: '${who}'"
-    assert "one line" in refused(value={"who": "x\r\nA1 DELETE Archive\r\n"}, head=head).message
+    assert "single line" in refused(value={"who": "x\r\nA1 DELETE Archive\r\n"}, head=head).message
 
 
 @pytest.mark.parametrize(
@@ -163,8 +163,8 @@ def test_what_strangers_write_is_read_as_far_as_it_goes(
     [
         (b"From: " + b"(" * 5_000, "recursion"),
         (b"Content-Type: message/rfc822\r\n\r\n" * 2_000, "recursion"),
-        (b"Subject: " + b"a " * 50_001, "Subject has more than 100000"),
-        (b"Content-Type: text/plain" + b"; a=b" * 2_001, "Content-Type has more than"),
+        (b"Subject: " + b"a " * 50_001, "Subject is longer than 100000"),
+        (b"Content-Type: text/plain" + b"; a=b" * 2_001, "Content-Type is longer than"),
     ],
 )
 @pytest.mark.usefixtures("shallow")
@@ -184,7 +184,7 @@ def test_a_mail_that_nobody_can_read_in_time_is_refused(content: bytes, told: st
 )
 @pytest.mark.usefixtures("shallow")
 def test_a_header_that_is_made_to_hold_up_who_reads_it_is_refused(head: bytes) -> None:
-    with pytest.raises(UnreadableInput, match="no mail that can be read"):
+    with pytest.raises(UnreadableInput, match="the email cannot be parsed"):
         parse(head + b"\r\n\r\nhello")
 
 

@@ -94,7 +94,7 @@ async def test_no_file_operation_gets_at_files_of_a_node_below_any_root(
                 await performed(root, config, {})
             assert is_refused(raised.value), (config, raised.value)
     if "generations" not in name:  # of folders the folder is known, not each file in it
-        with pytest.raises(StepError, match="the node itself"):
+        with pytest.raises(StepError, match="belongs to the node"):
             await performed(place, "{type: file.read, connection: c, path: twin}")
     assert (place / name).read_text() == '"own"'
 
@@ -110,10 +110,10 @@ async def test_what_lies_beside_them_is_for_processes(place: Path, name: str) ->
 async def test_a_listing_leaves_them_out_and_their_folders_are_closed(place: Path) -> None:
     listing = "{type: file.list, connection: c, path: n1/data}"
     assert [one["name"] for one in (await performed(place, listing)).values] == ["a.json"]
-    with pytest.raises(StepError, match="the node itself"):
+    with pytest.raises(StepError, match="belongs to the node"):
         await performed(place, "{type: file.list, connection: c, path: n1/data/generations/1}")
     closed = a_client("file", f"{{root: {place / 'n1/data/generations'}}}")
-    with pytest.raises(StepError, match="the node itself"):
+    with pytest.raises(StepError, match="belongs to the node"):
         await closed.test()
 
 
@@ -121,7 +121,7 @@ async def test_a_watched_folder_neither_shows_nor_moves_them(place: Path) -> Non
     folder = LocalFolder(place)
     assert list(await folder.files()) == ["ca.pem"]
     assert list(await folder.files("n1/data")) == ["a.json"]
-    with pytest.raises(NotFound, match="the node itself"):
+    with pytest.raises(NotFound, match="belongs to the node"):
         await folder.files("n1/data/documents/../generations")
     look = await folder.look("ca.key")
     assert isinstance(look, FileVersion)
@@ -132,7 +132,7 @@ async def test_a_watched_folder_neither_shows_nor_moves_them(place: Path) -> Non
         folder.move("ca.key", "failed/ca.key", look),
         folder.move("ca.pem", "ca.key", look),
     ):
-        with pytest.raises(PermissionError, match="the node itself"):
+        with pytest.raises(PermissionError, match="belongs to the node"):
             await attempt
     assert (place / "ca.key").read_text() == '"own"'
 
@@ -165,13 +165,13 @@ async def test_sqlite_opens_no_database_of_the_node(place: Path) -> None:
     with pytest.raises(StepError) as raised:
         await asked(state, query("SELECT * FROM late"))
     assert is_refused(raised.value)
-    with pytest.raises(StepError, match="the node itself"):
+    with pytest.raises(StepError, match="belongs to the node"):
         await a_client("sql", f'{{url: "sqlite:///{state}"}}').test()
     await asked(free, query("SELECT * FROM late"))
     await asked(free, execute(f"ATTACH '{place / 'inbox/other.db'}' AS other"))
     uri = f"'file:{str(state).replace('s', '%73')}?mode=ro'"
     for name in (f"'{state}'", uri, f"'{state}'||''"):
-        with pytest.raises(StepError, match="ATTACH and VACUUM INTO take no file of the node"):
+        with pytest.raises(StepError, match="ATTACH and VACUUM INTO require a file name"):
             await asked(free, execute(f"ATTACH {name} AS own"))
 
 
@@ -192,7 +192,7 @@ async def test_no_setting_that_names_a_file_names_one_of_the_node(
     place: Path, connector: str, settings: dict[str, str]
 ) -> None:
     told = json.dumps(settings).replace("KEY", str(place / "ca.key"))
-    with pytest.raises(InvalidConfig, match="the node itself"):
+    with pytest.raises(InvalidConfig, match="belongs to the node"):
         await a_client(connector, told, {"env:P": "word"}).open()
 
 

@@ -60,12 +60,15 @@ def test_what_is_no_address_is_refused(url: str) -> None:
 @pytest.mark.parametrize(
     ("settings", "told"),
     [
-        ({"endpoint": "http://store"}, "endpoint: http:// encrypts nothing"),
+        ({"endpoint": "http://store"}, "endpoint: http:// is not encrypted"),
         ({"endpoint": "https://key:word@store"}, "endpoint: must be"),
         ({"access_key": "k"}, "S3 needs both or neither"),
         ({"credential": "env:WORD"}, "S3 needs both or neither"),
-        ({"url": "gs://lake", "region": "eu"}, "only of S3"),
-        ({"anonymous": True, "credential": "env:WORD"}, "anonymous: needs no credential"),
+        ({"url": "gs://lake", "region": "eu"}, "apply only to S3"),
+        (
+            {"anonymous": True, "credential": "env:WORD"},
+            "anonymous: cannot be combined with a credential",
+        ),
     ],
 )
 def test_settings_that_contradict_each_other_are_refused(
@@ -79,7 +82,7 @@ def test_settings_that_contradict_each_other_are_refused(
 async def test_a_credential_that_cannot_be_one_is_refused_and_not_repeated(url: str) -> None:
     settings = json.dumps({"url": url, "credential": "env:WORD"})
     client = a_client("object", settings, {"env:WORD": '{"private_key": "hidden!"}'})
-    with pytest.raises(InvalidConfig, match="credential: must be the key of") as raised:
+    with pytest.raises(InvalidConfig, match="credential: must be a service account key") as raised:
         await client.open()
     assert "hidden" not in raised.value.message
 
@@ -157,8 +160,8 @@ async def test_a_store_must_have_a_certificate_that_is_trusted(tmp_path: Path) -
     tls.load_cert_chain(files.certificate, files.key)
     async with store(tls) as (url, seen):
         for ca, told in (
-            (files.other_ca, "TLS: the certificate is refused: UnknownIssuer"),
-            (files.ca, "there is no such object"),
+            (files.other_ca, "TLS: the certificate was rejected: UnknownIssuer"),
+            (files.ca, "no such object"),
         ):
             settings = {"url": "s3://lake", "endpoint": url, "anonymous": True, "ca": str(ca)}
             client = a_client("object", json.dumps(settings))
@@ -184,7 +187,9 @@ async def test_a_call_that_finds_no_room_in_the_pool_was_never_sent() -> None:
         get = "{type: object.get, connection: lake, path: a}"
         first = asyncio.ensure_future(performed(client, get, {}, timeout_s=20))
         await arrived.wait()
-        with pytest.raises(StepError, match="all calls of the pool were in use") as raised:
+        with pytest.raises(
+            StepError, match="timed out waiting for a free slot in the pool"
+        ) as raised:
             await performed(client, get, {}, timeout_s=0.1)
         assert raised.value.error_class is ErrorClass.TRANSIENT_DEFINITE
         first.cancel()
@@ -194,7 +199,7 @@ async def test_a_call_that_finds_no_room_in_the_pool_was_never_sent() -> None:
 async def test_a_name_that_no_store_takes_is_an_error_of_the_document() -> None:
     client = a_client("object", "{url: s3://lake, anonymous: true}")
     await client.open()
-    with pytest.raises(StepError, match="is no name of an object") as raised:
+    with pytest.raises(StepError, match="is not a valid object name") as raised:
         await performed(client, "{type: object.get, connection: lake, path: 'a//b'}", {})
     assert raised.value.error_class is ErrorClass.DATA
 
@@ -211,7 +216,7 @@ async def test_a_folder_that_a_console_made_is_no_object_in_it(folder: str) -> N
 
 async def test_a_name_that_spoils_a_list_is_told() -> None:
     async with lists("in/a.csv", "in//b.csv") as client:
-        with pytest.raises(StepError, match=r"an object has such a name: 'in//b\.csv'"):
+        with pytest.raises(StepError, match=r"an object has an invalid name: 'in//b\.csv'"):
             await performed(client, "{type: object.list, connection: lake}", {})
 
 

@@ -59,7 +59,7 @@ class Forgetful:
 
 async def test_a_mailbox_that_keeps_no_mark_is_told_of_and_not_asked_without_end() -> None:
     cluster = Cluster()
-    with pytest.raises(StepError, match="keeps no mark"):
+    with pytest.raises(StepError, match="did not mark or move the emails"):
         await a_trigger("mail", connection="m").run(Context(cluster, Forgetful(gives=True)))
     assert len(cluster.executions) == 1
 
@@ -79,7 +79,7 @@ async def test_a_mail_that_somebody_took_away_meanwhile_is_not_one_too_many() ->
 
     fetch = "{type: mail.fetch, connection: m}"
     assert (await performed(Emptied(gives=False), fetch, {})).values == ()
-    with pytest.raises(StepError, match="ask for fewer"):
+    with pytest.raises(StepError, match="lower `max`"):
         await performed(Forgetful(gives=False), fetch, {})
 
 

@@ -17,12 +17,12 @@ def test_it_waits_for_all_any_or_a_number(wait_for: str, wanted: int) -> None:
 @pytest.mark.parametrize(
     ("fields", "told"),
     [
-        ("wait_for: 3", "wait_for: 3 of 2 paths can never end"),
-        ("wait_for: 0", "steps[0].wait_for: must be from 1 to 1000, is 0"),
+        ("wait_for: 3", "wait_for: cannot wait for 3 paths, because there are only 2"),
+        ("wait_for: 0", "steps[0].wait_for: must be from 1 to 1000, got 0"),
         ("wait_for: some", "steps[0].wait_for: must be one of all, any; is some"),
         ("wait_for: true", "steps[0].wait_for: must be one of all, any; is true"),
-        ("take: c", "take: no path is called c; there is a, b"),
-        ("take: a, wait_for: any", "take: needs wait_for: all"),
+        ("take: c", "take: there is no path named c; the paths are a, b"),
+        ("take: a, wait_for: any", "take: requires wait_for: all"),
     ],
 )
 def test_bad_settings_are_refused(fields: str, told: str) -> None:

@@ -51,9 +51,9 @@ def test_it_says_whose_ends_it_wants(trigger: str, states: tuple[str, ...]) -> N
     ("trigger", "what"),
     [
         ("process: tell", "name another process"),
-        ("process: a, on: [parked]", "parked is none of"),
+        ("process: a, on: [parked]", "parked is not one of"),
         ("on: [failed]", "process is missing"),
-        ("process: a, every: 0s", "longer than nothing"),
+        ("process: a, every: 0s", "must be greater than 0"),
     ],
 )
 def test_what_makes_no_sense_is_refused(trigger: str, what: str) -> None:

@@ -45,7 +45,9 @@ def test_default_takes_what_no_path_takes() -> None:
 
 def test_a_document_without_the_value_is_an_error_and_goes_nowhere() -> None:
     config = f"{{type: route, by: kind, paths: {{a: {{is: a, {TO % 'x'}}}}}}}"
-    with pytest.raises(StepError, match="by: kind must give a text, gave nothing") as raised:
+    with pytest.raises(
+        StepError, match="by: kind must return a non-empty string, but returned nothing"
+    ) as raised:
         path_of(config, {})
     assert raised.value.error_class is ErrorClass.DATA
 
@@ -53,15 +55,21 @@ def test_a_document_without_the_value_is_an_error_and_goes_nowhere() -> None:
 @pytest.mark.parametrize(
     ("paths", "told"),
     [
-        ("{}", "steps[0].paths: must name 1 to 50 paths (paths_per_step_max)"),
-        ("{a: {steps: [{id: x, type: stop}]}}", "paths.a: needs one of is, like and if"),
-        ("{a: {is: a, if: n = 1, steps: [{id: x, type: stop}]}}", "needs one of is, like and if"),
+        ("{}", "steps[0].paths: must have from 1 to 50 paths (paths_per_step_max)"),
+        ("{a: {steps: [{id: x, type: stop}]}}", "paths.a: needs exactly one of is, like and if"),
+        (
+            "{a: {is: a, if: n = 1, steps: [{id: x, type: stop}]}}",
+            "needs exactly one of is, like and if",
+        ),
         ("{a: {is: a}}", "steps[0].paths.a: steps is missing"),
-        ("{a: {is: a, steps: []}}", "steps[0].paths.a.steps: has no steps"),
-        ("{default: {is: a, steps: [{id: x, type: stop}]}}", "default is a path of its own"),
-        ("{A b: {is: a, steps: [{id: x, type: stop}]}}", "'A b' is no name"),
+        ("{a: {is: a, steps: []}}", "steps[0].paths.a.steps: must contain at least one step"),
+        (
+            "{default: {is: a, steps: [{id: x, type: stop}]}}",
+            "default is reserved for a built-in path",
+        ),
+        ("{A b: {is: a, steps: [{id: x, type: stop}]}}", "'A b' is not a valid path name"),
         ("{a: {is: a, where: 1, steps: [{id: x, type: stop}]}}", "unknown field where"),
-        ("[1]", "must be a map of fields, is a list"),
+        ("[1]", "must be a map, got a list"),
     ],
 )
 def test_what_is_wrong_with_the_paths_is_told_at_their_place(paths: str, told: str) -> None:
@@ -72,7 +80,7 @@ def test_what_is_wrong_with_the_paths_is_told_at_their_place(paths: str, told: s
 
 def test_a_path_that_looks_at_by_needs_it() -> None:
     found = faults_of(f"{{id: it, type: route, paths: {{a: {{like: a, {TO % 'x'}}}}}}}")
-    assert any("by is missing: paths.a.like looks at it" in fault for fault in found)
+    assert any("by is missing: paths.a.like requires it" in fault for fault in found)
 
 
 def test_more_paths_than_the_bound_are_refused() -> None:

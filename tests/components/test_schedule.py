@@ -338,14 +338,14 @@ def test_a_date_that_never_comes_is_no_endless_search() -> None:
 @pytest.mark.parametrize(
     ("fields", "what"),
     [
-        ({}, "either cron or every"),
-        ({"cron": '"0 2 * * *"', "every": "1h"}, "either cron or every"),
-        ({"cron": '"61 2 * * *"'}, "is no cron expression"),
+        ({}, "exactly one of cron and every"),
+        ({"cron": '"0 2 * * *"', "every": "1h"}, "exactly one of cron and every"),
+        ({"cron": '"61 2 * * *"'}, "is not a valid cron expression"),
         ({"cron": '"0 2 * *"'}, "five fields"),
-        ({"cron": '"0 0 30 2 *"'}, "is no cron expression"),
+        ({"cron": '"0 0 30 2 *"'}, "is not a valid cron expression"),
         ({"every": "10ms"}, "at least 1s"),
-        ({"every": "1h", "zone": "Mars/Olympus"}, "there is no time zone"),
-        ({"every": "1h", "zone": "../../etc/passwd"}, "there is no time zone"),
+        ({"every": "1h", "zone": "Mars/Olympus"}, "unknown time zone"),
+        ({"every": "1h", "zone": "../../etc/passwd"}, "unknown time zone"),
         ({"every": "1h", "missed": "never"}, "skip"),
     ],
 )

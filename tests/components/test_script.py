@@ -101,9 +101,9 @@ def test_bad_code_is_told_with_its_line_in_the_file(code: str, line: int, told: 
         ("raise ValueError('no order')", 1, "no order"),
         ("return {1, 2}", None, "set is not JSON"),
         ("return lambda: 1", None, "not JSON"),
-        ("return float('nan')", None, "cannot be a document"),
+        ("return float('nan')", None, "not a valid document"),
         ("return 2 ** 64", None, "64 bits"),
-        ("x = document", None, "returns None"),
+        ("x = document", None, "returned None"),
         ("x = []\nx.append(x)\nreturn x", None, "Circular"),
     ],
 )
@@ -193,7 +193,7 @@ def test_a_sandbox_that_never_answers_fails_its_document_for_now(
     step = a_script("while True:\n  pass")
     hanging = SandboxPool(Limits(script_ms_max=60_000, script_answer_ms_max=100))
     monkeypatch.setattr(script, "SANDBOXES", hanging)
-    with pytest.raises(StepError, match="without an answer") as raised:
+    with pytest.raises(StepError, match="without returning a result") as raised:
         step.process(a_document({}), a_context())
     assert raised.value.error_class is ErrorClass.TRANSIENT_DEFINITE
     assert raised.value.error_code == "sandbox_lost"
@@ -203,7 +203,7 @@ def test_a_sandbox_that_cannot_be_started_is_no_fault_of_the_document(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setenv("MONTY_BIN", "/nowhere/monty")
-    with pytest.raises(SandboxLost, match="no sandbox can be started"):
+    with pytest.raises(SandboxLost, match="cannot start a sandbox"):
         SandboxPool().run("return 1", "[null, {}]", now_ms=0, seed=0)
 
 

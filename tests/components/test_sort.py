@@ -34,14 +34,14 @@ def test_texts_are_compared_as_numbers_or_numbers_as_texts_when_told_so() -> Non
 
 @pytest.mark.parametrize("mixed", [(1, "a"), ("a", 1), (True, 1), (False, "false")])
 def test_kinds_are_not_compared_with_each_other(mixed: tuple[Any, ...]) -> None:
-    with pytest.raises(StepError, match="cannot be compared; say as: number or as: text"):
+    with pytest.raises(StepError, match="cannot be compared; set as: number or as: text"):
         handed_on("{type: sort, by: $}", *mixed)
 
 
 def test_a_list_is_no_key_and_a_word_is_no_number() -> None:
     with pytest.raises(StepError, match=r"must give a text or number, gave \[1,2\] for document 0"):
         handed_on("{type: sort, by: k}", {"k": [1, 2]})
-    with pytest.raises(StepError, match='must give a number, gave "n/a" for document 1'):
+    with pytest.raises(StepError, match='must return a number, but returned "n/a" for document 1'):
         handed_on("{type: sort, by: {by: k, as: number}}", {"k": "1"}, {"k": "n/a"})
 
 
@@ -52,7 +52,7 @@ def test_documents_keep_their_ids() -> None:
 @pytest.mark.parametrize(
     ("by", "told"),
     [
-        ("[]", "must name an expression at least"),
+        ("[]", "must contain at least one sort key"),
         ("{order: descending}", "by is missing"),
         ("{by: a, order: down}", "must be one of ascending, descending; is down"),
         ("{by: a, of: b}", "unknown field of"),

@@ -66,8 +66,8 @@ def test_more_parts_than_max_are_refused_before_any_is_handed_on() -> None:
     [
         ("csv", b"a,b\n1\n", "line 2: 1 fields, the header has 2"),
         ("json_lines", b"{}\nzzz\n", "line 2: not JSON"),
-        ("csv", {"a": 1}, "the document is neither text nor bytes"),
-        ("lines", b"\xff", "not utf-8"),
+        ("csv", {"a": 1}, "the document must be a string or bytes"),
+        ("lines", b"\xff", "not valid utf-8"),
     ],
 )
 def test_what_is_no_record_is_a_data_error(format_: str, content: Any, told: str) -> None:
@@ -79,7 +79,7 @@ def test_what_is_no_record_is_a_data_error(format_: str, content: Any, told: str
 @pytest.mark.parametrize("fields", ["", ", path: a, format: csv"])
 def test_it_needs_one_way_to_split(fields: str) -> None:
     told = faults_of(f"{{id: it, type: split{fields}}}")
-    assert any("split needs one of path and format" in fault for fault in told)
+    assert any("split needs exactly one of path and format" in fault for fault in told)
 
 
 @pytest.mark.parametrize("declared", ["iso-8859-1", "utf-16", "utf-8"])

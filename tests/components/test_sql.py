@@ -89,7 +89,7 @@ async def test_the_same_key_changes_nothing_even_after_others_changed_the_row(
     await perform(client, UPSERT, ROW, key="e1/store/0")
     await perform(client, UPSERT, {**ROW, "minutes": 50}, key="e2/store/0")
     reply = await perform(client, UPSERT, ROW, key="e1/store/0")
-    assert "was there already" in reply.detail
+    assert "already done" in reply.detail
     assert rows(path) == [("UA1", "10:00", 50)]
 
 
@@ -192,8 +192,8 @@ async def test_a_time_out_while_waiting_for_the_lock_is_definite(path: Path) -> 
         ({"minutes": [1]}, "minutes: a list cannot be stored"),
         ({"note": {"a": 1}}, "note: an object cannot be stored"),
         ({"colour": "red"}, "colour: the table has no such column"),
-        ({"flight": None}, "flight: match needs a value"),
-        ({'x"; DROP TABLE late; --': 1}, "is no name of a column"),
+        ({"flight": None}, "flight: this match column has no value"),
+        ({'x"; DROP TABLE late; --': 1}, "is not a valid column name"),
     ],
 )
 async def test_a_value_that_does_not_fit_is_a_data_error_that_names_the_field(
@@ -216,7 +216,7 @@ async def test_numbers_as_texts_fit_and_values_are_never_statements(
 
 async def test_no_such_table_is_permanent_and_seen_once_it_exists(client: Sql, path: Path) -> None:
     config = UPSERT.replace("table: late", "table: later")
-    with pytest.raises(StepError, match="there is no table later") as raised:
+    with pytest.raises(StepError, match="table later does not exist") as raised:
         await perform(client, config, ROW)
     assert raised.value.error_class is ErrorClass.PERMANENT
     with closing(sqlite3.connect(path)) as database, database:
@@ -251,7 +251,7 @@ async def test_a_query_gives_rows_as_documents(client: Sql, path: Path) -> None:
     assert (await perform(client, whole, {"least": "A"})).values == ([first, second],)
     one = query.rstrip() + "\n        rows: one"
     assert (await perform(client, one, {"least": "B"})).values == (second,)
-    with pytest.raises(StepError, match="must be one, there are 2"):
+    with pytest.raises(StepError, match="expected exactly one row, got 2"):
         await perform(client, one, {"least": "A"})
 
 

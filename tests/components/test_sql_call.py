@@ -117,12 +117,12 @@ async def test_a_procedure_hands_on_what_it_puts_out(client: Sql, server: Server
         (
             BOOK.replace("public.book", "nowhere"),
             ADA,
-            (ErrorClass.PERMANENT, "there is no function"),
+            (ErrorClass.PERMANENT, "does not exist"),
         ),
         (
             "{type: sql.call, connection: w, routine: twice, parameters: {a: '1'}}",
             ADA,
-            (ErrorClass.PERMANENT, "or several"),
+            (ErrorClass.PERMANENT, "or is overloaded"),
         ),
         (
             "{type: sql.call, connection: w, routine: stubborn}",
@@ -132,7 +132,7 @@ async def test_a_procedure_hands_on_what_it_puts_out(client: Sql, server: Server
         (
             "{type: sql.call, connection: w, routine: generate_series}",
             ADA,
-            (ErrorClass.PERMANENT, "or several"),
+            (ErrorClass.PERMANENT, "or is overloaded"),
         ),
     ],
 )
@@ -157,7 +157,7 @@ async def test_what_gives_too_many_rows_is_taken_back(client: Sql, server: Serve
         await performed(client, flood, {})
     assert raised.value.error_class is ErrorClass.PERMANENT
     one = ONCE.replace("amount: amount}", "amount: amount}\n    rows: one")
-    with pytest.raises(StepError, match="must be one, there are 2"):
+    with pytest.raises(StepError, match="expected exactly one row, got 2"):
         await performed(client, one.replace("public.book", "public.pair"), ADA)
     assert await accounts(server) == []
 

@@ -110,9 +110,9 @@ async def test_a_query_reads_only_and_gives_small_names(monkeypatch: pytest.Monk
     assert (await performed(client, query % "SELECT one FROM late", {})).values == ([{"one": 1}],)
     begun = database.sent.index("SET TRANSACTION READ ONLY")
     assert database.sent[begun + 1 : begun + 3] == ["SELECT one FROM late", "rollback"]
-    with pytest.raises(StepError, match="writes nothing"):
+    with pytest.raises(StepError, match="does not write"):
         await performed(client, query % "DROP TABLE late", {})
-    with pytest.raises(StepError, match="takes back only"):
+    with pytest.raises(StepError, match="can roll back only"):
         await performed(
             client, "{type: sql.execute, connection: c, statement: DROP TABLE late}", {}
         )
@@ -177,7 +177,7 @@ async def test_encryption_is_off_only_when_that_is_said(monkeypatch: pytest.Monk
     await client.test()
     await client.close()
     assert database.connected[0]["protocol"] == "tcp"
-    with pytest.raises(InvalidConfig, match="one port with encryption"):
+    with pytest.raises(InvalidConfig, match="separate ports with and without TLS"):
         a_client("sql", '{url: "oracle://u@h/d", tls: prefer}')
 
 

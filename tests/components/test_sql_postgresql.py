@@ -77,7 +77,7 @@ async def test_the_same_key_changes_nothing_even_after_others_changed_the_row(
     await perform(client, UPSERT, ROW, key="e1/store/0")
     await perform(client, UPSERT, {**ROW, "minutes": 50}, key="e2/store/0")
     reply = await perform(client, UPSERT, ROW, key="e1/store/0")
-    assert "was there already" in reply.detail
+    assert "already done" in reply.detail
     assert await rows(server) == [("UA1", 50)]
 
 
@@ -151,7 +151,7 @@ async def test_a_constraint_is_a_data_error_and_a_missing_table_permanent(
     with pytest.raises(StepError, match="check constraint") as raised:
         await perform(client, UPSERT, {**ROW, "minutes": -1})
     assert (raised.value.error_class, raised.value.error_code) == (ErrorClass.DATA, "integrity")
-    with pytest.raises(StepError, match="there is no table nowhere") as raised:
+    with pytest.raises(StepError, match="table nowhere does not exist") as raised:
         await perform(client, UPSERT.replace("table: late", "table: nowhere"), ROW)
     assert raised.value.error_class is ErrorClass.PERMANENT
 
@@ -266,7 +266,7 @@ async def test_a_server_that_dies_in_the_middle_is_definite_before_the_commit(
     client: Sql, server: Server
 ) -> None:
     await perform(client, UPSERT, ROW)
-    assert await client.test() == "answered SELECT 1"
+    assert await client.test() == "SELECT 1 succeeded"
     await server.kill()
     with pytest.raises(StepError) as raised:
         await perform(client, UPSERT, {**ROW, "minutes": 2}, key="e2/it/0")
@@ -304,11 +304,11 @@ async def test_a_server_that_dies_at_the_commit_is_unknown(client: Sql, server: 
 @pytest.mark.parametrize(
     ("url", "told"),
     [
-        ("postgresql://u:secret@h/d", "must not hold a password"),
+        ("postgresql://u:secret@h/d", "must not contain a password"),
         ("postgresql://u@h/", "must be postgresql://USER@HOST:PORT/DATABASE"),
         ("postgresql://h/d", "must be postgresql://USER@HOST:PORT/DATABASE"),
         ("postgresql://u@h:99999/d", "url: "),
-        ("postgresql://u@h/d?sslmode=disable", "takes no options"),
+        ("postgresql://u@h/d?sslmode=disable", "must not contain a query string"),
     ],
 )
 async def test_a_bad_address_says_what_is_wrong(url: str, told: str) -> None:

@@ -117,7 +117,7 @@ async def test_keys_that_nobody_kept_are_not_invented(client: Sql) -> None:
     """An earlier version of the process inserted the row and did not ask for them."""
     await performed(client, ONCE, ADA)
     for _ in range(2):
-        with pytest.raises(StepError, match="its answer was not kept") as raised:
+        with pytest.raises(StepError, match="its result was not stored") as raised:
             await performed(client, ONCE + KEYS, ADA)
         assert raised.value.error_class is ErrorClass.PERMANENT
         await performed(client, ONCE + KEYS, ADA, key="e9/other/0")
@@ -150,9 +150,9 @@ async def test_an_answer_lost_after_the_commit_is_unknown_and_the_repeat_changes
         (INSERT, {"quantity": "many"}, "quantity: 'many' is no number"),
         (INSERT + LINES, ADA, "no fields to write"),
         (INSERT + "    returning: number\n", ADA, "number: the table has no such column"),
-        (DELETE, {"article": None}, "article: match needs a value"),
-        (DELETE, {"quantity": 2}, "article: match needs a value"),
-        (DELETE, "A1", "article: match needs a value"),
+        (DELETE, {"article": None}, "article: this match column has no value"),
+        (DELETE, {"quantity": 2}, "article: this match column has no value"),
+        (DELETE, "A1", "article: this match column has no value"),
         (DELETE.replace("article", "colour"), {"colour": 1}, "colour: the table has no such"),
     ],
 )
@@ -193,7 +193,7 @@ async def test_the_fence_stops_both(client: Sql, path: Path) -> None:
 
 
 async def test_sqlite_has_nothing_to_call(client: Sql) -> None:
-    with pytest.raises(StepError, match="SQLite stores no functions") as raised:
+    with pytest.raises(StepError, match="SQLite has no stored functions") as raised:
         await performed(client, "{type: sql.call, connection: w, routine: book}", {})
     assert raised.value.error_class is ErrorClass.PERMANENT
 
@@ -204,11 +204,11 @@ async def test_sqlite_has_nothing_to_call(client: Sql) -> None:
         ("type: sql.delete, connection: w, table: t, match: []", "must name at least one column"),
         (
             "type: sql.delete, connection: w, table: t, match: a, values: {b: b}",
-            "must be among values",
+            "must also be in values",
         ),
-        ("type: sql.call, connection: w, routine: 'a;b'", "no name of a table or column"),
+        ("type: sql.call, connection: w, routine: 'a;b'", "not a valid table or column name"),
         ("type: sql.call, connection: w, routine: a.b.c", "must be a name or schema.name"),
-        ("type: sql.call, connection: w, routine: a, parameters: {'b c': 1}", "no name of"),
+        ("type: sql.call, connection: w, routine: a, parameters: {'b c': 1}", "is not a valid"),
     ],
 )
 def test_settings_that_make_no_sense_are_found_before_anything_runs(step: str, told: str) -> None:

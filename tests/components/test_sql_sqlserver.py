@@ -100,7 +100,7 @@ async def test_a_query_is_looked_at_and_taken_back(monkeypatch: pytest.MonkeyPat
     assert (await performed(client, query % "SELECT one FROM late", {})).values == ([{"one": 1}],)
     assert database.sent[-1] == "rollback"
     for written in ("DELETE FROM late", "SELECT 1 DELETE FROM late", "SELECT 1 COMMIT", "SET x"):
-        with pytest.raises(StepError, match="writes nothing"):
+        with pytest.raises(StepError, match="does not write"):
             await performed(client, query % written, {})
     assert not any("DELETE" in each or "COMMIT" in each for each in database.sent)
     await client.close()
@@ -192,7 +192,7 @@ async def test_the_driver_itself_meets_tls_and_a_refused_login(
 
 
 def test_an_authority_of_its_own_is_refused_openly() -> None:
-    with pytest.raises(InvalidConfig, match="authorities of the machine"):
+    with pytest.raises(InvalidConfig, match="uses only the system trust store"):
         a_client("sql", '{url: "sqlserver://u@h/d", ca: /some.pem}')
 
 

@@ -101,7 +101,9 @@ def test_declared_columns_are_there_whatever_documents_hold() -> None:
 def test_documents_without_fields_are_values() -> None:
     assert asked("SELECT sum(value) AS s FROM documents", 1, 2) == [{"s": 3}]
     assert asked("SELECT count(*) AS n FROM documents", {}, {}) == [{"n": 2}]
-    refused("FROM documents", "some documents have fields", ErrorClass.DATA, 1, {"a": 1})
+    refused(
+        "FROM documents", "the list mixes objects with other values", ErrorClass.DATA, 1, {"a": 1}
+    )
 
 
 @pytest.mark.parametrize(
@@ -219,7 +221,7 @@ def test_results_are_bounded() -> None:
 
 
 def test_two_columns_of_one_name_are_refused() -> None:
-    refused("SELECT 1 AS a, 2 AS a", "two columns are called a", ErrorClass.DATA)
+    refused("SELECT 1 AS a, 2 AS a", "more than one column named a", ErrorClass.DATA)
 
 
 def test_names_of_fields_are_never_taken_for_sql() -> None:
@@ -242,9 +244,9 @@ def test_a_missing_library_is_told_with_its_extra(monkeypatch: pytest.MonkeyPatc
 @pytest.mark.parametrize(
     ("more", "told"),
     [
-        ("columns: {a: MONEY}", "MONEY is no type"),
-        ("columns: {a: 'BIGINT) --'}", "is no type"),
-        ("tables: [documents]", "none called documents"),
+        ("columns: {a: MONEY}", "MONEY is not a supported type"),
+        ("columns: {a: 'BIGINT) --'}", "is not a supported type"),
+        ("tables: [documents]", "the name documents is reserved"),
         ("time_max: 11m", "at most 10m"),
     ],
 )
@@ -262,7 +264,7 @@ def test_a_process_beside_answers_and_knows_no_variable_of_ours(
 
 
 def test_a_statement_that_never_ends_is_stopped_beside() -> None:
-    refused(ENDLESS, r"not done after 1000 ms \(time_max\)", ErrorClass.LIMIT, more="time_max: 1s")
+    refused(ENDLESS, r"timed out after 1000 ms \(time_max\)", ErrorClass.LIMIT, more="time_max: 1s")
 
 
 @pytest.mark.parametrize(

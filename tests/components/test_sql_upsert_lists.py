@@ -104,7 +104,7 @@ async def test_the_same_key_changes_nothing_again(client: Sql) -> None:
 
     reply = await perform(client, ALL, first, key="e1/all/0")
 
-    assert "was there already" in reply.detail
+    assert "already done" in reply.detail
     assert await minutes(client) == {"UA1": 2}
 
 
@@ -132,7 +132,7 @@ async def test_values_arrive_as_when_a_row_goes_alone(client: Sql) -> None:
         ({"flight": "UA2", "minutes": "NA"}, "NA"),
         ({"flight": "UA2", "colour": "red"}, "colour: the table has no such column"),
         ({"flight": "UA2", "minutes": [1]}, "minutes: a list cannot be stored"),
-        ({"minutes": 1}, "flight: match needs a value"),
+        ({"minutes": 1}, "flight: this match column has no value"),
     ],
 )
 async def test_one_bad_row_and_none_is_written(client: Sql, bad: dict[str, Any], told: str) -> None:

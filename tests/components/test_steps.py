@@ -37,7 +37,9 @@ def test_decision_takes_else_when_it_is_there() -> None:
 
 def test_decision_refuses_a_document_without_the_field() -> None:
     config = "type: decision\nif: n > 1\nthen: [{id: a, type: stop}]"
-    with pytest.raises(StepError, match="must give true or false, gave nothing") as raised:
+    with pytest.raises(
+        StepError, match="must return true or false, but returned nothing"
+    ) as raised:
         emitted(config, {})
     assert raised.value.error_class is ErrorClass.DATA
 
@@ -46,7 +48,7 @@ def test_map_merges_when_asked_and_replaces_otherwise() -> None:
     config = "{type: map, to: {b: a + 1}"
     assert handed_on(config + "}", {"a": 1}) == {"b": 2}
     assert handed_on(config + ", merge: true}", {"a": 1}) == {"a": 1, "b": 2}
-    with pytest.raises(StepError, match="needs a document and a result that have fields"):
+    with pytest.raises(StepError, match="both the document and the result of `to` must be objects"):
         handed_on("{type: map, to: {b: '1'}, merge: true}", [1])
 
 
@@ -96,7 +98,7 @@ def test_raise_without_a_code_raises_the_caught_error_again() -> None:
         ErrorClass.PERMANENT,
         "http_404",
     )
-    with pytest.raises(StepError, match="outside of a catch"):
+    with pytest.raises(StepError, match="only allowed inside a catch"):
         emitted("{type: raise}", {})
 
 

@@ -16,12 +16,12 @@ from tests.connectors.consuming import a_trigger
 @pytest.mark.parametrize(
     ("type_", "settings", "told"),
     [
-        ("redis", "{url: 'rediss://h/orders'}", "the database is a number"),
-        ("redis", "{url: 'redis://h'}", "not encrypted; write rediss://"),
-        ("nats", "{servers: []}", "name at least one"),
-        ("nats", "{servers: 'nats://h:4222'}", "each is HOST:PORT"),
-        ("kafka", "{servers: ['a:9092', 'me:word@b:9092']}", "without user or password"),
-        ("kafka", "{servers: 'a:65536'}", "each is HOST:PORT"),
+        ("redis", "{url: 'rediss://h/orders'}", "the database must be a number"),
+        ("redis", "{url: 'redis://h'}", "not encrypted; use rediss://"),
+        ("nats", "{servers: []}", "must list at least one"),
+        ("nats", "{servers: 'nats://h:4222'}", "each entry must be HOST:PORT"),
+        ("kafka", "{servers: ['a:9092', 'me:word@b:9092']}", "without a user or password"),
+        ("kafka", "{servers: 'a:65536'}", "each entry must be HOST:PORT"),
     ],
 )
 def test_an_address_that_cannot_be_meant_is_refused(type_: str, settings: str, told: str) -> None:
@@ -33,11 +33,11 @@ def test_an_address_that_cannot_be_meant_is_refused(type_: str, settings: str, t
 @pytest.mark.parametrize(
     ("fields", "told"),
     [
-        ("", "write either stream or channel"),
-        ("stream: a, channel: b", "write either stream or channel"),
-        ("channel: a, exactly_once: true", "a channel remembers nothing"),
-        ("channel: a, headers: {b: c}", "have no headers"),
-        ("channel: a, length_max: 5", "no length_max"),
+        ("", "set exactly one of stream and channel"),
+        ("stream: a, channel: b", "set exactly one of stream and channel"),
+        ("channel: a, exactly_once: true", "a channel stores nothing"),
+        ("channel: a, headers: {b: c}", "cannot be combined with headers"),
+        ("channel: a, length_max: 5", "cannot be combined with headers or length_max"),
         ("stream: a, exactly_once: true, remember: 0s", "remember"),
     ],
 )
@@ -49,16 +49,25 @@ def test_a_place_that_cannot_do_it_is_refused(fields: str, told: str) -> None:
 @pytest.mark.parametrize(
     ("config", "told"),
     [
-        ("type: redis.publish, stream: '${empty}'", "stream: is empty"),
-        ("type: redis.publish, stream: s, headers: {content: a}", "has its own content"),
-        ("type: redis.publish, stream: s, headers: {a: '${lines}'}", "must be a text or number"),
-        ("type: nats.publish, subject: 'late.${spaced}'", "words with dots"),
-        ("type: nats.publish, subject: 'late.${empty}'", "words with dots"),
+        ("type: redis.publish, stream: '${empty}'", "stream: must not be empty"),
+        ("type: redis.publish, stream: s, headers: {content: a}", "is reserved for the content"),
+        (
+            "type: redis.publish, stream: s, headers: {a: '${lines}'}",
+            "must be a string or a number",
+        ),
+        ("type: nats.publish, subject: 'late.${spaced}'", "dot-separated tokens"),
+        ("type: nats.publish, subject: 'late.${empty}'", "dot-separated tokens"),
         ("type: nats.publish, subject: a, headers: {A: '${broken}'}", "is no header"),
-        ("type: nats.publish, subject: a, headers: {nats-msg-id: b}", "holds the effect key"),
-        ("type: kafka.publish, topic: t, key: '${lines}'", "key: must be a text"),
-        ("type: kafka.publish, topic: t, partition: '${spaced}'", "must be a number from 0"),
-        ("type: kafka.publish, topic: t, headers: {message-id: b}", "holds the effect key"),
+        (
+            "type: nats.publish, subject: a, headers: {nats-msg-id: b}",
+            "is reserved for the effect key",
+        ),
+        ("type: kafka.publish, topic: t, key: '${lines}'", "key: must be a string"),
+        ("type: kafka.publish, topic: t, partition: '${spaced}'", "must be a non-negative integer"),
+        (
+            "type: kafka.publish, topic: t, headers: {message-id: b}",
+            "is reserved for the effect key",
+        ),
     ],
 )
 def test_what_a_message_cannot_carry_is_a_fault_of_the_document(config: str, told: str) -> None:

@@ -64,15 +64,15 @@ def test_reasons_are_bounded() -> None:
 @pytest.mark.parametrize(
     ("fields", "told"),
     [
-        ("schema: {type: zzz}", "steps[0].schema: is no JSON Schema"),
-        ("schema: {$ref: 'http://elsewhere/x'}", "steps[0].schema: is no JSON Schema"),
-        ("schema: [1]", "steps[0].schema: must be a JSON Schema, which is a map"),
-        ("rules: []", "steps[0].rules: must be a list of {name, that}"),
+        ("schema: {type: zzz}", "steps[0].schema: is not a valid JSON Schema"),
+        ("schema: {$ref: 'http://elsewhere/x'}", "steps[0].schema: is not a valid JSON Schema"),
+        ("schema: [1]", "steps[0].schema: must be a JSON Schema, written as a map"),
+        ("rules: []", "steps[0].rules: must be a non-empty list of {name, that}"),
         ("rules: [{name: a}]", "steps[0].rules[0]: that is missing"),
         ("rules: [{name: a, that: 'n >'}]", "steps[0].rules[0].that"),
         ("rules: [{name: a, that: n, x: 1}]", "unknown field x"),
-        ("rules: [{name: a, that: n}, {name: a, that: n}]", "each rule needs a name of its own"),
-        ("rejected: [{id: x, type: stop}]", "validate needs schema or rules"),
+        ("rules: [{name: a, that: n}, {name: a, that: n}]", "rule names must be unique"),
+        ("rejected: [{id: x, type: stop}]", "validate needs at least one of schema and rules"),
     ],
 )
 def test_bad_settings_are_refused_at_their_place(fields: str, told: str) -> None:

@@ -44,5 +44,5 @@ async def test_a_copy_is_read_from_its_beginning_and_as_often_as_one_likes() -> 
 
 @pytest.mark.usefixtures("small_files")
 async def test_without_room_for_the_copy_the_trigger_fails_and_no_file_is_passed_over() -> None:
-    with pytest.raises(StorageFull, match="no copy of a watched file in /"):
+    with pytest.raises(StorageFull, match="cannot copy a watched file to /"):
         await copy_to_temp_file(chunks(b"x" * 900, b"x" * 900))
