@@ -32,7 +32,7 @@ def test_a_backup_that_some_node_still_makes_is_waited_for(shell: Shell, door: F
     busy = {**LAST, "under_way": True}
     door.resources |= {"last_backup/": busy, "backup/": busy}
     said = shell.run("cluster", "backup", "--timeout", "300ms")
-    assert said.talk.startswith("error: the backup is not complete yet\n")
+    assert said.talk.startswith("error: the backup has not finished yet\n")
 
 
 def test_behind_one_address_the_node_that_makes_it_may_answer_seldom(
@@ -66,4 +66,7 @@ def test_what_goes_on_when_nobody_can_be_asked_did_not_fail(
     monkeypatch.setattr(backup, "_is_backup_running", lambda _: True)
     door.down = NoLeader("electing")
     said = shell.run(*words, "--timeout", "60s")
-    assert (said.code, "it goes on meanwhile; then: molecule" in said.talk) == (3, True)
+    assert (
+        said.code,
+        "the operation continues in the cluster; check it with: molecule" in said.talk,
+    ) == (3, True)

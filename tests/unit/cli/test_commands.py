@@ -113,7 +113,7 @@ def test_list_prints_a_table_and_where_the_next_page_begins(shell: Shell, door: 
         *("e1", "echo", "dev", "durable", "COMPLETED", "n1", "1", "2025-10-09", "08:53:20.000Z"),
         "-",
     ]
-    assert said.talk == "there is more: add --cursor active:4\n"
+    assert said.talk == "more results are available; add --cursor active:4\n"
     assert dict(door.calls[0].query) == {
         "state": "COMPLETED",
         "track.plane": "N14228",
@@ -359,7 +359,7 @@ def test_drain_with_a_wrong_timeout_is_wrong_usage(shell: Shell) -> None:
     said = shell.run("node", "drain", "n1", "--timeout", "soon")
 
     assert said.code == 2
-    assert "--timeout soon is not a duration" in said.talk
+    assert "--timeout soon is not a valid duration" in said.talk
 
 
 def test_version_is_told_without_a_cluster(shell: Shell) -> None:

@@ -38,4 +38,4 @@ def test_who_stops_many_submissions_hears_their_key(
     monkeypatch.setattr(shell.nodes, "handle_request", stop)
     said = shell.run("execution", "submit", "echo", "-f", "many.jsonl", "--each", "--key", "k")
 
-    assert (said.code, "repeat all with --key k" in said.talk) == (130, True)
+    assert (said.code, "retry the whole command with --key k" in said.talk) == (130, True)

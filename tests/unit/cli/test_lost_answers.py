@@ -22,7 +22,7 @@ def test_a_refusal_of_another_node_does_not_undo_what_the_first_may_have_done(
 
     assert said.code == 3
     assert said.talk.endswith(
-        "  next: repeat with --key k1: if it was accepted you get the same execution\n"
+        "  next: retry with --key k1; if the request was accepted, you get the same execution\n"
     )
 
 
@@ -35,7 +35,7 @@ def test_a_proxy_that_gave_up_waiting_does_not_say_that_nothing_happened(
     monkeypatch.setattr(shell.nodes, "handle_request", answer)
     said = shell.run("execution", "submit", "echo", "--key", "k1")
 
-    assert (said.code, "repeat with --key k1" in said.talk) == (3, True)
+    assert (said.code, "retry with --key k1" in said.talk) == (3, True)
     assert shell.run("execution", "list").code == 1
 
 
@@ -90,7 +90,7 @@ def test_accepted_work_that_nobody_can_ask_for_any_more_has_not_failed(
     said = shell.run(*command.split())
 
     assert said.code == 3
-    assert f"it goes on meanwhile; then: molecule {again}" in said.talk
+    assert f"the operation continues in the cluster; check it with: molecule {again}" in said.talk
 
 
 def test_who_stops_a_submission_hears_how_to_find_it(
@@ -109,7 +109,14 @@ def test_who_stops_a_submission_hears_how_to_find_it(
     monkeypatch.setattr(shell.nodes, "handle_request", answer)
     said = shell.run("execution", "submit", "echo", "--key", "k1", "--wait", "5m")
     assert (said.code, said.talk) == (
-        *(130, "it goes on; then: molecule execution follow e1\nstopped\n"),
+        *(
+            130,
+            (
+                "the operation continues in the cluster; check it with: molecule execution "
+                "follow e1\n"
+                "stopped\n"
+            ),
+        ),
     )
     said = shell.run("execution", "submit", "echo", "--key", "k2")
-    assert (said.code, "may have been accepted: repeat with --key k2" in said.talk) == (130, True)
+    assert (said.code, "may have been accepted; retry with --key k2" in said.talk) == (130, True)

@@ -103,13 +103,13 @@ def test_option_that_people_try_for_json_leads_to_the_right_one(shell: Shell) ->
     said = shell.run("execution", "list", "--json")
 
     assert said.code == 2
-    assert said.talk == "error: there is no option --json\n  next: add: -o json\n"
+    assert said.talk == "error: unknown option --json\n  next: add: -o json\n"
 
 
 def test_argument_that_is_no_text_is_wrong_usage(shell: Shell) -> None:
     said = shell.run("execution", "show", "gr\udcfc\udcdf")
 
-    assert (said.code, said.talk) == (2, "error: b'gr\\xfc\\xdf' is not UTF-8\n")
+    assert (said.code, said.talk) == (2, "error: b'gr\\xfc\\xdf' is not valid UTF-8\n")
 
 
 def test_folder_that_was_removed_is_told(shell: Shell, tmp_path: Path) -> None:
@@ -120,4 +120,4 @@ def test_folder_that_was_removed_is_told(shell: Shell, tmp_path: Path) -> None:
     said = shell.run("node", "list")
 
     assert said.code == 1
-    assert said.talk.startswith("error: the folder where you are is not there any more")
+    assert said.talk.startswith("error: the current directory no longer exists")

@@ -19,7 +19,7 @@ def test_empty_name_is_wrong_usage_and_asks_nobody(shell: Shell) -> None:
     said = shell.run("node", "drain", "")
 
     assert said.code == 2
-    assert said.talk.startswith("error: drain : a name is empty\n")
+    assert said.talk.startswith("error: drain : a required name is empty\n")
     assert shell.nodes.asked == []
 
 
@@ -34,14 +34,14 @@ def test_empty_name_of_what_is_followed_is_wrong_usage_too(shell: Shell) -> None
     said = shell.run("execution", "follow", "")
 
     assert said.code == 2
-    assert "it goes on" not in said.talk
+    assert "the operation continues" not in said.talk
 
 
 def test_name_that_can_be_none_is_not_taken_for_an_old_cluster(shell: Shell) -> None:
     said = shell.run("execution", "show", "a/b")
 
-    assert "the cluster does not know /api/v1/executions/a/b" in said.talk
-    assert "mend the name" in said.talk
+    assert "the cluster does not serve /api/v1/executions/a/b" in said.talk
+    assert "fix the name" in said.talk
 
 
 def test_local_cluster_that_is_down_is_started_by_up(shell: Shell) -> None:
@@ -59,7 +59,7 @@ def test_report_that_cannot_be_written_is_told_before_the_demo(
 
     assert (said.code, said.talk.splitlines()[0]) == (
         2,
-        "error: nowhere/report.json cannot be written",
+        "error: cannot write nowhere/report.json",
     )
 
 
@@ -88,7 +88,9 @@ def test_apply_without_an_answer_may_be_repeated(shell: Shell, door: FakeDoor) -
     said = shell.run("apply", "-f", ".", "--environment", "dev")
 
     assert said.code == 3
-    assert said.talk.endswith("next: repeat the command: what is applied already stays as it is\n")
+    assert said.talk.endswith(
+        "next: retry the command; changes that were already applied are not repeated\n"
+    )
 
 
 def test_value_that_begins_like_an_option_is_told_how_to_write(shell: Shell) -> None:
@@ -102,7 +104,7 @@ def test_key_that_no_header_can_carry_is_wrong_usage(shell: Shell) -> None:
     said = shell.run("execution", "submit", "echo", "--key", "größe")
 
     assert said.code == 2
-    assert said.talk.startswith("error: --key größe has letters that a key cannot have")
+    assert said.talk.startswith("error: --key größe contains invalid characters")
 
 
 @pytest.mark.parametrize("content", ["größe", "mol_first\nmol_second\n", "mol_first # of ops"])
@@ -112,7 +114,7 @@ def test_token_file_that_holds_none_is_named(shell: Shell, content: str) -> None
     said = shell.run("node", "list")
 
     assert said.code == 1
-    assert "token cannot be read\n  why:  it holds no token\n" in said.talk
+    assert "token\n  why:  the file does not contain a valid token\n" in said.talk
     assert "mol_first" not in said.talk
 
 

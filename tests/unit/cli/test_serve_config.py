@@ -26,22 +26,31 @@ def peers(*names: str) -> list[dict[str, str]]:
     ("settings", "told"),
     [
         ({"limits": {"page_size_max": 0}}, r"limits: .*page_size_max must be at least 1"),
-        ({"limits": {"wait_ms_max": -1}}, r"wait_ms_max must be at least 1; no limit can be"),
+        (
+            {"limits": {"wait_ms_max": -1}},
+            r"wait_ms_max must be at least 1; limits cannot be disabled",
+        ),
         (
             {"limits": {"entry_bytes_max": 8_388_608}},
             r"entry_bytes_max: .*less than or equal to 4194304",
         ),
         ({"limits": {"page_size": 5}}, r"limits\.page_size: "),
-        ({"timing": {"heartbeat_ms": 1_000}}, "lease_ms must be at least three heartbeats"),
-        ({"timing": {"election_min_ms": 600}}, "election_min_ms must be below election_max_ms"),
+        ({"timing": {"heartbeat_ms": 1_000}}, "lease_ms must be at least three times heartbeat_ms"),
+        ({"timing": {"election_min_ms": 600}}, "election_min_ms must be less than election_max_ms"),
         ({"slots": 0}, "slots: "),
         ({"master_key": "bmV2ZXIgd3JpdGUgaXQgaGVyZQ=="}, "master_key: "),
-        ({"peers": peers("n2", "n3", "n4")}, r"peers must name this node \(n1\) too"),
-        ({"peers": peers("n1", "n2", "n2")}, "a peer is named twice"),
+        ({"peers": peers("n2", "n3", "n4")}, r"peers must include this node \(n1\)"),
+        ({"peers": peers("n1", "n2", "n2")}, "peers lists the same node more than once"),
         ({"peers": peers("n1", "n2")}, "2 voters: use 1, 3, 5 or 7"),
-        ({"role": "worker", "join": True, "peers": peers("n2")}, "a worker node needs no join"),
-        ({"role": "worker"}, "peers must name members other than this node"),
-        ({"join": True, "peers": peers("n1", "n2")}, "peers must name members other than this"),
+        (
+            {"role": "worker", "join": True, "peers": peers("n2")},
+            "`join` cannot be used with `role: worker`",
+        ),
+        ({"role": "worker"}, "peers must list cluster members and must not include this node"),
+        (
+            {"join": True, "peers": peers("n1", "n2")},
+            "peers must list cluster members and must not include this node",
+        ),
     ],
 )
 def test_what_cannot_be_is_refused_with_its_field(settings: dict[str, Any], told: str) -> None:

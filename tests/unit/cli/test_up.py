@@ -26,7 +26,7 @@ from tests.unit.cli.conftest import Shell
 def test_what_cannot_be_a_cluster_leaves_no_folder(shell: Shell, option: str, number: str) -> None:
     said = shell.run("up", "--folder", "new", option, number)
     assert said.code == 2
-    assert said.talk.startswith(f"error: {option} {number} is not possible\n  next: ")
+    assert said.talk.startswith(f"error: invalid value {number} for {option}\n  next: ")
     assert not (shell.folder / "new").exists()
 
 
@@ -46,8 +46,8 @@ def test_ports_of_a_cluster_that_is_there_stay_as_they_are(
     (shell.folder / ".molecule" / "cluster.json").write_text("[]")
     said = shell.run("up", "--first-port", "7400")
     assert said.talk == (
-        "--first-port is for a new cluster; that in .molecule keeps its ports,"
-        " which stand in each node's config.yaml\n"
+        "--first-port is ignored because a cluster already exists in .molecule; its "
+        "ports are set in each node's config.yaml\n"
     )
 
 
@@ -137,7 +137,7 @@ async def test_a_node_that_is_left_out_is_not_started_and_a_majority_has_to_be(
     monkeypatch.setattr(LocalCluster, "wait_until_lost", miss)
     folder = (tmp_path / "c").resolve()
 
-    with pytest.raises(LocalClusterError, match="no majority"):
+    with pytest.raises(LocalClusterError, match="do not form a majority"):
         await local_cluster.up(folder, without=("n1", "n2"))
     with pytest.raises(LocalClusterError, match="there is no node n9"):
         await local_cluster.up(folder, without=("n9",))

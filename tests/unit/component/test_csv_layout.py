@@ -36,7 +36,7 @@ def test_without_quotes_every_sign_but_the_delimiter_is_a_letter() -> None:
     assert found(b'a\tb\n"x\t"\n', layout) == [{"a": '"x', "b": '"'}]
     assert written({"a": '"x', "b": '"'}, layout) == b'a\tb\n"x\t"\n'
     for text in ("1\t2", "1\n2"):
-        with pytest.raises(StepError, match="the layout has no quotes"):
+        with pytest.raises(StepError, match="quoting is disabled"):
             written({"a": text, "b": ""}, layout)
 
 
@@ -44,7 +44,7 @@ def test_columns_name_what_has_no_header() -> None:
     layout = {"header": False, "columns": ["b", "a"]}
     assert found(b"\xef\xbb\xbf1,2\n\n3,4,5\n", layout) == [
         {"b": "1", "a": "2"},
-        "3 fields, the layout names 2",
+        "3 fields, but layout.columns has 2",
     ]
     assert found(b"", layout) == []
     assert written([{"a": 1, "b": 2}, {"a": 3}], layout) == b"2,1\r\n,3\r\n"
@@ -54,25 +54,33 @@ def test_columns_are_written_in_their_order_and_no_others() -> None:
     layout = {"columns": ["b", "a"]}
     assert written({"a": 1, "b": 2}, layout) == b"b,a\r\n2,1\r\n"
     assert written([], layout) == b"b,a\r\n"
-    with pytest.raises(StepError, match="c: the layout has no such column"):
+    with pytest.raises(StepError, match="c: this field is not a column in the layout"):
         written({"a": 1, "c": 2}, layout)
 
 
 def test_a_header_with_other_columns_than_the_layout_makes_all_unreadable() -> None:
     assert found(b"a,b\n1,2\n", {"columns": ["b", "a"]}) == [{"a": "1", "b": "2"}]
-    with pytest.raises(UnreadableInput, match="not those of the layout: a, c"):
+    with pytest.raises(
+        UnreadableInput, match="does not match layout.columns; the file has these columns: a, c"
+    ):
         found(b"a,c\n1,2\n", {"columns": ["b", "a"]})
 
 
 @pytest.mark.parametrize(
     ("layout", "place"),
     [
-        ({"delimiter": ";;"}, "layout.delimiter: must be one character in quotes, is ';;'"),
-        ({"delimiter": "x"}, "layout.delimiter: must be a sign, no letter or digit, is 'x'"),
-        ({"delimiter": '"'}, "layout.quote: must be another character than the delimiter"),
-        ({"separator": ";"}, "layout.separator: unknown, there are delimiter, quote, header"),
-        ({"header": False}, "layout.columns: must name the columns where there is no header"),
-        ({"header": "no"}, "layout.header: must be true or false, is 'no'"),
+        ({"delimiter": ";;"}, "layout.delimiter: must be a single character in quotes, got ';;'"),
+        (
+            {"delimiter": "x"},
+            ("layout.delimiter: must be an ASCII character other than a letter or digit, got 'x'"),
+        ),
+        ({"delimiter": '"'}, "layout.quote: must be different from the delimiter"),
+        (
+            {"separator": ";"},
+            "layout.separator: unknown setting; valid settings are delimiter, quote, header",
+        ),
+        ({"header": False}, "layout.columns: is required when `header` is false"),
+        ({"header": "no"}, "layout.header: must be true or false, got 'no'"),
         ({"columns": ["a", "a"]}, "layout.columns: must name each column once"),
     ],
 )

@@ -144,16 +144,26 @@ def test_nothing_stands_below_its_own_kind() -> None:
     ("old", "new", "at", "reason"),
     [
         ("SE*6", "SE*5", "SE*5", "segment 8 (SE): counts 5, there are 6"),
-        ("SE*6*0001", "SE*6*9", "SE*6", "segment 8 (SE): has the control number 9, ST has 0001"),
+        (
+            "SE*6*0001",
+            "SE*6*9",
+            "SE*6",
+            "segment 8 (SE): the trailer's control number is 9, but ST has 0001",
+        ),
         ("SE*6*0001~", "", "ST", "segment 3 (ST): has no SE before segment 8"),
-        ("N4*", "n4*", "n4", "segment 6 (n4): begins with no tag: 'n4*Halle'"),
+        ("N4*", "n4*", "n4", "segment 6 (n4): expected a segment tag at the start of 'n4*Halle'"),
         ("GE*2*7~", "GE*3*7~", "GE", "segment 13 (GE): counts 3, there are 2"),
         ("GE*2*7~", "", "GS", "segment 2 (GS): has no GE before segment 13"),
         ("IEA*1*0", "IEA*2*0", "IEA", "segment 14 (IEA): counts 2, there are 1"),
-        ("IEA*1*0", "IEA*1*1", "IEA", "segment 14 (IEA): has the control number 100000007, ISA"),
-        ("GS*PO", "TA1*1~GS*PO", "TA1", "segment 2 (TA1): stands outside of a message"),
-        ("~GE*2", "~SE*1~GE*2", "SE*1", "segment 13 (SE): stands outside of a message"),
-        ("~IEA", "~GE*1~IEA", "GE*1", "segment 14 (GE): ends what never began"),
+        (
+            "IEA*1*0",
+            "IEA*1*1",
+            "IEA",
+            "segment 14 (IEA): the trailer's control number is 100000007, but ISA",
+        ),
+        ("GS*PO", "TA1*1~GS*PO", "TA1", "segment 2 (TA1): the segment is outside any message"),
+        ("~GE*2", "~SE*1~GE*2", "SE*1", "segment 13 (SE): the segment is outside any message"),
+        ("~IEA", "~GE*1~IEA", "GE*1", "segment 14 (GE): the trailer has no matching header"),
     ],
 )
 def test_what_does_not_fit_is_told_with_the_place_of_its_segment(
@@ -172,8 +182,8 @@ def test_control_numbers_and_counts_are_numbers() -> None:
 def test_a_message_outside_of_a_group_is_bad() -> None:
     content = re.sub("GS.*?~|GE.*?~", "", X12).replace("IEA*1", "IEA*2")
     assert told(content) == [
-        (place(content, "ST"), "segment 2 (ST): stands outside of GS"),
-        (place(content, "ST*850*0002"), "segment 8 (ST): stands outside of GS"),
+        (place(content, "ST"), "segment 2 (ST): the message is not inside a GS group"),
+        (place(content, "ST*850*0002"), "segment 8 (ST): the message is not inside a GS group"),
     ]
 
 
@@ -181,12 +191,14 @@ def test_a_message_outside_of_a_group_is_bad() -> None:
 def test_an_interchange_that_is_cut_off_is_unreadable_wherever_it_is(format_: str) -> None:
     content = {"x12": X12, "edifact": EDIFACT}[format_]
     for length in range(1, len(content)):
-        with pytest.raises(UnreadableInput, match=r"cut off|no interchange begins here"):
+        with pytest.raises(
+            UnreadableInput, match=r"truncated|expected the start of an interchange"
+        ):
             records(content[:length], format_)
     for nothing in ("", "\r\n ", "hello", content + "hello"):
         with pytest.raises(UnreadableInput, match=r"there is no interchange|no interchange begins"):
             records(nothing, format_)
-    with pytest.raises(UnreadableInput, match="the one before has no end"):
+    with pytest.raises(UnreadableInput, match="starts before the previous one has ended"):
         records(content[: content.rindex("IEA" if format_ == "x12" else "UNZ")] + content, format_)
 
 
@@ -251,18 +263,18 @@ def test_numbers_have_the_decimal_mark_that_is_declared_and_hold_no_delimiter() 
 @pytest.mark.parametrize(
     ("row", "place"),
     [
-        (3, "document 1: must have interchange, message and segments"),
-        ({"segments": []}, "interchange: must be the elements of ISA"),
+        (3, "document 1: must be a map with the keys interchange, message and segments"),
+        ({"segments": []}, "interchange: must be a map of the elements of the ISA segment"),
         (HEADERS, "segments: must be a list of segments"),
-        (HEADERS | {"segment": []}, "segment: no such part, there are group, interchange"),
+        (HEADERS | {"segment": []}, "segment: unknown key; valid keys are group, interchange"),
         (segments(3), r"segments\[0\]: must be a segment"),
-        (segments({"tag": "beg"}), r"segments\[0\].tag: must be the tag of a segment, is 'beg'"),
-        (segments({"tag": "BEG", "e0": "x"}), r"segments\[0\].e0: no such part: write e1, e2"),
+        (segments({"tag": "beg"}), r"segments\[0\].tag: must be a segment tag of 2 or 3 capital letters or digits, got 'beg'"),
+        (segments({"tag": "BEG", "e0": "x"}), r"segments\[0\].e0: unknown key; expected e1, e2"),
         (segments({"tag": "BEG", "e1": {"e1": ""}}), r"segments\[0\].e1.e1: no such part"),
         (segments({"tag": "BEG", "e1": "a~b"}), r"segments\[0\].e1.c1: holds the delimiter '~'"),
         (segments({"tag": "BEG", "e1": 0.1 + 0.2}), r"segments\[0\].e1.c1: .* more than 15 digits"),
         (segments() | {"message": {"tag": "GS"}}, "message.tag: must be ST"),
-        (segments() | {"group": {"e1": "PO"}}, "group.e6: must be the control number"),
+        (segments() | {"group": {"e1": "PO"}}, "group.e6: the control number is required"),
         (
             segments() | {"interchange": {"e5": "ZZ", "e7": "ZZ", "e9": "260301", "e12": "00501"}},
             r"interchange: without e10 \(time, .*\), e13 \(control number\), e15 \(P, or T for",
@@ -274,7 +286,7 @@ def test_numbers_have_the_decimal_mark_that_is_declared_and_hold_no_delimiter() 
         (
             segments({"tag": "BEG", "e1": ["a", "b"]})
             | {"interchange": HEADERS["interchange"] | {"e12": "00400"}},
-            r"segments\[0\].e1: repeats, which this version",
+            r"segments\[0\].e1: has several values, but this interchange version",
         ),
     ],
 )  # fmt: skip
@@ -285,21 +297,35 @@ def test_what_cannot_be_written_is_told_with_its_place(row: Any, place: str) -> 
 
 def test_a_control_number_is_used_once() -> None:
     again = segments() | {"message": {"e1": "850", "e2": "5"}}
-    with pytest.raises(StepError, match=r"message.e2: 5 is used twice"):
+    with pytest.raises(StepError, match=r"message.e2: the control number 5 is used more than once"):
         written([again, again])
     other = segments() | {"interchange": HEADERS["interchange"] | {"e6": "C"}}
-    with pytest.raises(StepError, match=r"interchange.e13: 000000007 is used twice"):
+    with pytest.raises(
+        StepError, match=r"interchange.e13: the control number 000000007 is used more than once"
+    ):
         written([segments(), other])
 
 
 @pytest.mark.parametrize(
     ("format_", "layout", "place"),
     [
-        ("x12", {"release": "?"}, "layout.release: unknown, there are element, component"),
-        ("x12", {"element": "A"}, "layout.element: must be a sign, no letter, digit or space"),
-        ("edifact", {"component": "+"}, "layout.component: + delimits something else already"),
-        ("edifact", {"segment": None}, "layout.segment: must be one character in quotes"),
-        ("edifact", {"below": {"LIN": []}}, "layout.below.LIN: must be a list of texts, is []"),
+        (
+            "x12",
+            {"release": "?"},
+            "layout.release: unknown setting; valid settings are element, component",
+        ),
+        (
+            "x12",
+            {"element": "A"},
+            ("layout.element: must be an ASCII character other than a letter, digit, space or tab"),
+        ),
+        ("edifact", {"component": "+"}, "layout.component: + is already used as another delimiter"),
+        ("edifact", {"segment": None}, "layout.segment: must be a single character in quotes"),
+        (
+            "edifact",
+            {"below": {"LIN": []}},
+            "layout.below.LIN: must be a non-empty list of strings, got []",
+        ),
     ],
 )
 def test_a_fault_in_the_layout_is_told(format_: str, layout: Any, place: str) -> None:

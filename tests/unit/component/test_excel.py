@@ -173,13 +173,19 @@ def test_a_sheet_and_where_its_table_begins_can_be_named() -> None:
 def test_a_cell_that_cannot_be_read_spoils_its_row_alone() -> None:
     book = a_book(["a", "b"], [1, "#DIV/0!"], [2, 3], [4, 5, "more"], [6, "=1+1"])
     assert bad(book) == [
-        ("Orders!B2", "holds the error #DIV/0!"),
-        ("Orders!C4", "stands outside of the columns"),
-        ("Orders!B5", "its formula was saved without a result, and is not computed here"),
+        ("Orders!B2", "the cell contains the Excel error #DIV/0!"),
+        ("Orders!C4", "the cell has a value but is beyond the last column"),
+        (
+            "Orders!B5",
+            (
+                "the cell's formula has no saved result, and formulas are not evaluated; "
+                "recalculate and save the file in Excel"
+            ),
+        ),
     ]
     assert [one.value for one in found(book) if isinstance(one, Record)] == [{"a": 2, "b": 3}]
     assert bad(a_book(["a"], ["x" * 11]), bytes_max=10) == [
-        ("Orders!A2", "its row is longer than 10 characters")
+        ("Orders!A2", "the row is longer than the limit of 10 characters")
     ]
 
 
@@ -203,10 +209,13 @@ def test_what_a_file_says_of_its_extent_does_not_cut_rows_off() -> None:
 @pytest.mark.parametrize(
     ("rows", "told"),
     [
-        ([], "must name each column once"),
-        ([["a", None, "b"]], "must name each column once"),
-        ([["a", "a"]], "must name each column once"),
-        ([["a", "#REF!"]], "the header in row 1 of Orders holds the error #REF!"),
+        ([], "every column needs a unique, non-empty name"),
+        ([["a", None, "b"]], "every column needs a unique, non-empty name"),
+        ([["a", "a"]], "every column needs a unique, non-empty name"),
+        (
+            [["a", "#REF!"]],
+            "invalid header in row 1 of sheet Orders: the cell contains the Excel error #REF!",
+        ),
     ],
 )
 def test_a_header_that_names_no_columns_makes_the_file_unreadable(rows: Any, told: str) -> None:
@@ -216,14 +225,16 @@ def test_a_header_that_names_no_columns_makes_the_file_unreadable(rows: Any, tol
 
 def test_a_header_must_be_that_of_the_layout() -> None:
     assert values(a_book(["b", "a"], [1, 2]), columns=["a", "b"]) == [{"b": 1, "a": 2}]
-    with pytest.raises(UnreadableInput, match="are not those of the layout: b, c"):
+    with pytest.raises(
+        UnreadableInput, match="does not match layout.columns; the sheet has these columns: b, c"
+    ):
         found(a_book(["b", "c"]), columns=["a", "b"])
 
 
 def test_a_file_that_unpacks_to_too_much_is_not_read(monkeypatch: pytest.MonkeyPatch) -> None:
     book = a_book(["a"], ["x" * 30_000])
     monkeypatch.setattr(excel_archive, "_UNPACKED_BYTES_MAX", 20_000)
-    with pytest.raises(UnreadableInput, match="unpacks to more than 20000 bytes"):
+    with pytest.raises(UnreadableInput, match="decompresses to more than the limit of 20000 bytes"):
         found(book)
     monkeypatch.undo()
     monkeypatch.setattr(decompression, "_JOINED_BYTES_MAX", 500)
@@ -239,7 +250,7 @@ def test_elements_that_would_fill_the_memory_are_not_read(monkeypatch: pytest.Mo
         with pytest.raises(UnreadableInput, match=r"sheet1\.xml: more than 2000 elements"):
             found(changed(book, SHEET, place, f"{'<x/>' * 2_000}{place}"))
     monkeypatch.setattr(excel_archive, "_TAGLESS_BYTES_MAX", 300_000)
-    with pytest.raises(UnreadableInput, match="300000 bytes without a tag"):
+    with pytest.raises(UnreadableInput, match="300000 bytes without an XML tag"):
         found(changed(book, SHEET, "<sheetData>", f"{' ' * 1_000_000}<sheetData>"))
 
 
@@ -256,7 +267,7 @@ def test_an_archive_that_lies_about_a_size_is_not_believed() -> None:
         )
     with zipfile.ZipFile(io.BytesIO(content)) as archive:
         assert archive.read(SHEET) == whole[:10], "who believes it notices nothing"
-    with pytest.raises(UnreadableInput, match="another size than the archive says"):
+    with pytest.raises(UnreadableInput, match="does not match the size that the archive declares"):
         found(content)
 
 
@@ -270,7 +281,11 @@ def test_rows_without_end_are_not_waited_for() -> None:
 @pytest.mark.parametrize(
     ("old", "new", "told"),
     [
-        ("<worksheet", "<!DOCTYPE a [<!ENTITY b 'c'>]><worksheet", "declares entities"),
+        (
+            "<worksheet",
+            "<!DOCTYPE a [<!ENTITY b 'c'>]><worksheet",
+            "entity declarations are not supported",
+        ),
         ("schemas.openxmlformats.org/spreadsheetml/2006/main", "purl.oclc.org/ooxml/x", "Strict"),
         ("</row>", "", "not Excel: mismatched tag"),
     ],
@@ -287,21 +302,22 @@ def test_a_node_without_the_library_says_what_to_install(
     book = a_book(["a"], [1])
     monkeypatch.setitem(sys.modules, name, None)
     with pytest.raises(
-        StepError, match=rf"{name} at this node: .* molecule-runtime\[excel\]"
+        StepError,
+        match=rf"{name} library, which is not installed on this node; install molecule-runtime\[excel\]",
     ) as raised:
         found(book) if name == "openpyxl" else written([{"a": 1}])
     assert raised.value.error_class is ErrorClass.PERMANENT
 
 
 def test_another_kind_of_file_is_told() -> None:
-    with pytest.raises(UnreadableInput, match=r"save it as an open \.xlsx"):
+    with pytest.raises(UnreadableInput, match=r"save the file as \.xlsx without a password"):
         found(b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1 old")
-    with pytest.raises(UnreadableInput, match="not Excel"):
+    with pytest.raises(UnreadableInput, match="invalid Excel file"):
         found(b"a;b\n")
     packed = io.BytesIO()
     with zipfile.ZipFile(packed, "w") as archive:
         archive.writestr("a.txt", "a")
-    with pytest.raises(UnreadableInput, match="not Excel"):
+    with pytest.raises(UnreadableInput, match="invalid Excel file"):
         found(packed.getvalue())
 
 
@@ -361,14 +377,14 @@ def test_equal_documents_give_equal_bytes() -> None:
         ("a\x00b", "", r"cannot hold '\\x00'"),
         ("a\rb", "", r"cannot hold '\\r'"),
         (0.1 + 0.2, "", "more than 15 digits: round it"),
-        ("12345678901234567890", "number", "more digits than a number of Excel"),
-        ("much", "number", "not a number"),
-        ("yes", "boolean", "neither true nor false"),
+        ("12345678901234567890", "number", "more digits than an Excel number can store"),
+        ("much", "number", "expected a number"),
+        ("yes", "boolean", "expected true or false"),
         ("soon", "date", "no date: 'soon'"),
-        (7, "date_time", "no date with time: 7"),
-        ("2026-03-01T10:00:00+01:00", "date_time", "neither zones nor microseconds"),
-        ("1899-12-31", "date", "no days before 1900"),
-        ([1], "", "cannot hold the field a"),
+        (7, "date_time", "expected a date and time, got 7"),
+        ("2026-03-01T10:00:00+01:00", "date_time", "cannot store time zones or microseconds"),
+        ("1899-12-31", "date", "cannot store dates before 1900"),
+        ([1], "", "cannot write the field a"),
     ],
 )
 def test_what_excel_would_change_is_a_data_error(value: Any, kind: str, told: str) -> None:
@@ -380,12 +396,15 @@ def test_what_excel_would_change_is_a_data_error(value: Any, kind: str, told: st
 @pytest.mark.parametrize(
     ("layout", "told"),
     [
-        ({"sheet": "a/b"}, "layout.sheet: no sheet of Excel can be called so"),
+        ({"sheet": "a/b"}, "layout.sheet: invalid Excel sheet name"),
         ({"sheet": "x" * 32}, "layout.sheet"),
-        ({"header": False}, "layout.columns: must name the columns"),
-        ({"columns": ["a"], "kinds": {"b": "date"}}, "layout.kinds.b: columns does not name it"),
+        ({"header": False}, "layout.columns: is required when `header` is false"),
+        (
+            {"columns": ["a"], "kinds": {"b": "date"}},
+            "layout.kinds.b: this column is not listed in layout.columns",
+        ),
         ({"kinds": {"a": "day"}}, "layout.kinds.a: must be one of text, number"),
-        ({"first_row": 0}, "layout.first_row: must be a whole number from 1"),
+        ({"first_row": 0}, "layout.first_row: must be an integer from 1"),
     ],
 )
 def test_a_fault_in_the_layout_is_told_with_its_place(layout: Any, told: str) -> None:

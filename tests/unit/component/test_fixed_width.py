@@ -58,8 +58,8 @@ def test_spaces_behind_the_last_column_are_nothing_and_all_else_is_bad() -> None
     content = LINE[:-1] + b"   \n" + LINE[:-1] + b" x\n" + LINE[:-3] + b"\n\n" + LINE
     assert found(content) == [
         VALUE,
-        (1, "2:17", "something stands behind the last column, which ends at 16"),
-        (2, "3:15", "14 characters, the columns need 16"),
+        (1, "2:17", "unexpected data after the last column, which ends at position 16"),
+        (2, "3:15", "the line has 14 characters, but the layout requires 16"),
         VALUE,
     ]
 
@@ -79,7 +79,7 @@ def test_a_code_at_the_beginning_tells_which_columns_a_line_has() -> None:
     assert found(content + b"X1\n", KINDS) == [
         {"kind": "H1", "day": "MON"},
         {"kind": "D1", "count": "12"},
-        (2, "3:1", "'X1' is the code of no record"),
+        (2, "3:1", "the record code 'X1' is not defined in layout.records"),
     ]
     assert written([{"kind": "H1", "day": "MON"}, {"kind": "D1", "count": 12}], KINDS) == content
 
@@ -87,9 +87,12 @@ def test_a_code_at_the_beginning_tells_which_columns_a_line_has() -> None:
 @pytest.mark.parametrize(
     ("content", "told"),
     [
-        (b"DE7  00012x0   3", (0, "1:6", "amount: not a number: '00012x0'")),
-        (b"DE7  0012.50   3", (0, "1:6", "amount: has a point, although decimals says that none")),
-        (b"DE7  0001250 1 3", (0, "1:13", "count: not a number: '1 3'")),
+        (b"DE7  00012x0   3", (0, "1:6", "amount: expected a number, got '00012x0'")),
+        (
+            b"DE7  0012.50   3",
+            (0, "1:6", "amount: expected digits without a decimal point because `decimals` is set"),
+        ),
+        (b"DE7  0001250 1 3", (0, "1:13", "count: expected a number, got '1 3'")),
         (b"D\xc3\xa9\xff 0001250   3", (0, "1:3", "not utf-8")),
         (b"x" * 1_001, (0, "1", "longer than 1000 bytes")),
     ],
@@ -110,16 +113,16 @@ def test_widths_count_characters_and_a_nul_is_one() -> None:
 @pytest.mark.parametrize(
     ("value", "told"),
     [
-        ({"account": "DE7777"}, "account: 6 characters, there is room for 5"),
-        ({"account": "a\nb"}, "account: a text with a line end"),
-        ({"account": ["a"]}, "account: not a number"),
-        ({"acount": "a"}, "acount: the layout has no such column"),
+        ({"account": "DE7777"}, "account: the value has 6 characters, but the column width is 5"),
+        ({"account": "a\nb"}, "account: a fixed-width value cannot contain a line break"),
+        ({"account": ["a"]}, "account: expected a number"),
+        ({"acount": "a"}, "acount: this field is not a column in the layout"),
         ({"amount": "12.505"}, "amount: 12.505 has more than 2 decimals"),
         ({"amount": 0.1 + 0.2}, "amount: 0.30000000000000004 has more than 15 digits"),
-        ({"amount": True}, "amount: not a number"),
-        ({"amount": "12,50"}, "amount: not a number: '12,50'"),
-        ({"amount": 100_000}, "amount: 8 characters, there is room for 7"),
-        (3, "format fixed_width needs documents with fields"),
+        ({"amount": True}, "amount: expected a number"),
+        ({"amount": "12,50"}, "amount: expected a number, got '12,50'"),
+        ({"amount": 100_000}, "amount: the value has 8 characters, but the column width is 7"),
+        (3, "format fixed_width requires each document to be an object"),
     ],
 )
 def test_what_has_no_room_is_an_error_of_the_document(value: Any, told: str) -> None:

@@ -103,7 +103,7 @@ def test_a_header_that_names_no_columns_makes_all_unreadable(content: bytes) -> 
 
 
 def test_a_file_whose_lines_end_with_cr_alone_is_not_taken_for_an_empty_one() -> None:
-    with pytest.raises(UnreadableInput, match="CR alone"):
+    with pytest.raises(UnreadableInput, match="CR-only"):
         list(read([b"a,b\r1,2\r3,4\r"], CSV))
     assert good(b'a,"b\r(c)"\r\n1,2\r\n') == [{"a": "1", "b\r(c)": "2"}]
 
@@ -140,13 +140,13 @@ def test_a_packed_bomb_is_read_in_bounded_pieces() -> None:
 
 @pytest.mark.parametrize("cut", [1, 8, 20])
 def test_a_gzip_stream_that_ends_early_is_told(cut: int) -> None:
-    with pytest.raises(UnreadableInput, match="ends too early"):
+    with pytest.raises(UnreadableInput, match="is truncated"):
         list(decompress_gzip([gzip.compress(b"hello" * 100)[:-cut]]))
 
 
 def test_nothing_is_no_gzip() -> None:
     for chunks in ([], [b""]):
-        with pytest.raises(UnreadableInput, match="not gzip"):
+        with pytest.raises(UnreadableInput, match="invalid gzip data"):
             list(decompress_gzip(chunks))
 
 

@@ -97,9 +97,9 @@ def test_a_prefix_may_hold_a_blank(written: str) -> None:
 def test_well_known_senders_are_known(signature: Signature, came: RawRequest, key: bytes) -> None:
     now_ms = int(came.headers.get("webhook-timestamp", "1531420618")) * 1000
     check(signature, came, b"the new key", key, now_ms=now_ms)
-    with pytest.raises(Unauthenticated, match="not made with this key"):
+    with pytest.raises(Unauthenticated, match="does not match this request"):
         check(signature, RawRequest(came.headers, came.body + b" "), key, now_ms=now_ms)
-    with pytest.raises(Unauthenticated, match="not made with this key"):
+    with pytest.raises(Unauthenticated, match="does not match this request"):
         check(signature, came, key + b"!", now_ms=now_ms)
 
 
@@ -110,13 +110,13 @@ def test_what_was_signed_a_moment_ago_is_taken(at: str) -> None:
 
 @pytest.mark.parametrize("at", ["1531420317", "1531420919", "", "soon", "9" * 400, "-1"])
 def test_what_was_signed_long_ago_or_will_be_is_refused(at: str) -> None:
-    with pytest.raises(Unauthenticated, match="too far from now"):
+    with pytest.raises(Unauthenticated, match="too far from the current time"):
         check(STAMPED, signed(at=at), b"key")
 
 
 def test_nobody_can_write_a_new_time_on_an_old_signature() -> None:
     old = signed(at="1531000000")
-    with pytest.raises(Unauthenticated, match="not made with this key"):
+    with pytest.raises(Unauthenticated, match="does not match this request"):
         check(STAMPED, RawRequest({**old.headers, "x-at": "1531420618"}, old.body), b"key")
 
 
@@ -145,9 +145,9 @@ def test_without_a_key_nobody_is_let_in() -> None:
     [
         ({"header": ""}, "signature is missing"),
         ({"header": "x y"}, "signature: must be the name"),
-        ({"signed": "{x-at}"}, "must hold {body}"),
+        ({"signed": "{x-at}"}, "must contain {body}"),
         ({"signed": "{body}{body}"}, "once"),
-        ({"signed": "{body}", "timestamp": "x-at"}, "must hold {x-at}"),
+        ({"signed": "{body}", "timestamp": "x-at"}, "must contain {x-at}"),
         ({"signed": "{body}{a b}"}, "name of a header"),
         ({"written": "octal"}, "written"),
         ({"algorithm": "md5"}, "algorithm"),

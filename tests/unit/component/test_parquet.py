@@ -90,7 +90,10 @@ def test_values_of_other_programs_arrive_whole() -> None:
 def test_a_cell_that_no_document_can_hold_spoils_its_row_alone() -> None:
     records = found(of_query("SELECT unnest([1, 'inf'::DOUBLE, 3]) AS x"))
     assert [type(one) for one in records] == [Record, BadRecord, Record]
-    assert (records[1].place, records[1].reason) == ("2", "x is inf, which no document can hold")
+    assert (records[1].place, records[1].reason) == (
+        "2",
+        "column x contains inf, which a document cannot represent",
+    )
     (long,) = found(of_query("SELECT repeat('x', 101) AS x"), record_bytes_max=100)
     assert long.reason == "longer than 100 characters"
 
@@ -106,7 +109,7 @@ def test_many_rows_in_few_bytes_come_one_by_one() -> None:
 def test_damage_is_told() -> None:
     content = written([{"a": 1}])
     for wrong in (b"", b"a;b\n", content[:-9], content[:20] + content[30:]):
-        with pytest.raises(UnreadableInput, match="not Parquet: ") as raised:
+        with pytest.raises(UnreadableInput, match="cannot read the Parquet file: ") as raised:
             found(wrong)
         assert "SELECT" not in str(raised.value)
     with pytest.raises(UnreadableInput, match="no document can hold x of type INTERVAL"):
@@ -134,9 +137,9 @@ def test_it_reaches_no_other_file() -> None:
     [
         ([{"a": "12.345"}], {"a": "DECIMAL(9,2)"}, "columns.a: .* is no DECIMAL"),
         ([{"a": "soon"}], {"a": "DATE"}, "format parquet: "),
-        ([7], {}, "needs documents with fields"),
-        ([{}], {}, "needs a column"),
-        ([{"a": 2**70}], {}, "must say what a is: its numbers are beyond 2\\^63"),
+        ([7], {}, "requires each document to be an object"),
+        ([{}], {}, "requires at least one column"),
+        ([{"a": 2**70}], {}, "a has integers beyond 2\\^63; declare its type in layout.columns"),
     ],
 )
 def test_what_does_not_fit_is_a_data_error(rows: Any, columns: Any, told: str) -> None:
@@ -148,5 +151,7 @@ def test_what_does_not_fit_is_a_data_error(rows: Any, columns: Any, told: str) -
 def test_a_type_that_nobody_knows_or_that_would_be_rounded_is_refused() -> None:
     with pytest.raises(InvalidConfig, match=r"layout.columns.a: .* write DECIMAL\(38,0\)"):
         read_layout("parquet", {"columns": {"a": "HUGEINT"}})
-    with pytest.raises(InvalidConfig, match=r"layout.columns.a: MONEY is no type such as DECIMAL"):
+    with pytest.raises(
+        InvalidConfig, match=r"layout.columns.a: MONEY is not a supported column type; .* DECIMAL"
+    ):
         read_layout("parquet", {"columns": {"a": "MONEY"}})

@@ -66,7 +66,7 @@ def test_installed_extensions_are_found_by_entry_point(monkeypatch: pytest.Monke
 def test_an_extension_that_cannot_be_loaded_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
     point = EntryPoint("crm", "crm_of_ours.gone", registries.ENTRY_POINT_GROUP)
     monkeypatch.setattr(registries, "entry_points", lambda group: [point] if group else [])
-    told = r"the extension crm \(crm_of_ours.gone\) cannot be loaded: ModuleNotFoundError"
+    told = r"cannot load the extension crm \(crm_of_ours.gone\): ModuleNotFoundError"
     with pytest.raises(InvalidConfig, match=told):
         discover(())
 
@@ -86,7 +86,7 @@ def test_a_class_without_a_part_of_its_kind_is_refused_by_the_name_of_the_part()
 
     registry = Registry()
     registry.add(Find)
-    told = r"crm.find is not a whole operation: its class .*Find lacks default_output"
+    told = r"crm.find does not implement the operation interface: its class .*Find lacks default_output"
     with pytest.raises(InvalidConfig, match=told):
         registry.step("crm.find").make()
 
@@ -175,8 +175,8 @@ def test_a_component_that_asks_for_what_its_spec_lacks_stops_the_process() -> No
     config = Config({"name": "x", "empty": None})
     with pytest.raises(BrokenInvariant, match="lacks"):
         config.text("other")
-    with pytest.raises(BrokenInvariant, match="another kind"):
+    with pytest.raises(BrokenInvariant, match="a different kind"):
         config.integer("name")
-    with pytest.raises(BrokenInvariant, match="not declared optional"):
+    with pytest.raises(BrokenInvariant, match="an omitted field as if it were required"):
         config.text("empty")
     assert config.optional_text("empty") is None

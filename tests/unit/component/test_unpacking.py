@@ -71,7 +71,7 @@ def test_what_ends_too_early_is_unreadable(streamed: bool) -> None:
     ):
         end = packed.index(b"PK\1\2") + 4 if compression == "zip" else len(packed)
         for length in range(end):
-            with pytest.raises(UnreadableInput, match=r"too early|there is nothing in it"):
+            with pytest.raises(UnreadableInput, match=r"is truncated|is empty"):
                 plain(packed[:length], compression)
 
 
@@ -82,13 +82,19 @@ def changed(packed: bytes, at: int, to: int) -> bytes:
 @pytest.mark.parametrize(
     ("packed", "reason"),
     [
-        (zipped(b"a", b"b"), "must hold one file"),
-        (zipped(b"a", b"b", streamed=True), "must hold one file"),
-        (zipped(), "not zip, or there is nothing in it"),
-        (b"hello" * 20, "not zip, or there is nothing in it"),
-        (changed(zipped(b"a"), 6, 1), "is encrypted"),
-        (zipped(b"a", method=zipfile.ZIP_LZMA), "in a way that is not read: method 14"),
-        (changed(zipped(b"a", method=zipfile.ZIP_STORED), 6, 8), "not read: method 0"),
+        (zipped(b"a", b"b"), "must contain exactly one file"),
+        (zipped(b"a", b"b", streamed=True), "must contain exactly one file"),
+        (zipped(), "not a zip archive, or the archive is empty"),
+        (b"hello" * 20, "not a zip archive, or the archive is empty"),
+        (changed(zipped(b"a"), 6, 1), "encrypted zip archives are not supported"),
+        (
+            zipped(b"a", method=zipfile.ZIP_LZMA),
+            "unsupported compression method or variant .method 14",
+        ),
+        (
+            changed(zipped(b"a", method=zipfile.ZIP_STORED), 6, 8),
+            "unsupported compression method or variant .method 0",
+        ),
         (changed(zipped(b"abc", method=zipfile.ZIP_STORED), 36, 0), "damaged"),
     ],
 )
@@ -105,5 +111,5 @@ def test_a_packed_bomb_is_read_in_bounded_pieces() -> None:
 
 
 def test_what_is_not_bzip2_is_told() -> None:
-    with pytest.raises(UnreadableInput, match="not bzip2"):
+    with pytest.raises(UnreadableInput, match="invalid bzip2 data"):
         plain(b"hello", "bzip2")

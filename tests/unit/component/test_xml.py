@@ -64,7 +64,9 @@ def test_a_record_is_named_by_its_path_or_wherever_it_stands() -> None:
     assert values(ORDERS, {"record": "orders/order/who"}) == [{"_": "Ann"}, {}]
     assert values(ORDERS, {"record": "orders/who"}) == []
     assert values(b"<a><a/></a>", {"record": "a"}) == [{"a": {}}]
-    with pytest.raises(UnreadableInput, match="its root is orders, the layout says all"):
+    with pytest.raises(
+        UnreadableInput, match="the root element is orders, but layout.record expects all"
+    ):
         values(ORDERS, {"record": "all/order"})
 
 
@@ -78,11 +80,14 @@ def test_names_have_the_prefixes_of_the_layout_and_never_those_of_the_file() -> 
 @pytest.mark.parametrize(
     ("inner", "reason"),
     [
-        (b"<b>some <i>bold</i> text</b>", "b: text between elements: 'some  text'"),
-        (b'<b/><q:b xmlns:q="urn:q"/>', "b is the name of two namespaces here"),
-        (b'<b x="1" q:x="2" xmlns:q="urn:q"/>', "_x is the name of two namespaces here"),
-        (b"<_b/>", "_b: the name of an element begins with _"),
-        (b"<b>" * 100 + b"</b>" * 100, "elements nested deeper than 100"),
+        (
+            b"<b>some <i>bold</i> text</b>",
+            "b: mixed content (text between child elements) is not supported: 'some  text'",
+        ),
+        (b'<b/><q:b xmlns:q="urn:q"/>', "the name b is used in two namespaces"),
+        (b'<b x="1" q:x="2" xmlns:q="urn:q"/>', "the name _x is used in two namespaces"),
+        (b"<_b/>", "_b: element names cannot start with _"),
+        (b"<b>" * 100 + b"</b>" * 100, "elements are nested more than 100 levels deep"),
         (b"<b>%b</b>" % (b"x" * 5_000), "longer than 5000 bytes"),
     ],
 )
@@ -122,21 +127,21 @@ def bomb(inner: bytes) -> bytes:
     [
         (bomb(b"<a>&a9;</a>"), "amplification|declares entities"),
         (bomb(b'<a x="&a9;"/>'), "amplification|declares entities"),
-        (b'<!DOCTYPE a [<!ENTITY e "x">]><a b="&e;"/>', "declares entities"),
-        (b'<!DOCTYPE a [<!ENTITY e SYSTEM "file:///etc/group">]><a>&e;</a>', "declares entities"),
-        (b'<!DOCTYPE a [<!ENTITY % e SYSTEM "file:///etc/group"> %e;]><a/>', "declares entities"),
-        (b'<!DOCTYPE a SYSTEM "a.dtd"><a>1&nbsp;2</a>', "refers to what it does not declare"),
-        (b'<!DOCTYPE a SYSTEM "a.dtd"><a b="1&nbsp;2"/>', "refers to what it does not declare"),
+        (b'<!DOCTYPE a [<!ENTITY e "x">]><a b="&e;"/>', "declares XML entities"),
+        (b'<!DOCTYPE a [<!ENTITY e SYSTEM "file:///etc/group">]><a>&e;</a>', "declares XML entities"),
+        (b'<!DOCTYPE a [<!ENTITY % e SYSTEM "file:///etc/group"> %e;]><a/>', "declares XML entities"),
+        (b'<!DOCTYPE a SYSTEM "a.dtd"><a>1&nbsp;2</a>', "an entity is not declared"),
+        (b'<!DOCTYPE a SYSTEM "a.dtd"><a b="1&nbsp;2"/>', "an entity is not declared"),
         (b"<a>&nbsp;</a>", "not XML: line 1: Entity 'nbsp' not defined"),
-        (b"<q:a/>", "a prefix has no namespace"),
+        (b"<q:a/>", "a namespace prefix is not declared"),
         (b"<a>" * 100_000, "not XML: line 1: Excessive depth"),
-        (b"<a>\0</a>", "not XML"),
+        (b"<a>\0</a>", "invalid XML"),
         (b"<a/><a/>", "not XML: line 1: Extra content"),
         (b"", "not XML: no element found"),
-        (b" \n", "not XML"),
+        (b" \n", "invalid XML"),
         (b"hello", "not XML: line 1: Start tag expected"),
         (b"<a>K\xf6ln</a>", "not XML: line 1: Invalid bytes"),
-        (b"<?xml version='1.0' encoding='utf-16'?><a/>", "not XML"),
+        (b"<?xml version='1.0' encoding='utf-16'?><a/>", "invalid XML"),
         (b"<?xml version='1.0' encoding='none'?><a/>", "not XML: line 1: Unsupported encoding"),
     ],
 )  # fmt: skip
@@ -241,15 +246,18 @@ def test_namespaces_are_written_as_declared() -> None:
 @pytest.mark.parametrize(
     ("rows", "reason"),
     [
-        ([{}, {}], "2 documents need an element around them: write record: ALL/a"),
+        (
+            [{}, {}],
+            "2 documents need an enclosing root element; use a path such as `record: ROOT/a`",
+        ),
         ({"b c": 1}, "Invalid tag name 'b c'"),
-        ({"q:b": 1}, "layout.namespaces does not name the prefix q"),
+        ({"q:b": 1}, "the prefix q is not declared in layout.namespaces"),
         ({"b": "\0"}, "XML compatible"),
         ({"b": 0.1 + 0.2}, "b: 0.30000000000000004 has more than 15 digits"),
-        ({"_b": ["x"]}, "a._b: not a number"),
-        ({"b": {"_": "x", "c": "y"}}, "b: has a text and elements"),
+        ({"_b": ["x"]}, "a._b: expected a number"),
+        ({"b": {"_": "x", "c": "y"}}, "b: an element cannot have both text and child elements"),
         ({"é": 1}, "can't encode character"),
-        ({"c": 1, "d": 2}, "a.d: layout.order.a does not name it"),
+        ({"c": 1, "d": 2}, "a.d: this element is not listed in layout.order.a"),
     ],
 )
 def test_what_cannot_be_written_is_an_error_of_the_document(rows: Any, reason: str) -> None:
@@ -260,12 +268,27 @@ def test_what_cannot_be_written_is_an_error_of_the_document(rows: Any, reason: s
 @pytest.mark.parametrize(
     ("layout", "place"),
     [
-        (None, "layout is missing: xml needs the name of its record element"),
-        ({}, "layout.record: must be a text, is nothing"),
-        ({"record": "/orders"}, "layout.record: must be a name, or a path from the root"),
-        ({"record": "a", "lists": "b"}, "layout.lists: must be a list of texts, is 'b'"),
-        ({"record": "a", "order": {"b": 1}}, "layout.order.b: must be a list of texts, is 1"),
-        ({"record": "a", "namespaces": {"b": 1}}, "layout.namespaces.b: must be a text, is 1"),
+        (
+            None,
+            (
+                "layout is missing: format xml requires layout.record, the name of the record "
+                "element"
+            ),
+        ),
+        ({}, "layout.record: must be a non-empty string, got nothing"),
+        ({"record": "/orders"}, "layout.record: must be an element name, or a path from the root"),
+        (
+            {"record": "a", "lists": "b"},
+            "layout.lists: must be a non-empty list of strings, got 'b'",
+        ),
+        (
+            {"record": "a", "order": {"b": 1}},
+            "layout.order.b: must be a non-empty list of strings, got 1",
+        ),
+        (
+            {"record": "a", "namespaces": {"b": 1}},
+            "layout.namespaces.b: must be a non-empty string, got 1",
+        ),
     ],
 )
 def test_a_fault_in_the_layout_is_told(layout: Any, place: str) -> None:

@@ -39,7 +39,7 @@ def told(connector: str, step: str, settings: str, options: str = "{}") -> list[
     ],
 )
 def test_postgresql_that_takes_whoever_answers(settings: str, *, is_told: bool) -> None:
-    assert ["takes whoever answers" in one for one in told("sql", SQL, settings)] == [
+    assert ["does not verify the database server" in one for one in told("sql", SQL, settings)] == [
         True
     ] * is_told
 
@@ -64,7 +64,7 @@ def test_a_credential_that_leaves_in_clear_text(settings: str, *, is_told: bool)
 def test_a_credential_that_no_request_carries() -> None:
     settings = "{base_url: 'https://crm.example.com', credential: crm-token}"
     (found,) = told("http", HTTP, settings)
-    assert "is not sent" in found
+    assert "is never sent" in found
     assert told("http", HTTP, settings, "{auth: {type: bearer}}") == []
 
 

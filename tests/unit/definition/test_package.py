@@ -90,16 +90,16 @@ def test_faults_of_all_files_are_found_at_once() -> None:
     assert built.environment_settings == b""
     text = "\n".join(told(built.findings))
     for what in (
-        "addresses belong into environments/",
+        "an address cannot be set in a connection file",
         "unknown field poool (did you mean pool?)",
         "breaker: failures is missing",
         "environments/dev.yaml:6:1 require: require comes later",
-        "is outbox, the file is called inbox",
-        "there is no connector fil (did you mean file?)",
-        "tables/airlines.csv:2:1 1 fields, the first line has 2",
+        "the name outbox does not match the file name inbox",
+        "unknown connector fil (did you mean file?)",
+        "tables/airlines.csv:2:1 the row has 1 fields, but the header has 2",
         "tables/airlines.csv:4:1 carrier: the key 'AA' stands twice",
-        "tables/airlines.csv:5:1 carrier: the key is empty",
-        "the process has no name",
+        "tables/airlines.csv:5:1 carrier: the key in the first column is empty",
+        "the process name is missing",
         "steps is missing",
     ):
         assert what in text
@@ -110,11 +110,14 @@ def test_faults_of_all_files_are_found_at_once() -> None:
     [
         ("{}", "base_url is missing"),
         ("{base_url: 'ftp://x'}", "base_url: must be http"),
-        ("{base_url: 'http://user:pw@x'}", "without secrets"),
-        ("{base_url: 'http://x', credential: Hunter2}", "must refer to a secret, not be one"),
+        ("{base_url: 'http://user:pw@x'}", "without credentials"),
+        (
+            "{base_url: 'http://x', credential: Hunter2}",
+            "must be a reference to a secret, not the secret itself",
+        ),
         ("{base_url: 'http://x', pol: 1}", "unknown field pol"),
         ("{base_url: 'http://x', auth: {type: digest}}", "auth.type: must be one of"),
-        ("{base_url: 'http://x', auth: {type: bearer}}", "needs a credential"),
+        ("{base_url: 'http://x', auth: {type: bearer}}", "requires a credential"),
         ('{base_url: "http://x", headers: {"a b": c}}', "is no header"),
     ],
 )
@@ -131,14 +134,14 @@ def test_missing_files_are_told() -> None:
     assert "add connections/inbox.yaml" not in str(build(FILES, "dev", REGISTRY).findings)
     missing = with_files(connections__inbox=None, tables__airlines=None)
     text = "\n".join(told(missing.findings))
-    assert "there is no connection inbox" in text
-    assert "there is no table airlines (add tables/airlines.csv)" in text
-    assert "there is no process" in str(with_files(processes__late_flights=None).findings[0])
+    assert "unknown connection inbox" in text
+    assert "unknown table airlines (add tables/airlines.csv)" in text
+    assert "there are no process files" in str(with_files(processes__late_flights=None).findings[0])
 
 
 def test_one_process_in_two_files_is_refused() -> None:
     twice = with_files(processes__copy=FILES["processes/late-flights.yaml"])
-    assert "late-flights stands in two files" in str(twice.findings[0])
+    assert "late-flights is also defined in another file" in str(twice.findings[0])
 
 
 def test_connections_and_tables_may_stand_in_folders_and_travel_with_the_version() -> None:
@@ -161,12 +164,12 @@ def test_a_name_that_two_files_have_is_refused() -> None:
     files["tables/team/airlines.csv"] = files["tables/airlines.csv"]
     assert told(build(files, "dev", REGISTRY).findings) == [
         (
-            "connections/team/inbox.yaml:1:1 inbox stands in connections/inbox.yaml too "
-            "(each needs a name of its own)"
+            "connections/team/inbox.yaml:1:1 inbox is also defined in "
+            "connections/inbox.yaml (rename one of the files)"
         ),
         (
-            "tables/team/airlines.csv:1:1 airlines stands in tables/airlines.csv too "
-            "(each needs a name of its own)"
+            "tables/team/airlines.csv:1:1 airlines is also defined in "
+            "tables/airlines.csv (rename one of the files)"
         ),
     ]
 
@@ -186,12 +189,12 @@ def test_every_table_that_a_step_names_in_a_list_travels_with_the_version() -> N
     assert sorted(opened.tables) == ["one", "two"]
     del files["tables/two.csv"]
     (finding,) = told(build(files, "dev", REGISTRY).findings)
-    assert "steps[0].tables[1]: there is no table two" in finding
+    assert "steps[0].tables[1]: unknown table two" in finding
 
 
 def test_a_table_that_is_not_utf_8_is_told_with_its_line() -> None:
     built = with_files(tables__airlines=FILES["tables/airlines.csv"] + b"X,\xff\n")
-    assert [f.what for f in built.findings] == ["not UTF-8"]
+    assert [f.what for f in built.findings] == ["the file is not valid UTF-8"]
 
 
 def test_only_a_line_end_ends_a_row_of_a_table() -> None:
@@ -225,7 +228,9 @@ def test_bytes_that_are_no_package_are_damaged_data(garbage: bytes) -> None:
 def test_a_door_refuses_a_document_without_the_key() -> None:
     built = build(FILES, "dev", REGISTRY)
     door = open_package(built.versions[0].package, built.environment_settings, REGISTRY).door
-    with pytest.raises(StepError, match=r"options\.concurrency\.by: tailnum must give a text") as e:
+    with pytest.raises(
+        StepError, match=r"options\.concurrency\.by: tailnum must return a text"
+    ) as e:
         door.stamp([Document(DocumentId("0"), {"flight": "1", "carrier": "UA"})], now_ms=0)
     assert e.value.error_class is ErrorClass.DATA
 
@@ -235,11 +240,17 @@ def test_a_door_refuses_a_document_without_the_key() -> None:
     [
         (
             Limits(concurrency_key_length_max=5),
-            "options.concurrency.by gives 6 characters, over the limit concurrency_key_length_max",
+            (
+                "options.concurrency.by returned 6 characters, which exceeds the limit of 5 "
+                "(concurrency_key_length_max)"
+            ),
         ),
         (
             Limits(track_value_length_max=1),
-            "options.track.flight gives 3 characters, over the limit track_value_length_max",
+            (
+                "options.track.flight returned 3 characters, which exceeds the limit of 2 "
+                "(track_value_length_max)"
+            ),
         ),
     ],
 )
@@ -257,7 +268,7 @@ def test_a_trigger_switched_off_or_not_named_is_off() -> None:
     off = an_environment() + b"triggers: {late-flights: off}\n"
     assert not with_files(environments__dev=off).versions[0].trigger_on
     unknown = an_environment() + b"triggers: {late-flihgts: on}\n"
-    assert "there is no process late-flihgts" in str(with_files(environments__dev=unknown).findings)
+    assert "unknown process late-flihgts" in str(with_files(environments__dev=unknown).findings)
 
 
 @pytest.mark.parametrize(("process", "doubts"), [("late-flights", 0), ("late-fligths", 1)])
@@ -266,5 +277,5 @@ def test_who_hears_a_process_that_is_not_here_is_warned(process: str, doubts: in
     built = with_files(processes__tell=f"molecule: 1\nprocess: tell\n{text}".encode())
     assert built.findings == ()
     assert [one.what for one in built.warnings] == [
-        f"no process {process} here has executions of its own"
+        f"this repository has no process {process} that runs its own executions"
     ] * doubts

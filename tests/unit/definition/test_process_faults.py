@@ -77,51 +77,57 @@ def test_all_faults_of_a_process_are_found_at_once_with_place_and_hint() -> None
         ("  - {id: a, type: map}", "to is missing"),
         ("  - {id: a, type: decision, if: x}", "then is missing"),
         ("  - {id: a, type: log, message: 1, to: {x: y}}", "unknown field to"),
-        ("  - {id: A b, type: stop}", "'A b' is no id"),
-        ("  - just text", "must be a map of fields"),
+        ("  - {id: A b, type: stop}", "'A b' is not a valid step ID"),
+        ("  - just text", "must be a map"),
         ("  - {id: a, type: filter, if: [x]}", "must be an expression"),
-        ("  - {id: a, type: filter, if: '$foo = 1'}", "nothing is called $foo"),
-        ("  - {id: a, type: filter, if: '$eval(x)'}", "$eval is refused"),
+        ("  - {id: a, type: filter, if: '$foo = 1'}", "unknown variable or function $foo"),
+        ("  - {id: a, type: filter, if: '$eval(x)'}", "$eval is not allowed"),
         ("  - {id: a, type: map, to: {x: y}, merge: perhaps}", "must be true or false"),
         ("  - {id: a, type: map, to: {x: y}, on_error: shrug}", "must be one of fail_document"),
         ("  - {id: a, type: map, to: {x: y}, output: sideways}", "must be one of replace, keep"),
         ("  - {id: a, type: map, to: {x: y}, output: {info: x}}", "unknown field info"),
-        ("  - {id: a, type: map, to: {x: y}, undo: []}", "undo must know whether"),
-        ("  - {id: a, type: map, to: {x: y}, effect: once}", "belongs to operations"),
-        ("  - {id: a, type: set, set: {trigger: x}}", "trigger is what the trigger said"),
-        ("  - {id: a, type: raise, code: 'no good'}", "must be letters"),
+        ("  - {id: a, type: map, to: {x: y}, undo: []}", "undo requires effect once"),
+        (
+            "  - {id: a, type: map, to: {x: y}, effect: once}",
+            "is only allowed on connector operations",
+        ),
+        ("  - {id: a, type: set, set: {trigger: x}}", "trigger is reserved for the trigger"),
+        ("  - {id: a, type: raise, code: 'no good'}", "must start with a letter"),
         ("  - {id: a, type: try, body: [{id: b, type: stop}]}", "needs catch or finally"),
         ("  - {id: a, type: foreach, size: 0, steps: [{id: b, type: stop}]}", "must be from 1"),
-        ("  - {id: a, type: foreach, steps: []}", "has no steps"),
+        ("  - {id: a, type: foreach, steps: []}", "must contain at least one step"),
         ("  - {id: a, type: http.request}", "connection is missing"),
-        ("  - {id: a, type: http.request, connection: warehouse}", "warehouse is of connector sql"),
-        ("  - {id: a, type: http.request, connection: desk, path: x}", "path: must begin with /"),
-        ("  - {id: a, type: file.read, connection: inbox, path: '${'}", "never closed"),
+        (
+            "  - {id: a, type: http.request, connection: warehouse}",
+            "warehouse uses the sql connector",
+        ),
+        ("  - {id: a, type: http.request, connection: desk, path: x}", "path: must start with /"),
+        ("  - {id: a, type: file.read, connection: inbox, path: '${'}", "has no closing }"),
         (
             "  - {id: a, type: sql.query, connection: warehouse, statement: 'SELECT :x'}",
             ":x has no value",
         ),
         (
             "  - {id: a, type: sql.query, connection: warehouse, statement: 'SELECT ${x}'}",
-            "is not replaced here",
+            "does not support ${...} interpolation",
         ),
         (
             "  - {id: a, type: sql.upsert, connection: warehouse, table: 'a;b', match: [x]}",
-            "is no name of a table",
+            "is not a valid table or column name",
         ),
         (
             (
                 "  - {id: a, type: http.request, connection: desk, method: POST, "
                 "retry: {max: 1, errors: [transient.unknown]}}"
             ),
-            "must not be retried on transient.unknown",
+            "cannot be retried on transient.unknown",
         ),
         (
             (
                 "  - {id: a, type: http.request, connection: desk, method: POST, "
                 "target_honours_key: true}"
             ),
-            "needs effect_key",
+            "requires `effect_key`",
         ),
         (
             (
@@ -129,19 +135,22 @@ def test_all_faults_of_a_process_are_found_at_once_with_place_and_hint() -> None
                 "    verify: {steps: [{id: b, type: http.request, connection: desk, method: POST}], "
                 "done_if: 'true'}"
             ),
-            "a step of verify must only ask",
+            "steps inside `verify` must be read-only",
         ),
         (
             (
                 "  - id: a\n    type: http.request\n    connection: desk\n    method: POST\n"
                 "    verify: {steps: [{id: b, type: wait, for: 1h}], done_if: 'true'}"
             ),
-            "a step of verify must only ask; wait waits",
+            "steps inside `verify` cannot wait, but wait does",
         ),
-        ("  - {id: a, type: map, to: {n: n}, timeout: 5s}", "timeout belongs to operations"),
+        (
+            "  - {id: a, type: map, to: {n: n}, timeout: 5s}",
+            "timeout is only allowed on connector operations",
+        ),
         ("  - {id: a, type: wait}", "wait needs either for or until"),
         ("  - {id: a, type: wait, for: 1h, until: due}", "wait needs either for or until"),
-        ("  - {id: a, type: await, signal: 'a b'}", "is no name"),
+        ("  - {id: a, type: await, signal: 'a b'}", "is not a valid signal name"),
         (
             "  - {id: a, type: http.request, connection: desk, method: POST, verify: {stps: []}}",
             "done_if is missing",
@@ -159,29 +168,29 @@ def test_a_fault_is_told(steps: str, what: str) -> None:
     [
         ("{concurrency: {limit: 2}}", "by is missing"),
         ("{priority: 10}", "must be from 0 to 9"),
-        ("{crash_budget: many}", "must be a whole number"),
+        ("{crash_budget: many}", "must be an integer"),
         ("{hold_for: 5m}", "has no effect without failover: hold"),
-        ("{failover: hold, hold_for: 0s}", "must be longer than nothing"),
+        ("{failover: hold, hold_for: 0s}", "must be greater than 0"),
         ("{isolation: thread}", "must be one of shared, process"),
-        ("{on_dead_letter: hold_key}", "hold_key needs a key to hold"),
+        ("{on_dead_letter: hold_key}", "hold_key requires a concurrency key"),
         ("{overlap: sometimes}", "must be one of allow, queue, skip, replace"),
-        ("{overlap: allow, concurrency: {by: flight}}", "contradicts options.concurrency"),
+        ("{overlap: allow, concurrency: {by: flight}}", "cannot be used with options.concurrency"),
         ("{concurrency: {by: flight, on_park: run}}", "must be one of block, pass"),
         ("{placement: {spread: rack}}", "must be one of node, zone"),
-        ("{placement: {zone: [a]}}", "must be a text"),
+        ("{placement: {zone: [a]}}", "must be a string"),
         ("{share: 0}", "must be from 1 to 100"),
-        ("{retain: 30m}", "must be at least 3600 seconds, as long as keys count"),
+        ("{retain: 30m}", "must be at least as long as the deduplication window of 3600 seconds"),
         ("{retain: 1d, dedup_window: 2d}", "must be at least 172800 seconds"),
-        ("{deadline: {at: 3am}}", "must be a time of the clock"),
-        ('{deadline: {at: "03:00", within: 2h}}', "contradicts at"),
-        ('{deadline: {at: "03:00", zone: Mars/Base}}', "there is no time zone 'Mars/Base'"),
+        ("{deadline: {at: 3am}}", "must be a time of day"),
+        ('{deadline: {at: "03:00", within: 2h}}', "`within` and `at` cannot be used together"),
+        ('{deadline: {at: "03:00", zone: Mars/Base}}', "unknown time zone 'Mars/Base'"),
         ("{deadline: {within: 2h, zone: UTC}}", "has no effect without at"),
-        ("{deadline: {within: 0s}}", "must be longer than nothing"),
-        ("{deadline: {}}", "bounds nothing"),
-        ("{deadline: {documents: 5}}", "must be the least and the most"),
-        ("{deadline: {documents: [5, 1]}}", "5 is more than 1"),
+        ("{deadline: {within: 0s}}", "must be greater than 0"),
+        ("{deadline: {}}", "the deadline sets no limit"),
+        ("{deadline: {documents: 5}}", "must be a list of the minimum and maximum"),
+        ("{deadline: {documents: [5, 1]}}", "the minimum 5 is greater than the maximum 1"),
         ("{deadline: {within: 2h, route: ops}}", "unknown field route"),
-        ("{max_failed: some}", "a number of documents or a share"),
+        ("{max_failed: some}", "a number of documents or a percentage"),
         ("{track: {a: 'x +'}}", "Unexpected end"),
         ("{" + "track: {" + ", ".join(f"k{n}: x" for n in range(17)) + "}}", "track_fields_max"),
         ("[]", "must be a map"),
@@ -211,7 +220,7 @@ def test_an_error_in_a_quoted_expression_counts_the_quote() -> None:
 def test_a_once_step_without_verify_is_a_warning_not_a_fault() -> None:
     parsed = with_steps("  - {id: a, type: http.request, connection: desk, method: POST}")
     sound(parsed)
-    assert "waits for a person" in parsed.warnings[0].what
+    assert "must be resolved by an operator" in parsed.warnings[0].what
 
 
 def test_too_many_steps_are_refused() -> None:

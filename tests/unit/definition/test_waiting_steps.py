@@ -17,23 +17,29 @@ def faults(step: str) -> list[str]:
 @pytest.mark.parametrize(
     ("field", "comes"),
     [
-        ("from: [finance]", "it comes with governance"),
-        ("not_from: [finance]", "it comes with governance"),
-        ("remind: 1h", "the route that `notify` names repeats"),
-        ("escalate: 1d", "the route that `notify` names repeats"),
+        ("from: [finance]", "remove it; roles are not implemented yet"),
+        ("not_from: [finance]", "remove it; roles are not implemented yet"),
+        (
+            "remind: 1h",
+            ("remove it, and configure reminders and escalation on the route that `notify` names"),
+        ),
+        (
+            "escalate: 1d",
+            ("remove it, and configure reminders and escalation on the route that `notify` names"),
+        ),
     ],
 )
 def test_fields_of_an_approval_that_nobody_could_keep_are_refused(field: str, comes: str) -> None:
     (fault,) = faults(f"type: approval, {field}")
-    assert f"{field.partition(':')[0]} comes later ({comes}" in fault
+    assert f"{field.partition(':')[0]} is not supported in this release ({comes}" in fault
 
 
 @pytest.mark.parametrize(
     ("fields", "told"),
     [
         ("on_timeout: perhaps", "'perhaps' is not one of fail, approve, reject"),
-        ("choices: [yes, yes]", "one of them stands twice"),
-        ("choices: [fail]", "'fail' is no choice"),
+        ("choices: [yes, yes]", "contains a duplicate"),
+        ("choices: [fail]", "'fail' is not a valid choice"),
         ("choices: ['a b']", "'a b' is no choice"),
     ],
 )

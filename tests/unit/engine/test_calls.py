@@ -141,7 +141,7 @@ steps:
     )
     finish = Execution(process, documents({"n": 1})).run()
     assert finish.failure is not None
-    assert "outside of a catch" in finish.failure.message
+    assert "only allowed inside a catch" in finish.failure.message
 
 
 def test_return_outside_of_a_call_hands_back_results_of_the_execution() -> None:

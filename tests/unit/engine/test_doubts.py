@@ -205,7 +205,7 @@ def test_verify_that_cannot_tell_leaves_the_doubt_open() -> None:
     finish = execution.run()
     assert finish.state is IN_DOUBT
     assert finish.failure is not None
-    assert "could not tell" in finish.failure.message
+    assert "could not determine" in finish.failure.message
     assert list(execution.kept.intents) == ["e1/tell/0"]
 
 

@@ -367,7 +367,7 @@ def test_killed_again_and_again_each_effect_is_undone_once() -> None:
 @pytest.mark.parametrize(
     ("steps", "options", "fault"),
     [
-        ("{id: a, type: map, to: {n: n}, undo: [STEP]}", "{}", "this step is pure"),
+        ("{id: a, type: map, to: {n: n}, undo: [STEP]}", "{}", "this step has effect pure"),
         ("{id: a, METHOD, undo: [{id: w, type: wait, for: 1s}]}", "{}", "wait cannot stand"),
         ("{id: a, METHOD, undo: [{id: w, type: stop}]}", "{}", "stop cannot stand"),
         ("{id: a, METHOD, undo: [STEP]}", "{failover: fail}", "options.failover: fail ends"),

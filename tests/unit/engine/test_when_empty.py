@@ -206,7 +206,10 @@ def test_killed_at_every_single_point_the_empty_document_stays_the_same() -> Non
 
 @pytest.mark.parametrize(
     ("word", "fault"),
-    [("pass", "pass belongs to steps that read"), ("never", "must be one of run, fail, pass")],
+    [
+        ("pass", "pass is only allowed on steps that read"),
+        ("never", "must be one of run, fail, pass"),
+    ],
 )
 def test_a_word_that_means_nothing_here_is_refused(word: str, fault: str) -> None:
     (found,) = with_steps(f"  [{{id: one, type: map, to: {{n: n}}, when_empty: {word}}}]").findings

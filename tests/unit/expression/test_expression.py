@@ -60,14 +60,16 @@ def test_nothing_null_and_false_are_three_different_results(engine: Engine) -> N
 
 def test_a_condition_must_be_true_or_false(engine: Engine) -> None:
     condition = compile_one("amount > limit", engine, field="if")
-    with pytest.raises(StepError, match="must give true or false, gave nothing") as raised:
+    with pytest.raises(
+        StepError, match="must return true or false, but returned nothing"
+    ) as raised:
         condition.is_true(a_document({"amount": 5}), Names())
     assert raised.value.error_class is ErrorClass.DATA
 
 
 @pytest.mark.parametrize("value", ["yes", 1, [True], None])
 def test_what_is_merely_truthy_is_no_condition(engine: Engine, value: Any) -> None:
-    with pytest.raises(StepError, match="must give true or false"):
+    with pytest.raises(StepError, match="must return true or false"):
         compile_one("flag", engine, field="if").is_true(a_document({"flag": value}), Names())
 
 
@@ -89,12 +91,12 @@ def test_na_where_a_number_is_needed_names_field_expression_and_value(engine: En
 
 def test_eval_is_refused_when_the_process_is_made(engine: Engine) -> None:
     for source in ('$eval("1")', "$map([1], $eval)", "a.($e := $eval; $e(b))", "$ ~> $eval"):
-        with pytest.raises(ExpressionError, match="eval is refused"):
+        with pytest.raises(ExpressionError, match="eval is not allowed"):
             engine.compile(source)
 
 
 def test_a_name_that_nobody_binds_is_refused_with_its_place(engine: Engine) -> None:
-    with pytest.raises(ExpressionError, match=r"nothing is called \$trigegr") as raised:
+    with pytest.raises(ExpressionError, match=r"unknown variable or function \$trigegr") as raised:
         compile_one("1 + $trigegr.file", engine)
     assert raised.value.position == 4
     assert "$trigger" in raised.value.hint
@@ -260,12 +262,12 @@ def test_a_key_is_a_text_or_whole_number(engine: Engine, value: Any) -> None:
     key = compile_one("key", engine, field="by")
     assert key.text(a_document({"key": "N1"}), Names()) == "N1"
     assert key.text(a_document({"key": 7}), Names()) == "7"
-    with pytest.raises(StepError, match="by: key must give a text"):
+    with pytest.raises(StepError, match="by: key must return a non-empty string"):
         key.text(a_document({"key": value}), Names())
 
 
 def test_an_engine_that_does_not_exist_is_refused() -> None:
-    with pytest.raises(InvalidConfig, match="no expression engine called perl"):
+    with pytest.raises(InvalidConfig, match="unknown expression engine perl"):
         create_engine("perl", Limits())
 
 

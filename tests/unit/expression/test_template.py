@@ -65,7 +65,7 @@ def test_nothing_is_an_error_of_the_document(literal: Any, name: str) -> None:
 
 @pytest.mark.parametrize("value", [None, [1], {"a": 1}])
 def test_only_texts_numbers_and_booleans_stand_inside_a_text(value: Any) -> None:
-    with pytest.raises(StepError, match="must be a text, number or boolean"):
+    with pytest.raises(StepError, match="must return a string, number or boolean"):
         filled("a ${x}", {"x": value})
 
 
@@ -76,7 +76,7 @@ def test_only_what_is_replaced_is_escaped() -> None:
 
 
 def test_a_brace_that_is_never_closed_is_refused_with_its_place() -> None:
-    with pytest.raises(ExpressionError, match="never closed") as raised:
+    with pytest.raises(ExpressionError, match="has no closing }") as raised:
         compile_template("abc ${x", ENGINE)
     assert raised.value.position == 4
 

@@ -134,10 +134,10 @@ def test_only_a_leader_takes_commands() -> None:
 def test_a_command_has_a_size_and_a_limit() -> None:
     voters = Voters("a")
     leader = voters.leader()
-    with pytest.raises(BrokenInvariant, match="never empty"):
+    with pytest.raises(BrokenInvariant, match="must not be empty"):
         voters[leader].replica.propose(b"", 1, voters.now)
 
-    with pytest.raises(BrokenInvariant, match="larger than an entry"):
+    with pytest.raises(BrokenInvariant, match="exceeds the maximum entry size"):
         voters[leader].replica.propose(bytes(4096), 1, voters.now)
 
 
@@ -270,5 +270,5 @@ def test_a_failed_sync_stops_the_node_with_a_message() -> None:
     voters[leader].replica.propose(b"x", 1, voters.now)
     voters.run(0.01)
 
-    assert "could not be synced" in (voters[leader].fatal or "")
+    assert "cannot sync the journal" in (voters[leader].fatal or "")
     assert voters[leader].settled == []

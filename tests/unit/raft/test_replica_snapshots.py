@@ -177,5 +177,5 @@ def test_a_snapshot_beyond_the_journal_is_refused() -> None:
     leader = voters.leader()
     files = voters[leader].files
 
-    with pytest.raises(DamagedData, match="cannot be joined to the snapshot of entry 99 in term 7"):
+    with pytest.raises(DamagedData, match="does not match the snapshot at entry 99 in term 7"):
         voters._replica(leader, open_journal(files, bounds=SMALL), SnapshotMark(99, 7))

@@ -17,7 +17,7 @@ def test_another_document_is_shown_as_a_difference() -> None:
     steps = "- {id: double, type: map, to: {n: n * 2}}"
     (told,) = problems(steps, "input: [{n: 2}]\nexpect: {documents: [{n: 5}]}")
     assert told.splitlines() == [
-        "documents differ (- expected, + seen):",
+        "documents differ (- expected, + actual):",
         '  -{"n":5}',
         '  +{"n":4}',
     ]
@@ -41,7 +41,7 @@ def test_a_case_without_a_state_expects_that_it_completes() -> None:
 def test_an_operation_without_an_answer_says_what_to_write() -> None:
     (told,) = problems(ASK, "input: [{currency: EUR}]\nexpect: {}")
     assert told.splitlines() == [
-        "ask is asked (GET /rates/EUR), and the case has no answer for it; write",
+        "ask is called (GET /rates/EUR), and the test case has no answer for it; add",
         "  answers:",
         "    ask: [{status: 200, body: {name: value}}]",
     ]
@@ -64,7 +64,7 @@ def test_an_answer_goes_through_the_operation_itself() -> None:
     assert problems(ASK, case % ("[{status: 404}]", "{error: http_404}")) == []
     assert problems(ASK, case % ("{error: permanent, code: gone}", "{error: gone}")) == []
     (told,) = problems(ASK, case % ("[{code: 200}]", "{}"))
-    assert told == 'an answer over HTTP is {status, headers, body}, not {"code":200}'
+    assert told == 'an HTTP answer must have the form {status, headers, body}, but got {"code":200}'
 
 
 @pytest.mark.parametrize(
@@ -210,7 +210,7 @@ def test_an_input_that_no_door_lets_in_is_told() -> None:
         "input: [{a: 1}]\nexpect: {}",
         head="options: {concurrency: {by: plane}}\n",
     )
-    assert told.startswith("the input is not accepted: options.concurrency.by")
+    assert told.startswith("the input was rejected: options.concurrency.by")
 
 
 @pytest.mark.parametrize(
@@ -221,10 +221,13 @@ def test_an_input_that_no_door_lets_in_is_told() -> None:
         ("answers: {tel: []}\nexpect: {}", "orders has no step tel (did you mean tell?)"),
         ("answers: {note: []}\nexpect: {}", "note is a log, which asks nobody"),
         ("answers: {tell: [{error: transient}]}\nexpect: {}", "must be one of transient.definite"),
-        ("crash: {after: tell, before: tell}\nexpect: {}", "needs one of before, during and after"),
+        (
+            "crash: {after: tell, before: tell}\nexpect: {}",
+            "must have exactly one of `before`, `during` and `after`",
+        ),
         ("expect: {stat: FAILED}", "unknown field stat (did you mean state?)"),
         ("expect: {state: DONE}", "must be one of COMPLETED"),
-        ("at: today\nexpect: {}", "must be an instant with its zone"),
+        ("at: today\nexpect: {}", "must be a timestamp with a time zone"),
     ],
 )
 def test_faults_of_a_case_are_told_with_their_place(case: str, told: str) -> None:
@@ -236,7 +239,7 @@ def test_faults_of_a_case_are_told_with_their_place(case: str, told: str) -> Non
 
 def test_a_process_with_a_fault_is_not_tried() -> None:
     found = report("- {id: it, type: mop}", "expect: {}")
-    assert [finding.what for finding in found.findings] == ["there is no step mop"]
+    assert [finding.what for finding in found.findings] == ["unknown step type mop"]
 
 
 def test_numbers_too_large_for_an_integer_are_compared_as_they_are() -> None:
@@ -280,7 +283,7 @@ def test_signals_that_are_no_list_are_a_fault_and_not_left_out() -> None:
 def test_an_answer_that_is_none_over_http_is_told_and_no_fault_of_the_step(answer: str) -> None:
     case = f"input: [{{currency: EUR}}]\nanswers: {{ask: {answer}}}\nexpect: {{}}"
     (told,) = problems(ASK, case)
-    assert told.startswith("an answer over HTTP is {status, headers, body}, not {")
+    assert told.startswith("an HTTP answer must have the form {status, headers, body}, but got {")
 
 
 def test_a_body_that_the_listener_refuses_begins_no_execution() -> None:
@@ -290,7 +293,7 @@ def test_a_body_that_the_listener_refuses_begins_no_execution() -> None:
         case = f"input: {{n: one}}\n{request}expect: {{}}"
         assert problems(steps, case, head=head % "{properties: {n: {type: string}}}") == []
         (told,) = problems(steps, case, head=head % "{properties: {n: {type: integer}}}")
-        assert told.startswith("the input is not accepted: the body does not fit the schema")
+        assert told.startswith("the input was rejected: the body does not match the schema")
 
 
 def test_a_row_may_have_a_column_that_is_called_done() -> None:

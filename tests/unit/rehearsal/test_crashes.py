@@ -41,7 +41,7 @@ def test_a_once_effect_with_verify_happens_once_wherever_its_worker_dies(point: 
 def test_a_verify_that_takes_done_for_not_done_is_caught() -> None:
     wrong = TELL + VERIFY % (404, 200)
     (told,) = problems(wrong, f"{CASE}crash: {{after: tell}}\n")
-    assert told.splitlines() == ["effects differ (- expected, + seen):", '   "tell"', '  +"tell"']
+    assert told.splitlines() == ["effects differ (- expected, + actual):", '   "tell"', '  +"tell"']
     before = problems(wrong, f"{CASE}crash: {{before: tell}}\n")
     assert before[0].splitlines()[1:] == ['  -"tell"']
 
@@ -53,7 +53,7 @@ def test_what_verify_is_answered_may_be_fixed() -> None:
 
 def test_without_verify_it_is_told_that_a_person_must_answer() -> None:
     case = "input: [{n: 1}]\nanswers: {tell: {status: 201}}\nexpect: {effects: [tell]}"
-    advice = "a person must say whether it happened; give tell a verify"
+    advice = "the effect is left in doubt and an operator must resolve it; give tell a verify"
     assert problems(TELL, case) == []
     assert problems(TELL, case, everywhere=True) == [
         f"crash before tell, after tell: {advice}",
@@ -148,7 +148,7 @@ def test_a_crash_where_the_execution_never_comes_is_told() -> None:
         - {id: big, type: decision, if: n > 5, then: [{id: note, type: log, message: big}]}
     """
     assert problems(steps, "input: [{n: 1}]\ncrash: {after: note}\nexpect: {}") == [
-        "crash: the execution never came to after note"
+        "crash: the execution never reached the point after note"
     ]
 
 

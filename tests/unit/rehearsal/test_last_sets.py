@@ -67,7 +67,7 @@ def test_two_documents_of_one_key_are_an_error() -> None:
     ("last", "what"),
     [
         ("{find: 1}", "must be a list of documents"),
-        ("{keep: []}", "keep is a table.put: only diff compares"),
+        ("{keep: []}", "keep is a table.put step, but `last` applies only to diff steps"),
         ("{fnd: []}", "orders has no step fnd"),
     ],
 )

@@ -44,7 +44,7 @@ def test_without_a_time_out_it_waits() -> None:
     ("answer", "told"),
     [
         ("perhaps", "ok is answered 'perhaps'; choose approve, reject"),
-        ("{who: Ada}", "a decision is one of the choices, or {choice, by, comment}"),
+        ("{who: Ada}", "a decision must be one of the choices, or {choice, by, comment}"),
         ("[]", "ok asks 1 times, with 0 answers"),
     ],
 )
@@ -55,7 +55,7 @@ def test_an_answer_that_is_none_is_told(answer: str, told: str) -> None:
 
 def test_other_steps_that_ask_nobody_take_no_answers() -> None:
     found = report("- {id: it, type: map, to: {n: n}}", "answers: {it: 1}\nexpect: {}")
-    assert "asks nobody" in str(found.findings[0])
+    assert "makes no external call" in str(found.findings[0])
 
 
 def test_what_a_step_tells_people_is_compared() -> None:

@@ -48,7 +48,7 @@ def test_an_empty_queue_gives_nothing_and_answers_take_its_place() -> None:
 def test_a_queue_of_a_case_is_a_list_with_a_name() -> None:
     for queues, what in (
         ("{parcels: 1}", "must be a list of values"),
-        ("{a/b: [1]}", "'a/b' is no name of a queue"),
+        ("{a/b: [1]}", "'a/b' is not a valid queue name"),
     ):
         found = report(PASS_ON, f"queues: {queues}\ninput: [{{}}]\nexpect: {{}}")
         assert [finding.what for finding in found.findings] == [what]

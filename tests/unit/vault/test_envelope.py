@@ -44,7 +44,7 @@ def test_the_same_value_is_never_sealed_the_same(tmp_path: Path) -> None:
 def test_an_envelope_opens_for_nothing_else(tmp_path: Path, changed: dict[str, object]) -> None:
     known = vault(tmp_path, 1)
     sealed = known.seal(VALUE, **ABOUT)  # type: ignore[arg-type]
-    with pytest.raises(CredentialUnavailable, match="does not open"):
+    with pytest.raises(CredentialUnavailable, match="cannot be decrypted"):
         known.unseal(sealed, **{**ABOUT, **changed})  # type: ignore[arg-type]
 
 
@@ -56,7 +56,7 @@ def test_what_was_cut_or_changed_does_not_open(tmp_path: Path, field: str, spoil
     known = vault(tmp_path, 1)
     sealed = known.seal(VALUE, **ABOUT)  # type: ignore[arg-type]
     setattr(sealed, field, spoil(getattr(sealed, field)))  # type: ignore[operator]
-    with pytest.raises(CredentialUnavailable, match="does not open"):
+    with pytest.raises(CredentialUnavailable, match="cannot be decrypted"):
         known.unseal(sealed, **ABOUT)  # type: ignore[arg-type]
 
 
@@ -65,7 +65,7 @@ def test_parts_of_two_envelopes_do_not_go_together(tmp_path: Path) -> None:
     older = known.seal("old", **{**ABOUT, "version": 2})  # type: ignore[arg-type]
     newer = known.seal("new", **ABOUT)  # type: ignore[arg-type]
     mixed = c.SealedValue(master_key=newer.master_key, data_key=newer.data_key, value=older.value)
-    with pytest.raises(CredentialUnavailable, match="does not open"):
+    with pytest.raises(CredentialUnavailable, match="cannot be decrypted"):
         known.unseal(mixed, **ABOUT)  # type: ignore[arg-type]
 
 

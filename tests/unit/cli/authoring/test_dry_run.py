@@ -59,7 +59,7 @@ def test_it_lists_what_would_be_sent(shell: Shell, door: FakeDoor) -> None:
         '    {"n":1}',
         '  document  {"n":1}',
         "1 effect",
-        "went on with an answer that nobody gave: tell (see --answers)",
+        "continued with an assumed response for: tell (see --answers)",
     ]
     assert asked(door) == {"documents": [{"n": 1}]}
 
@@ -80,7 +80,7 @@ def test_a_kept_list_is_compared_with_another_version(shell: Shell, door: FakeDo
     run = ("process", "dry-run", "orders")
     assert shell.run(*run, "--input", '{"n": 1}', "--save", "before.json").code == 0
     same = shell.run(*run, "--compare", "before.json")
-    assert (same.code, same.out) == (0, "nothing is different\n")
+    assert (same.code, same.out) == (0, "no differences\n")
 
     told_twice = told(version=NEW, effects=told()["effects"] * 2)
     door.resources["dry_run/orders"] = told_twice

@@ -40,11 +40,11 @@ def test_nothing_is_overwritten_without_being_told(shell: Shell) -> None:
     assert not (shell.folder / "out/environments").exists()
     said = export(shell, "--overwrite")
     assert (said.code, mine.read_bytes()) == (0, FILES["processes/a/p.yaml"].encode())
-    assert "out also holds what is not active in dev: processes/a/q.yaml" in said.talk
+    assert "out also contains files that are not active in dev: processes/a/q.yaml" in said.talk
 
 
 def test_what_would_not_be_the_same_again_is_not_written(shell: Shell, door: FakeDoor) -> None:
     door.resources["plan_apply/dev"] = NOTHING | {"changes": True}
     said = export(shell)
     assert (said.code, (shell.folder / "out").exists()) == (1, False)
-    assert "changed meanwhile" in said.talk
+    assert "changed during the export" in said.talk

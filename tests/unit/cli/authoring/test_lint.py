@@ -49,8 +49,8 @@ def test_lint_tells_places_as_compilers_do(capsys: pytest.CaptureFixture[str]) -
     assert main.main(["process", "lint", "-f", "here"]) == 1
     said = capsys.readouterr()
     assert said.out == (
-        "here/processes/p.yaml:3:23: error: steps[0].type: there is no step mop "
-        "(did you mean map?)\n"
+        "here/processes/p.yaml:3:23: error: steps[0].type: unknown step type mop (did "
+        "you mean map?)\n"
     )
     assert said.err == "1 fault, 0 warnings\n"
 
@@ -78,7 +78,7 @@ def test_a_file_whose_name_is_no_utf_8_is_told(
     assert main.main(["process", command]) == 1
     told = capsys.readouterr().err
     assert "the name of tables/K\\xf6ln.csv is no UTF-8" in told
-    assert "give the file another name" in told
+    assert "rename the file" in told
 
 
 @pytest.mark.parametrize("name", ["2024", "1e3", "null", "true"])

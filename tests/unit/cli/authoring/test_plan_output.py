@@ -63,7 +63,7 @@ def test_plan_tells_changes_effects_and_what_is_missing(repository: Shell, door:
     assert 'values.site: (absent) -> "A"' in lines
     assert "orders tell http.request once desk https://desk" in lines
     assert "orders: the credential env:DESK does not exist on node n1" in lines
-    assert "not in this folder, stays active: old" in lines
+    assert "not in this folder, will stay active: old" in lines
     assert said.talk == "apply would change environment dev\n"
     assert [call.action for call in door.calls] == ["plan_apply"]
 

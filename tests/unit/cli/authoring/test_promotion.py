@@ -45,10 +45,13 @@ def test_rollback_tells_what_still_needs_a_hand(shell: Shell, door: FakeDoor) ->
     said = shell.run(*ROLLBACK, "--to", "ababab")
     assert said.talk.splitlines() == [
         f"warning: {warning}",
-        "its trigger is off: it is switched on below triggers in environments/prod.yaml, by apply",
+        (
+            "the trigger is off; enable it under `triggers` in environments/prod.yaml, then "
+            "run `molecule apply`"
+        ),
     ]
     door.resources["rollback/orders"] = DONE | {"replaced": DONE["version"]}
-    assert shell.run(*ROLLBACK).talk == "prod ran this version of orders already\n"
+    assert shell.run(*ROLLBACK).talk == "this version of orders was already active in prod\n"
 
 
 @pytest.mark.parametrize("command", [PROMOTE, ROLLBACK])
@@ -61,7 +64,7 @@ def test_an_unknown_outcome_is_never_asked_again(
     shell.nodes.silent["n1"] = lambda request: httpx2.ReadTimeout("no answer", request=request)
     said = shell.run(*command)
     assert (said.code, len(door.calls)) == (3, 1)
-    assert "look at what is there before you repeat the command" in said.talk
+    assert "check whether the command took effect before you retry it" in said.talk
 
 
 def test_a_version_that_is_none_is_refused_before_a_node_is_asked(
@@ -69,7 +72,7 @@ def test_a_version_that_is_none_is_refused_before_a_node_is_asked(
 ) -> None:
     said = shell.run(*ROLLBACK, "--to", "last")
     assert (said.code, door.calls) == (2, [])
-    assert "last is no version" in said.talk
+    assert "last is not a valid version" in said.talk
 
 
 def test_what_an_environment_lacks_is_told_with_the_way_to_set_it(

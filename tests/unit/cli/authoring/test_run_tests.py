@@ -24,7 +24,7 @@ def test_cases_stand_below_their_process_with_what_is_wrong() -> None:
     told = run_tests.format_results([{**HELD, "crashes": 4}, FAILED])
     assert told.splitlines() == [
         "orders",
-        "  ok    an order is stored (and with a crash at 4 places)",
+        "  ok    an order is stored (also with a crash at 4 points)",
         "  FAIL  a late one is told  [tests/orders.yaml:9]",
         "          state: expected A, is B",
         "          x",

@@ -59,7 +59,7 @@ def test_an_environment_alone_is_compared_with_what_it_replaced(shell: Shell) ->
     told = json.loads(said.out)
     assert (told["from"]["version"], told["to"]["version"]) == (OLD, NEW)
     nothing = shell.run("process", "diff", "orders", "--to", "prod")
-    assert (nothing.code, "nothing is known that prod replaced" in nothing.talk) == (2, True)
+    assert (nothing.code, "no previous version is recorded for prod" in nothing.talk) == (2, True)
 
 
 def test_the_same_version_has_no_difference(shell: Shell) -> None:
@@ -86,12 +86,12 @@ def test_a_folder_is_compared_with_what_is_active(shell: Shell) -> None:
 def test_slips_are_told_with_what_there_is(shell: Shell) -> None:
     told = shell.run("process", "diff", "orders", "--from", "prd", "--to", "dev")
     assert told.code == 2
-    assert "prd names no version of orders" in told.talk
+    assert "prd does not identify a version of orders" in told.talk
     assert "prod (abababababab)" in told.talk
     told = shell.run("process", "diff", "orders", "-f", ".")
-    assert "say which is meant" in told.talk
+    assert "you must choose a version" in told.talk
     told = shell.run("process", "diff", "orders", "-f", ".", "--to", "dev")
-    assert "either --to or --file" in told.talk
+    assert "--to and --file cannot be used together" in told.talk
     (shell.folder / "processes").mkdir()
     (shell.folder / "processes" / "orders.yaml").write_text(KEEPS.replace("table.put", "table.pt"))
     told = shell.run("process", "diff", "orders", "-f", ".", "--from", "dev")

@@ -55,7 +55,7 @@ def test_a_cluster_elsewhere_without_hooks_can_be_broken_by_nothing(shell: Shell
     rows = {row["fault"]: row for row in json.loads(said.out)["items"]}
     assert list(rows) == ["kill", "kill_worker", "freeze", "partition"]
     assert not any(row["possible"] for row in rows.values())
-    assert "has no hook `kill`" in rows["kill"]["why"]
+    assert "has no `kill` hook" in rows["kill"]["why"]
 
 
 def test_hooks_make_faults_possible(shell: Shell) -> None:
@@ -72,23 +72,26 @@ def test_a_run_without_a_length_is_refused(shell: Shell, minutes: str) -> None:
     said = shell.run("chaos", "run", f"--minutes={minutes}")
 
     assert said.code == 2
-    assert "is no length of time" in said.talk
+    assert "is not a valid duration" in said.talk
     assert shell.nodes.asked == []
 
 
 @pytest.mark.parametrize(
     ("tokens", "told"),
     [
-        (["--faults", "flood"], "there is no fault 'flood'"),
-        (["--faults", "kill,"], "there is no fault ''"),
-        (["--faults", "kill,freeze"], "freeze cannot be made from here"),
-        (["--cluster", "other"], "this is the cluster staging, not other"),
-        (["--process", "orders"], "names no environment"),
-        (["--environment", "dev"], "go with --process"),
-        (["--process", "p", "--environment", "e", "--input", "{"], "--input is not JSON"),
-        (["--process", "p", "--environment", "e", "--input", "[NaN]"], "--input is not JSON"),
-        (["--process", "p", "--environment", "e", "--input", "1e999"], "--input is not JSON"),
-        (["--process", "p", "--environment", "e", "--input", '"\\ud800"'], "--input is not JSON"),
+        (["--faults", "flood"], "unknown fault 'flood'"),
+        (["--faults", "kill,"], "unknown fault ''"),
+        (["--faults", "kill,freeze"], "freeze cannot be injected from this machine"),
+        (["--cluster", "other"], "connected to cluster staging, not other"),
+        (["--process", "orders"], "needs an environment"),
+        (["--environment", "dev"], "require --process"),
+        (["--process", "p", "--environment", "e", "--input", "{"], "--input is not valid JSON"),
+        (["--process", "p", "--environment", "e", "--input", "[NaN]"], "--input is not valid JSON"),
+        (["--process", "p", "--environment", "e", "--input", "1e999"], "--input is not valid JSON"),
+        (
+            ["--process", "p", "--environment", "e", "--input", '"\\ud800"'],
+            "--input is not valid JSON",
+        ),
         (["--minutes", "many"], "many"),
     ],
 )
@@ -120,7 +123,7 @@ def test_nothing_that_can_be_made_is_a_failure(shell: Shell) -> None:
     said = shell.run("chaos", "run")
 
     assert said.code == 1
-    assert "no fault can be made from here" in said.talk
+    assert "no fault can be injected from this machine" in said.talk
 
 
 @pytest.mark.parametrize(
@@ -132,7 +135,7 @@ def test_production_is_refused_unless_told_twice(shell: Shell, tokens: list[str]
     said = shell.run("chaos", "run", *tokens)
 
     assert said.code == 2
-    assert "marked as production" in said.talk or "this is the cluster staging" in said.talk
+    assert "marked as production" in said.talk or "connected to cluster staging" in said.talk
 
 
 def test_production_is_let_through_when_told_twice(shell: Shell) -> None:
@@ -140,7 +143,7 @@ def test_production_is_let_through_when_told_twice(shell: Shell) -> None:
 
     said = shell.run("chaos", "run", "--production", "--cluster", "staging")
 
-    assert "no fault can be made from here" in said.talk
+    assert "no fault can be injected from this machine" in said.talk
 
 
 def test_a_production_mark_that_is_none_is_refused(shell: Shell) -> None:
@@ -156,9 +159,9 @@ def test_an_environment_that_is_called_production_is_asked_for_twice(shell: Shel
     context(shell)
     work = ("chaos", "run", "--process", "greet", "--environment", "production")
 
-    assert "seems to be production" in shell.run(*work, "--production").talk
+    assert "appears to be production" in shell.run(*work, "--production").talk
     told_twice = shell.run(*work, "--production", "--cluster", "staging")
-    assert "no fault can be made from here" in told_twice.talk
+    assert "no fault can be injected from this machine" in told_twice.talk
 
 
 def test_wrong_hooks_are_told_with_their_place(shell: Shell) -> None:
@@ -179,7 +182,7 @@ def test_an_earlier_record_is_not_overwritten(shell: Shell) -> None:
     said = shell.run("chaos", "run", "--seed", "5")
 
     assert said.code == 2
-    assert "holds the history of an earlier run" in said.talk
+    assert "contains the history of an earlier run" in said.talk
     assert (folder / FILE).read_text() == "mine"
 
 
@@ -191,7 +194,7 @@ def test_a_run_beside_another_one_is_refused(shell: Shell) -> None:
         said = shell.run("chaos", "run")
 
     assert said.code == 1
-    assert "breaks this cluster at the moment" in said.talk
+    assert "is currently injecting faults into this cluster" in said.talk
 
 
 def test_what_somebody_else_heals_is_left_to_them(shell: Shell) -> None:
@@ -202,14 +205,14 @@ def test_what_somebody_else_heals_is_left_to_them(shell: Shell) -> None:
         said = shell.run("chaos", "heal")
 
     assert said.code == 1
-    assert "another command breaks or heals this cluster" in said.talk
+    assert "another command is currently injecting or healing faults in this cluster" in said.talk
     assert path.exists()
 
 
 def test_nothing_left_is_said(shell: Shell) -> None:
     said = shell.run("chaos", "heal")
 
-    assert (said.code, said.talk) == (0, "nothing is left to heal\n")
+    assert (said.code, said.talk) == (0, "nothing to heal\n")
 
 
 def recorded(folder: Path, **closing: Any) -> None:
@@ -244,7 +247,7 @@ def test_a_report_of_nothing_is_wrong_usage(shell: Shell) -> None:
     said = shell.run("chaos", "report", "nowhere")
 
     assert said.code == 2
-    assert "there is no history of a run in nowhere" in said.talk
+    assert "no chaos run history found in nowhere" in said.talk
 
 
 def test_a_report_of_a_broken_history_is_no_broken_promise(shell: Shell) -> None:
@@ -292,4 +295,4 @@ def test_a_production_mark_that_is_misspelt_is_refused(shell: Shell, key: str) -
     said = shell.run("chaos", "run")
 
     assert said.code == 2
-    assert f"`{key}` means nothing here" in said.talk
+    assert f"unknown key `{key}`" in said.talk

@@ -60,23 +60,35 @@ def test_no_cluster_is_known_says_how_to_get_one(shell: Shell) -> None:
 
     assert said.code == 2
     assert said.talk == (
-        "error: no cluster is known\n"
+        "error: no cluster context found\n"
         f"  why:  there is no .molecule/context.json in {shell.folder} or above\n"
         "  next: start a local cluster with: molecule up\n"
-        "        or name a file with --context or MOLECULE_CONTEXT\n"
+        "        or select a context file with --context or MOLECULE_CONTEXT\n"
     )
 
 
 @pytest.mark.parametrize(
     ("context", "why"),
     [
-        ("{", "it is not JSON: Expecting property name enclosed in double quotes: line 1 column"),
-        ("[]", "it must be a JSON object"),
-        ('{"urls": []}', "`urls` must be a list of addresses like https://127.0.0.1:7443"),
-        ('{"urls": ["https://x:port"]}', "`urls` must be like https://127.0.0.1:7443, https://x:"),
-        ('{"urls": ["https://"]}', "`urls` must be like https://127.0.0.1:7443, https:// is not"),
-        ('{"urls": ["http://x"]}', "`urls` must begin with https://, http://x does not"),
-        ('{"urls": ["https://x"]}', "`ca` must name the authority's certificate"),
+        (
+            "{",
+            (
+                "the file is not valid JSON: Expecting property name enclosed in double quotes: "
+                "line 1 column"
+            ),
+        ),
+        ("[]", "the file must contain a JSON object"),
+        ('{"urls": []}', "`urls` must be a list of URLs such as https://127.0.0.1:7443"),
+        (
+            '{"urls": ["https://x:port"]}',
+            "`urls` must look like https://127.0.0.1:7443, but https://x:",
+        ),
+        (
+            '{"urls": ["https://"]}',
+            "`urls` must look like https://127.0.0.1:7443, but https:// does not",
+        ),
+        ('{"urls": ["http://x"]}', "`urls` must start with https://, but http://x does not"),
+        ('{"urls": ["https://x"]}', "`ca` must be the path of the CA certificate"),
     ],
 )
 def test_context_that_cannot_be_used_says_why(shell: Shell, context: str, why: str) -> None:
@@ -85,7 +97,7 @@ def test_context_that_cannot_be_used_says_why(shell: Shell, context: str, why: s
 
     assert said.code == 2
     first, second, *_ = said.talk.splitlines()
-    assert first == "error: the context mine.json cannot be used"
+    assert first == "error: cannot load the context mine.json"
     assert second.startswith(f"  why:  {why}")
 
 
@@ -94,9 +106,9 @@ def test_token_file_that_is_missing_is_named(shell: Shell) -> None:
     said = shell.run("cluster", "status")
 
     assert said.talk == (
-        f"error: the token file {shell.folder}/.molecule/token cannot be read\n"
+        f"error: cannot read the token file {shell.folder}/.molecule/token\n"
         "  why:  No such file or directory\n"
-        f"  next: mend `token_file` in {shell.folder}/.molecule/context.json\n"
+        f"  next: fix `token_file` in {shell.folder}/.molecule/context.json\n"
     )
 
 
@@ -108,7 +120,8 @@ def test_wrong_token_names_where_it_came_from(shell: Shell) -> None:
     assert said.talk == (
         "error: show the cluster: unauthenticated\n"
         "  why:  send the admin token: Authorization: Bearer …\n"
-        f"  next: check the token file that {shell.folder}/.molecule/context.json names\n"
+        "  next: check the token file configured in "
+        f"{shell.folder}/.molecule/context.json\n"
     )
 
 
@@ -118,11 +131,12 @@ def test_no_node_answers_tells_each_and_the_key_to_repeat_with(shell: Shell) -> 
 
     assert said.code == 1
     assert said.talk == (
-        "error: submit to echo: no node answers\n"
+        "error: submit to echo: no node is reachable\n"
         "  why:  https://n1:1: connection refused\n"
         "        https://n2:1: connection refused\n"
-        f"  next: start the nodes, or mend `urls` in {shell.folder}/.molecule/context.json\n"
-        "        then repeat with --key k1\n"
+        "  next: start the nodes, or fix `urls` in "
+        f"{shell.folder}/.molecule/context.json\n"
+        "        then retry with --key k1\n"
     )
 
 
@@ -139,9 +153,9 @@ def test_cancel_is_not_repeated_at_another_node_when_it_may_have_happened(shell:
 
     assert said.code == 3
     assert said.talk == (
-        "error: cancel e1: it is not known whether it happened\n"
+        "error: cancel e1: outcome unknown\n"
         "  why:  https://n1:1: connection reset\n"
-        "  next: look at what is there before you repeat the command\n"
+        "  next: check whether the command took effect before you retry it\n"
     )
     assert len(shell.nodes.asked) == 1
 
@@ -153,8 +167,10 @@ def test_submit_without_answer_in_time_says_the_key(shell: Shell, door: FakeDoor
     assert said.code == 3
     assert said.talk == (
         "error: submit to echo: outcome unknown\n"
-        "  why:  not answered in time; ask again with the same idempotency key (no node leads)\n"
-        "  next: repeat with --key k1: if it was accepted you get the same execution\n"
+        "  why:  the request timed out with an unknown outcome; retry with the same "
+        "idempotency key (no node leads)\n"
+        "  next: retry with --key k1; if the request was accepted, you get the same "
+        "execution\n"
     )
     assert [host for host, _ in shell.nodes.asked] == ["n1", "n2"]
 
@@ -165,9 +181,9 @@ def test_limit_is_told_with_what_to_do(shell: Shell) -> None:
     assert said.code == 1
     assert said.talk == (
         "error: submit to echo: limit exceeded\n"
-        "  why:  300 is over the limit idempotency_key_length_max of 256\n"
-        "  next: stay within idempotency_key_length_max, or raise it in the configuration of "
-        "the nodes\n"
+        "  why:  300 exceeds the limit idempotency_key_length_max (256)\n"
+        "  next: stay within idempotency_key_length_max, or raise that limit in the node "
+        "configuration\n"
     )
 
 
@@ -177,7 +193,7 @@ def test_unknown_process_says_where_to_look(shell: Shell) -> None:
     assert said.talk == (
         "error: submit to nowhere: not found\n"
         "  why:  no process nowhere is deployed\n"
-        "  next: look up what there is with: molecule process list\n"
+        "  next: see what exists with: molecule process list\n"
     )
 
 
@@ -197,7 +213,7 @@ def test_faults_of_a_repository_are_listed_with_their_places(shell: Shell, door:
         "error: apply . to dev: invalid process\n"
         "  why:  processes/a.yaml:3:5 steps[0].type: unknown step mapp (map?)\n"
         "        processes/a.yaml:9:1 a key is given twice\n"
-        "  next: mend the files at these places and apply again\n"
+        "  next: fix the listed errors and apply again\n"
     )
 
 
@@ -219,7 +235,7 @@ def test_input_that_is_not_json_says_where(shell: Shell) -> None:
     said = shell.run("execution", "submit", "echo", "-f", "bad.jsonl")
 
     assert said.code == 2
-    assert said.talk.startswith("error: bad.jsonl is not JSON\n  why:  line 2, column 7: ")
+    assert said.talk.startswith("error: bad.jsonl is not valid JSON\n  why:  line 2, column 7: ")
 
 
 def test_input_with_a_number_that_would_lose_digits_says_so(shell: Shell) -> None:
@@ -228,10 +244,10 @@ def test_input_with_a_number_that_would_lose_digits_says_so(shell: Shell) -> Non
 
     assert said.code == 2
     assert said.talk == (
-        "error: a number in long.json cannot be kept\n"
-        "  why:  123456789012345678901 has more than 64 bits and would lose digits: "
-        "send it as a text\n"
-        "  next: put it into double quotes\n"
+        "error: a number in long.json is too large\n"
+        "  why:  123456789012345678901 does not fit in 64 bits and would lose precision: "
+        "send it as a string\n"
+        "  next: put the number in double quotes to send it as a string\n"
     )
 
 
@@ -240,7 +256,8 @@ def test_wait_that_is_no_duration_is_wrong_usage(shell: Shell) -> None:
 
     assert said.code == 2
     assert said.talk == (
-        "error: --wait soon is not a duration\n  next: write it like 500ms, 30s, 5m, 2h or 1d\n"
+        "error: --wait soon is not a valid duration\n"
+        "  next: use a value such as 500ms, 30s, 5m, 2h or 1d\n"
     )
 
 
@@ -252,7 +269,8 @@ def test_stranger_behind_the_address_is_told(shell: Shell, monkeypatch: pytest.M
     said = shell.run("cluster", "status")
 
     assert said.talk == (
-        "error: show the cluster: https://n1:1 answered something that is not Molecule's\n"
+        "error: show the cluster: the response from https://n1:1 is not a Molecule API "
+        "response\n"
         "  why:  status 200, 14 bytes\n"
         f"  next: check `urls` in {shell.folder}/.molecule/context.json\n"
     )
@@ -271,9 +289,9 @@ def test_fault_of_ours_is_told_without_a_traceback(
 
     assert said.code == 1
     assert said.talk == (
-        "error: molecule cluster status failed in a way it should not\n"
+        "error: molecule cluster status failed unexpectedly\n"
         "  why:  ZeroDivisionError: the impossible\n"
-        "  next: repeat it with MOLECULE_DEBUG=1 and report what it prints\n"
+        "  next: rerun it with MOLECULE_DEBUG=1 and report the output as a bug\n"
     )
 
 
@@ -284,7 +302,7 @@ def test_ansible_s_tool_in_the_same_environment_is_refused() -> None:
     assert refused.value.text() == (
         "error: Ansible's Molecule is installed in the same Python environment\n"
         "  why:  both are imported as `molecule`, so neither works reliably\n"
-        "  next: make a virtual environment of its own for molecule-runtime and install it there"
+        "  next: install molecule-runtime in a separate virtual environment"
     )
 
 
@@ -315,7 +333,7 @@ def test_configuration_with_faults_tells_all_of_them(tmp_path: Path) -> None:
         serve.load_config(path, {"MOLECULE_SLOTS": "many"})
 
     assert refused.value.code == 2
-    assert refused.value.what == f"the configuration {path} cannot be used"
+    assert refused.value.what == f"cannot load the configuration {path}"
     faults = refused.value.why.splitlines()
     assert [fault.removeprefix(f"{path}: ").partition(":")[0] for fault in faults] == [
         "id",
@@ -328,8 +346,8 @@ def test_configuration_with_faults_tells_all_of_them(tmp_path: Path) -> None:
     ("text", "why"),
     [
         ("id: n1\nid: n2\n", "node.yaml:2:1"),
-        ("- n1\n", "node.yaml:1:1 must be a map of settings"),
-        ("[" * 50_000, "nested deeper than 50 levels"),
+        ("- n1\n", "node.yaml:1:1 must be a mapping of settings"),
+        ("[" * 50_000, "nested more than 50 levels deep"),
     ],
 )
 def test_configuration_that_is_no_map_or_an_attack_is_refused(
@@ -349,9 +367,9 @@ def test_configuration_that_is_missing_is_named(tmp_path: Path) -> None:
         serve.load_config(tmp_path / "no.yaml", {})
 
     assert refused.value.text() == (
-        f"error: the configuration {tmp_path}/no.yaml cannot be used\n"
+        f"error: cannot load the configuration {tmp_path}/no.yaml\n"
         f"  why:  {tmp_path}/no.yaml: No such file or directory\n"
-        "  next: mend the file, or the MOLECULE_ variable that overrides it"
+        "  next: fix the file, or the MOLECULE_* variable that overrides the setting"
     )
 
 

@@ -14,8 +14,8 @@ def test_a_file_given_as_other_programs_take_it_is_told_how_to_give(shell: Shell
     said = shell.run("execution", "submit", "echo", "--input", "@order.json")
     assert said.code == 2
     assert said.talk == (
-        "error: --input takes the JSON itself\n"
-        "  why:  @order.json looks like the name of a file\n"
+        "error: --input expects JSON, not a file name\n"
+        "  why:  @order.json looks like a file reference\n"
         "  next: read it with: --file order.json\n"
     )
 
@@ -36,7 +36,7 @@ def test_each_is_submitted_without_waiting_and_that_is_told(shell: Shell, door: 
     said = shell.run("execution", "submit", "echo", "--input", "1", "--each", "--wait", "5s")
 
     assert (said.code, len(door.calls)) == (0, 1)
-    assert said.talk.startswith("not waited: ")
+    assert said.talk.startswith("--wait is ignored with --each")
 
 
 def test_repository_is_found_whole_from_inside_of_it(

@@ -16,7 +16,7 @@ from tests.fakes.door import FakeDoor, an_execution
 from tests.unit.cli.conftest import Shell
 
 AT_MS = 1795657081137
-ELSEWHERE = "if it is not in dev, name its --environment; look up what there is with: "
+ELSEWHERE = "if it is not in dev, pass its --environment; see what exists with: "
 TOKEN = JoinToken("local", "0" * 64, "secret")
 
 
@@ -140,7 +140,7 @@ def test_column_of_instants_has_no_unit_in_its_heading(capsys: pytest.CaptureFix
 @pytest.mark.parametrize(
     ("code", "path", "then"),
     [
-        ("not_found", "executions", "look up what there is with: molecule process list"),
+        ("not_found", "executions", "see what exists with: molecule process list"),
         ("not_found", "executions/e1/signals/go", "molecule execution list"),
         ("not_found", "nodes/n9/drain", "molecule node list"),
         ("not_found", "cluster/transfer", "molecule node list"),
@@ -148,14 +148,22 @@ def test_column_of_instants_has_no_unit_in_its_heading(capsys: pytest.CaptureFix
         ("not_found", "connections/dev/x", f"{ELSEWHERE}molecule connection list"),
         ("not_found", "triggers/dev/x", "molecule trigger list"),
         ("wrong_state", "queues/prod/x/purge", "molecule queue show x --environment prod"),
-        ("wrong_state", "executions/e1/release", "look at it with: molecule execution show e1"),
+        (
+            "wrong_state",
+            "executions/e1/release",
+            "check its current state with: molecule execution show e1",
+        ),
         ("not_found", "credentials/dev/crm", f"{ELSEWHERE}molecule credential list"),
-        ("not_found", "bulk-actions/x", "look up what there is with: molecule bulk list"),
+        ("not_found", "bulk-actions/x", "see what exists with: molecule bulk list"),
         ("wrong_state", "approvals/e1.1/decision", "with: molecule approval show e1.1"),
-        ("wrong_state", "cluster/leave/n3", "look at it with: molecule node show n3"),
-        ("forbidden", "cluster/join", "make one for this node with: molecule cluster token"),
+        ("wrong_state", "cluster/leave/n3", "check its current state with: molecule node show n3"),
+        (
+            "forbidden",
+            "cluster/join",
+            "create a join token for this node with: molecule cluster token",
+        ),
         ("unauthenticated", "cluster/join", "molecule cluster token"),
-        ("unauthenticated", "nodes", "check the token file that here names"),
+        ("unauthenticated", "nodes", "check the token file configured in here"),
     ],
 )
 def test_advice_names_a_command_for_what_was_asked(code: str, path: str, then: str) -> None:
@@ -187,7 +195,7 @@ def test_newcomer_with_a_name_that_cannot_be_is_refused_before_anything_is_asked
     tmp_path: Path, name: str
 ) -> None:
     place = LocalNode(name, tmp_path / "x", http="127.0.0.1:1", rpc="127.0.0.1:2")
-    with pytest.raises(Failure, match="cannot be the name of a node") as refused:
+    with pytest.raises(Failure, match="is not a valid node name") as refused:
         enroll_node("https://127.0.0.1:1", TOKEN, node=place, folder=tmp_path)
     assert refused.value.code == ExitCode.WRONG_USAGE
     assert list(tmp_path.iterdir()) == []

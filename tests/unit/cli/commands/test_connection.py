@@ -42,4 +42,4 @@ def test_each_node_has_a_line_and_one_that_fails_ends_the_command(
     said = shell.run("connection", "test", "crm")
     assert said.code == 1
     assert "refused" in said.out
-    assert "crm does not work from n2" in said.talk
+    assert "the test of crm failed on n2" in said.talk

@@ -22,7 +22,7 @@ def test_preflight_ends_with_1_when_a_check_failed(
     said = shell.run("upgrade", "preflight")
     assert said.code == code
     assert "disk" in said.out
-    assert ("do not upgrade yet" in said.talk) is (ok is False)
+    assert ("the cluster is not ready for an upgrade" in said.talk) is (ok is False)
 
 
 def test_status_shows_the_nodes_and_what_waits(shell: Shell, door: FakeDoor) -> None:
@@ -53,7 +53,7 @@ def test_a_node_of_the_old_version_sends_nobody_away(
     monkeypatch.setattr(shell.nodes, "handle_request", handle)
     said = shell.run("upgrade", "status")
     assert said.code == code, said.talk
-    assert ("runs an earlier version" in said.talk) is (code == 1)
+    assert ("runs an older version" in said.talk) is (code == 1)
 
 
 @pytest.mark.parametrize("sure", [True, False])

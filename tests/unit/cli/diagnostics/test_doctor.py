@@ -61,8 +61,10 @@ def test_without_a_leader_it_says_how_many_voters_are_needed() -> None:
     healthy.faults |= {"n2": "timed out", "n3": "timed out"}
     healthy.metrics["n1"] = "molecule_raft_has_leader 0.0\n"
     one = found(healthy)["leader"]
-    assert one.told == "nobody leads: nothing is accepted. 1 of 3 voters answer"
-    assert one.then.startswith("start voters until 2 of n1, n2, n3 run; if their disks are lost")
+    assert one.told == "no leader, so no work is accepted; 1 of 3 voters are reachable"
+    assert one.then.startswith(
+        "start voters until 2 of n1, n2, n3 are running; if their disks are lost"
+    )
 
 
 def test_with_one_node_that_never_saw_a_cluster_it_still_answers() -> None:
@@ -78,7 +80,7 @@ def test_a_gap_that_one_voter_alone_has_is_told_with_its_name() -> None:
     healthy.metrics["n2"] += "molecule_conservation_gap 1.0\n"
     one = only(healthy)
     assert (one.level, one.about) == ("fault", "n2")
-    assert one.told == "unaccounted for in its own state: 1 accepted execution"
+    assert one.told == "unaccounted for in this node's state: 1 accepted execution"
 
 
 def test_workers_without_a_lease_are_told_apart_from_those_that_crashed() -> None:
@@ -86,8 +88,8 @@ def test_workers_without_a_lease_are_told_apart_from_those_that_crashed() -> Non
     healthy.metrics["n2"] += 'molecule_worker_restarts_total{reason="SIGALRM"} 4.0\n'
     healthy.metrics["n3"] += 'molecule_worker_restarts_total{reason="SIGSEGV"} 1.0\n'
     told = found(healthy)
-    assert told["n2"].told.startswith("4 workers ended themselves: their lease was over")
-    assert told["n3"].told == "workers died since it started: 1 of SIGSEGV"
+    assert told["n2"].told.startswith("4 workers stopped themselves because their lease expired")
+    assert told["n3"].told == "workers that died since the node started: 1 of SIGSEGV"
 
 
 def test_a_node_that_the_watchdog_emptied_waits_for_somebody() -> None:
@@ -120,7 +122,7 @@ def test_a_clock_that_is_off_and_files_that_run_out() -> None:
     healthy.metrics["n1"] = healthy.metrics["n1"].replace("-0.004", "-3.2")
     healthy.nodes["n3"]["checkup"]["descriptors_max"] = 50
     told = found(healthy)
-    assert told["n2"].told == "its clock is 3.2 s behind"
+    assert told["n2"].told == "clock is 3.2 s behind"
     assert told["n3"].told == "its node has 45 of 50 files open"
 
 
@@ -133,7 +135,7 @@ def test_whether_the_disk_lasts_the_night_and_which_process_fills_it() -> None:
     told = found(healthy)["n1"]
     assert told.level == "fault"
     assert told.told == (
-        "its disk has room for 4.0 GB and lasts 10 h as it goes now; prod/orders fills it"
+        "4.0 GB of disk space available, enough for 10 h at the current rate; prod/orders fills it"
     )
     assert 9 * GB > 5 * GB, "five of a hundred are never used"
 
@@ -141,7 +143,7 @@ def test_whether_the_disk_lasts_the_night_and_which_process_fills_it() -> None:
 @pytest.mark.parametrize(
     ("change", "level", "words"),
     [
-        ({"state": "waiting", "node": ""}, "fault", "dead: no node takes it"),
+        ({"state": "waiting", "node": ""}, "fault", "not running: no node can run it"),
         ({"state": "paused", "paused_by": "user:anna"}, "note", "paused by user:anna"),
         ({"state": "held", "node": ""}, "note", "since the cluster was restored"),
         ({"state": "failing", "last_error": "no such folder"}, "fault", "no such folder"),
@@ -201,8 +203,8 @@ def test_what_waits_for_a_person() -> None:
         "items": [{"process": "orders", "at_ms": NOW_MS - 1_000}] * 7
     }
     told = found(healthy)
-    assert told["executions"].told.startswith("400 have effects")
-    assert told["process orders"].told == "7 dead letters more within the last hour"
+    assert told["executions"].told.startswith("400 in doubt")
+    assert told["process orders"].told == "7 new dead letters in the last hour"
 
 
 def test_a_target_that_only_one_node_cannot_reach() -> None:
@@ -213,7 +215,7 @@ def test_a_target_that_only_one_node_cannot_reach() -> None:
         ]
     }
     one = only(Healthy(), tests)
-    assert one.told == "not reached from n2: no route to host"
+    assert one.told == "target system unreachable from n2: no route to host"
     assert one.then == "molecule connection test shop --environment prod"
 
 
@@ -225,7 +227,7 @@ def test_an_open_breaker_and_a_lever() -> None:
         shop | {"connection": "bank", "steered": "pause"},
     ]
     told = found(healthy)
-    assert told["connection prod/shop"].told == "its breaker is open, 5 wait"
+    assert told["connection prod/shop"].told == "circuit breaker is open, 5 waiting"
     assert told["connection prod/bank"].level == "note"
 
 
@@ -236,7 +238,10 @@ def test_a_node_lacks_a_library_that_a_deployed_process_needs() -> None:
     healthy.nodes["n3"]["checkup"]["extras_missing"] = ["kafka", "redis"]
     one = only(healthy)
     assert one.about == "n3"
-    assert one.then == "on its machine: pip install 'molecule-runtime[kafka]', restart it"
+    assert (
+        one.then
+        == "on that machine, run pip install 'molecule-runtime[kafka]', then restart the node"
+    )
 
 
 def test_the_command_ends_with_1_when_nobody_answers(shell: Shell) -> None:

@@ -29,7 +29,7 @@ def test_of_executions_and_letters_only_what_the_cluster_made_up_goes_along() ->
 def test_texts_of_targets_are_blanked_however_deep_they_stand() -> None:
     view = {"items": [{"process": "orders", "trigger_last_error": CANARY, "last_error": ""}]}
     assert redaction.redact_response("processes", view) == {
-        "items": [{"process": "orders", "trigger_last_error": "[taken out]", "last_error": ""}]
+        "items": [{"process": "orders", "trigger_last_error": "[redacted]", "last_error": ""}]
     }
 
 

@@ -82,7 +82,7 @@ def test_why_of_an_unknown_execution_fails_in_words(shell: Shell) -> None:
     said = shell.run("why", "e9")
     assert said.code == 1
     assert "e9" in said.talk
-    assert "and no execution of a process" in said.talk
+    assert "and no process named" in said.talk
 
 
 def test_why_explains_an_error_code_without_a_cluster(shell: Shell) -> None:
@@ -164,7 +164,7 @@ def test_without_losses_the_last_post_mortem_says_so(shell: Shell, door: FakeDoo
     door.resources["postmortems"] = {"items": [], "next": None}
     said = shell.run("cluster", "postmortem", "--last")
     assert said.code == 0
-    assert "no node was lost" in said.talk
+    assert "no node has been lost" in said.talk
 
 
 def test_timeline_prints_a_line_for_each_row(shell: Shell, door: FakeDoor) -> None:

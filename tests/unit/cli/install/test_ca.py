@@ -63,7 +63,7 @@ def test_an_authority_is_made_once_and_its_key_is_private(shell: Shell, authorit
     assert stat.S_IMODE((authority / "ca.key").stat().st_mode) == 0o600
     before = (authority / "ca.key").read_bytes()
     said = shell.run("ca", "init", "--cluster", "local", "--into", "ca")
-    assert (said.code, "an authority is never overwritten" in said.talk) == (1, True)
+    assert (said.code, "an existing CA is never overwritten" in said.talk) == (1, True)
     assert (authority / "ca.key").read_bytes() == before
 
 
@@ -134,7 +134,7 @@ def test_a_public_certificate_for_https_is_left_to_whom_it_is_from(
     certificates.write(made, authority / "public.pem", authority / "public.key")
     named = ("--config", configured(authority, front="public"))
     said = shell.run("ca", "issue", "--offline", *named, "--ca-key", str(authority / "ca.key"))
-    assert (said.code, "public.pem is of another authority" in said.talk) == (0, True)
+    assert (said.code, "public.pem was issued by a different CA" in said.talk) == (0, True)
     assert (authority / "public.pem").read_bytes() == made.certificate_pem
     assert (authority / "node.pem").exists()
 
@@ -168,7 +168,7 @@ def test_the_status_names_each_node_and_what_is_to_be_done(shell: Shell, door: F
         ["n1", "node", "expired"],
         ["w1", "node", "expired"],
     ]
-    assert "n1: certificates_expired; where its files are" in said.talk
+    assert "n1: certificates_expired; on that node's machine" in said.talk
     assert "n1: no key" in said.talk
 
 
@@ -180,7 +180,7 @@ def test_certificates_that_nobody_renews_have_no_time_of_renewal(
     door.resources["nodes"] = {"items": [member("n1", "n1:1")], "next": None}
     said = shell.run("ca", "status")
     assert ("2029-11-22" in said.out) is has_key
-    assert ("bring new files before 2030-03-17" in said.talk) is not has_key
+    assert ("install new ones before 2030-03-17" in said.talk) is not has_key
 
 
 def test_an_authority_is_changed_only_while_nobody_is_locked_out(
@@ -199,15 +199,15 @@ def test_an_authority_is_changed_only_while_nobody_is_locked_out(
     )
     before = ca.read_bytes()
     said = shell.run(*rotate)
-    assert (said.code, "n1 does not trust the same authorities yet" in said.talk) == (1, True)
-    assert "no node that runs has `ca_key`" in said.talk
+    assert (said.code, "n1 does not trust the same CAs yet" in said.talk) == (1, True)
+    assert "no running node has `ca_key`" in said.talk
     assert ca.read_bytes() == before
     door.resources["certificates"] = view("n1", signed_by=old, trusted=(old, new))
     assert shell.run(*rotate).code == 0
     door.resources["certificates"] = view("n1", signed_by=old, trusted=(new, old))
     said = shell.run(*rotate)
-    assert "n1 still shows a certificate of the old authority" in said.talk
-    assert "worker node w1 was not seen with a new certificate yet" in said.talk
+    assert "n1 still presents a certificate from the old CA" in said.talk
+    assert "worker node w1 has not presented a new certificate yet" in said.talk
     seen = {"node": "w1", "expires_at_ms": 1, "signed_by": new}
     door.resources["certificates"] = view("n1", signed_by=new, trusted=(new, old), seen=[seen])
     assert shell.run(*rotate).code == 0
@@ -222,7 +222,7 @@ def test_a_client_takes_over_the_authorities_of_its_cluster(shell: Shell, door: 
     said = shell.run("ca", "trust")
     assert said.code == 0, said.talk
     assert trusted.read_bytes() == told
-    assert "has them already" in shell.run("ca", "trust").talk
+    assert "is already up to date" in shell.run("ca", "trust").talk
 
 
 def test_a_folder_that_was_off_for_too_long_starts_with_new_certificates(tmp_path: Path) -> None:

@@ -12,8 +12,8 @@ LARGE = READ % ", large: true"
 SPLIT = "- {id: s, type: split, format: csv}\n"
 EACH = "- {id: e, type: foreach, size: 9%s, steps: [{id: l, type: log, message: a}%s]}\n"
 SORT = "- {id: o, type: sort, by: a}\n"
-FAILS = "a large file is split for a foreach directly behind, and fails without"
-GATHERS = "what these rounds hand on of a large file is one list in memory"
+FAILS = "splitting a large file fails at run time unless the next step is a foreach"
+GATHERS = "this foreach keeps the output of all iterations over a large file in memory"
 
 
 def doubts(steps: str) -> list[tuple[int, str]]:

@@ -34,7 +34,7 @@ def test_a_name_that_no_document_has_is_doubted_where_fields_are_known() -> None
 - {id: b, type: map, merge: true, to: {double: totl, all: lines}}
 - {id: c, type: log, message: "${double} ${amount}"}
 """
-    told = "no case and no step before gives a field %s: this yields nothing"
+    told = "no test case or earlier step provides the field %s, so this expression returns nothing"
     assert warned(steps) == [
         f"6:48 {told % 'totl'} (did you mean total?)",
         f"7:31 {told % 'amount'} (known: all, double, lines, total)",
@@ -43,12 +43,12 @@ def test_a_name_that_no_document_has_is_doubted_where_fields_are_known() -> None
 
 def test_a_name_inside_of_a_new_object_is_doubted_too() -> None:
     (told,) = warned("- {id: a, type: map, to: {all: amount, bill: {total: amuont}}}")
-    assert "5:54 no case and no step before gives a field amuont" in told
+    assert "5:54 no test case or earlier step provides the field amuont" in told
 
 
 def test_a_text_without_quotes_is_told_how_to_be_one() -> None:
     (told,) = warned("- {id: a, type: map, to: {state: accepted}}")
-    assert "(a text stands in quotes: '\"accepted\"'; known: amount, order-id)" in told
+    assert "(to use a literal string, write '\"accepted\"'; known: amount, order-id)" in told
 
 
 def test_nothing_is_said_where_any_field_may_be() -> None:
@@ -63,7 +63,7 @@ def test_nothing_is_said_where_any_field_may_be() -> None:
 def test_expressions_over_an_answer_are_not_taken_for_ones_over_the_document() -> None:
     get = "{id: a, type: http.paginate, connection: desk, items: orders, path: '/${amont}'}"
     (told,) = warned(f"- {get}")
-    assert "no case and no step before gives a field amont" in told
+    assert "no test case or earlier step provides the field amont" in told
 
 
 @pytest.mark.parametrize("match", ["type: lookup", "type: join, on: made_by"])
@@ -104,7 +104,7 @@ def test_what_a_path_of_parallel_found_is_gone_behind_it() -> None:
 
 
 def test_a_minus_in_the_name_of_a_field_is_a_subtraction() -> None:
-    what = "order-id is a subtraction here, and there is a field of that name"
+    what = "order-id is parsed as a subtraction, but the document has a field with that name"
     assert warned(
         "- {id: a, type: map, to: {id: order-id, same: '`order-id`', no: '\"order-id\"'}}"
     ) == [f"5:31 {what} (write `order-id` in backquotes)"]
@@ -113,8 +113,14 @@ def test_a_minus_in_the_name_of_a_field_is_a_subtraction() -> None:
 def test_an_effect_wants_a_timeout_and_a_verify() -> None:
     step = "- {id: tell, type: http.request, connection: desk, method: POST%s}"
     assert [told.split(" (")[0] for told in warned(step % "")] == [
-        "5:3 a once step without verify waits for a person when its outcome is unknown",
-        "5:3 an effect without timeout: each try may take 30 seconds",
+        (
+            "5:3 this step has effect once but no `verify`, so an unknown outcome must be "
+            "resolved by an operator"
+        ),
+        (
+            "5:3 this step has an external effect but no timeout, so each attempt may take "
+            "the default of 30 seconds"
+        ),
     ]
     assert len(warned(step % ", timeout: 5s")) == 1
     assert warned("- {id: ask, type: http.request, connection: desk}") == []
@@ -132,24 +138,40 @@ def test_what_a_step_takes_no_notice_of_is_told() -> None:
 - {id: e, type: decision, if: amount > 1, output: keep, then: [{id: f, type: stop}]}
 """
     assert warned(steps) == [
-        "7:10 retry does nothing here (write it on the steps inside that ask others)",
-        "8:11 output does nothing here (this step hands on what its paths hand on)",
-        "9:50 output does nothing here (this step hands on what it makes of the list)",
-        "10:75 retry does nothing here (remove it)",
-        "12:51 output does nothing here (this step hands on what its paths hand on)",
+        (
+            "7:10 `retry` has no effect on this step (set it on the nested steps that call "
+            "external systems)"
+        ),
+        (
+            "8:11 `output` has no effect on this step (remove it; this step outputs whatever "
+            "its nested steps output)"
+        ),
+        (
+            "9:50 `output` has no effect on this step (remove it; this step always outputs "
+            "the processed list)"
+        ),
+        "10:75 `retry` has no effect on this step (remove it)",
+        (
+            "12:51 `output` has no effect on this step (remove it; this step outputs "
+            "whatever its nested steps output)"
+        ),
     ]
 
 
 def test_a_post_that_only_asks_wants_its_answer_to_go_somewhere() -> None:
     step = "- {id: ask, type: http.request, connection: desk, method: POST, effect: pure%s}"
     (told,) = warned(step % "")
-    assert told.startswith("5:3 this step only asks, and its answer goes nowhere (write output")
+    assert told.startswith(
+        "5:3 this step only reads data, but its result is discarded (write output"
+    )
     assert warned(step % ", output: replace") == []
 
 
 def test_dedup_wants_to_know_what_becomes_of_the_second_while_the_first_may_fail() -> None:
     (told,) = warned("- {id: once, type: dedup, key: amount}")
-    assert told.startswith("5:3 what comes while the first is under way is dropped")
+    assert told.startswith(
+        "5:3 a duplicate that arrives while the first execution is running is dropped"
+    )
     assert warned("- {id: once, type: dedup, key: amount, under_way: duplicate}") == []
 
 
@@ -165,7 +187,7 @@ def test_what_the_paths_made_is_a_field_behind_them() -> None:
 def test_a_process_wants_an_owner() -> None:
     head = HEAD.replace("owner: me\n", "")
     assert warned("- {id: a, type: stop}", head=head) == [
-        "1:1 nobody is named who is asked when it fails (write owner: WHO)"
+        "1:1 the process has no owner to contact when it fails (write owner: WHO)"
     ]
 
 
@@ -197,13 +219,16 @@ def test_an_address_in_a_process_is_told_and_the_name_of_a_schema_is_not() -> No
 - {id: b, type: validate, schema: {$schema: "http://json-schema.org/draft-07/schema#"}}
 """
     (told,) = warned(steps)
-    assert told.startswith("5:75 an address stands outside of environments/")
+    assert told.startswith("5:75 this address is outside environments/")
 
 
 def test_a_file_that_nobody_reads_is_told() -> None:
     files = {"processes/a.yaml": f"{HEAD}steps: [{{id: a, type: stop}}]".encode()}
     (told,) = lint({**files, "tests/a.yml": b""}, REGISTRY, Limits()).warnings
-    assert str(told) == "tests/a.yml:1:1 nobody reads this file (give its name the ending .yaml)"
+    assert str(told) == (
+        "tests/a.yml:1:1 this file is ignored because its extension is .yml (rename it to "
+        "end in .yaml)"
+    )
 
 
 def test_faults_are_those_of_every_environment_each_once() -> None:
@@ -235,7 +260,7 @@ def test_the_field_of_a_decision_is_known_behind_it() -> None:
 - {id: a, type: map, to: {all: decision, none: decide}}
 """
     (told,) = warned(steps)
-    assert "gives a field decide" in told
+    assert "provides the field decide" in told
 
 
 @pytest.mark.parametrize(
@@ -253,10 +278,10 @@ def test_a_try_for_several_documents_wants_to_know_whether_each_is_caught_alone(
 ) -> None:
     safe = "{id: t, type: try, %sbody: [{id: a, type: raise, code: X}], catch: [{steps: %s}]}"
     safe %= (each, "[{id: l, type: log, message: no}]")
-    told = [one for one in warned(f"- {before}\n- {safe}") if "takes all others along" in one]
+    told = [one for one in warned(f"- {before}\n- {safe}") if "all documents go to `catch`" in one]
     assert bool(told) is is_asked
     inside = f"- {before}\n- {{id: f, type: foreach, steps: [{safe}]}}"
-    assert not any("takes all others along" in one for one in warned(inside))
+    assert not any("all documents go to `catch`" in one for one in warned(inside))
 
 
 def test_a_query_into_a_field_wants_to_know_whether_that_is_a_list() -> None:
@@ -265,9 +290,13 @@ def test_a_query_into_a_field_wants_to_know_whether_that_is_a_list() -> None:
 
     def told(output: str) -> list[str]:
         given = {**files, "processes": files["processes"] % output}
-        return [one.what for one in linted(**given).warnings if "a list or null" in one.what]
+        return [
+            one.what for one in linted(**given).warnings if "null, one row or a list" in one.what
+        ]
 
-    assert told("{into: found}") == ["found is one row, a list or null, as many as there are"]
+    assert told("{into: found}") == [
+        "found will be null, one row or a list, depending on how many rows are returned"
+    ]
     assert told("{into: found}, rows: all") == told("replace") == []
 
 
@@ -305,7 +334,7 @@ def test_the_name_of_an_xml_namespace_is_no_address() -> None:
 def test_a_secret_is_told_wherever_it_stands() -> None:
     head = f'{HEAD}description: "https://ann:hunter2@crm.example.com"\n'
     (told,) = warned("- {id: a, type: stop}", head=head)
-    assert told.startswith("4:14 a secret stands in the text")
+    assert told.startswith("4:14 this value looks like a plaintext secret")
 
 
 def test_a_case_without_documents_says_nothing_of_their_fields() -> None:

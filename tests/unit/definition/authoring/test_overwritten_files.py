@@ -31,7 +31,7 @@ def doubted(steps: str, trigger: str = "trigger: {type: manual}\n") -> bool:
     found = lint({**FILES, "processes/p.yaml": text.encode()}, REGISTRY, Limits())
     assert found.faults == ()
     told = [one.what for one in found.warnings]
-    assert set(told) <= {"each document is written to this one file, and the last one stays"}
+    assert set(told) <= {"every document is written to the same file, so only the last one is kept"}
     return bool(told)
 
 

@@ -44,7 +44,7 @@ def test_a_connection_without_a_gate_is_told_too_so_that_an_old_one_ends() -> No
         ("breaker: {failures: 5, within: 30s, open: 2d}", "breaker.open: must be from 1ms to 1d"),
         ("breaker: 5", "breaker: must be"),
         ("rate: {per: 1s}", "rate: limit is missing"),
-        ("rate: {limit: many, per: 1s}", "rate.limit: must be a whole number"),
+        ("rate: {limit: many, per: 1s}", "rate.limit: must be an integer"),
         ("rate: {limit: 5, per: 0s}", "rate.per: must be from 1ms to 1d"),
         ("rate: {limit: 5, per: 1s, bursts: 2}", "rate.bursts: unknown field bursts"),
         ("rate: {limit: 5, per: 1s, burst: -1}", "rate.burst: must be from 0 to"),

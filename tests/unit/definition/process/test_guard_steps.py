@@ -54,12 +54,16 @@ OTHER = guard(ASK.replace("ask", "other"), "rate: {limit: 6, per: 1s}").replace(
 @pytest.mark.parametrize(
     ("steps", "gate", "what"),
     [
-        (guard(gate="label: none"), "", "guard needs rate, breaker"),
-        (guard(), "rate: {limit: 1, per: 1s}", "both have a rate"),
-        (guard(OTHER), "", "a guard inside of the guard partner"),
+        (guard(gate="label: none"), "", "guard needs at least one of rate, breaker"),
+        (guard(), "rate: {limit: 1, per: 1s}", "both set `rate`"),
+        (guard(OTHER), "", "guards cannot be nested, and this one is inside the guard partner"),
         (f"{guard()}, {OTHER}", "", "two guards partner that differ"),
-        (guard("{id: all, type: http.paginate, connection: d}"), "", "a guard has a rate, which"),
-        (guard(name="Our Partner"), "", "must be small letters"),
+        (
+            guard("{id: all, type: http.paginate, connection: d}"),
+            "",
+            "the `rate` of a guard cannot be enforced",
+        ),
+        (guard(name="Our Partner"), "", "must be at most 63 lowercase letters"),
         (guard(gate="rate: {limit: 5, per: 1s, more: 1}"), "", "unknown field more"),
     ],
 )

@@ -25,4 +25,4 @@ def test_pages_behind_a_rate_are_refused(steps: str, gate: str, faults: int) -> 
     encoded = {path: text.encode() for path, text in files.items()}
     found = told(build(encoded, "dev", REGISTRY).findings)
     assert len(found) == faults, found
-    assert all("has a rate, which counts one request" in each for each in found)
+    assert all("sends several requests per call, so the `rate` of" in each for each in found)

@@ -18,28 +18,31 @@ def test_rounds_are_spread_when_several_may_run_at_once() -> None:
     definition = sound(with_steps(f"  [{EACH % LOG}]"))
     assert definition.steps[0].component.spread
     alone = with_steps(f"  [{{id: each, type: foreach, spread: true, steps: [{LOG}]}}]")
-    assert "write at_once" in told(alone.findings)[0]
+    assert "set at_once to 2 or more" in told(alone.findings)[0]
 
 
 @pytest.mark.parametrize(
     ("step", "why"),
     [
-        ("{id: x, type: await, signal: a}", "await belongs to the whole execution"),
-        ("{id: x, type: respond}", "respond belongs to the whole execution"),
-        ("{id: x, type: dedup, scope: s, key: a}", "dedup belongs to the whole execution"),
-        ("{id: x, type: queue.get, queue: q}", "queue.get belongs to the whole execution"),
-        ("{id: x, type: diff, by: a}", "diff belongs to the whole execution"),
+        ("{id: x, type: await, signal: a}", "await applies to the whole execution"),
+        ("{id: x, type: respond}", "respond applies to the whole execution"),
+        ("{id: x, type: dedup, scope: s, key: a}", "dedup applies to the whole execution"),
+        ("{id: x, type: queue.get, queue: q}", "queue.get applies to the whole execution"),
+        ("{id: x, type: diff, by: a}", "diff applies to the whole execution"),
         (
             EACH.replace("id: each", "id: x") % LOG.replace("id: l", "id: k"),
-            "a round of it cannot be spread again",
+            "`spread` cannot be nested",
         ),
-        (UNDONE, "what is undone must be known to the whole execution"),
+        (UNDONE, "`undo` must be recorded on the whole execution"),
     ],
 )
 def test_a_step_of_the_whole_execution_is_refused_however_deep(step: str, why: str) -> None:
     inner = f"{{id: t, type: try, body: [{step}], catch: [{{steps: [{LOG}]}}]}}"
     found = told(with_steps(f"  [{EACH % inner}]").findings)
-    expected = f"{why}; each spreads its rounds over nodes (put it behind, or remove spread there)"
+    expected = (
+        f"{why}, but each uses `spread`, which runs each iteration as a separate execution "
+        "(move this step after the foreach, or remove `spread`)"
+    )
     assert [expected in each for each in found] == [True], found
 
 
@@ -63,20 +66,26 @@ def test_nothing_is_spread_in_verify_nor_in_a_volatile_process() -> None:
         "{id: x, type: http.request, connection: desk, method: POST, path: /a, "
         f"verify: {{steps: [{EACH % LOG}], done_if: a}}}}"
     )
-    assert "must only ask" in told(with_steps(f"  [{verify}]").findings)[0]
+    assert "must be read-only" in told(with_steps(f"  [{verify}]").findings)[0]
     options = "{durability: volatile, timeout: 5s}"
-    assert "spread begins" in told(with_steps(f"  [{EACH % LOG}]", options).findings)[0]
+    assert (
+        "`spread` starts child executions"
+        in told(with_steps(f"  [{EACH % LOG}]", options).findings)[0]
+    )
 
 
 def test_a_try_whose_documents_fail_alone_stands_inside() -> None:
     caught = f"catch: [{{steps: [{LOG}]}}]"
     around = f"{{id: t, type: try, each: true, body: [{EACH % LOG.replace('l,', 'k,')}], {caught}}}"
     (found,) = told(with_steps(f"  [{around}]").findings)
-    assert "no document could leave its round alone for t (each: true)" in found
+    assert "a foreach with `spread` cannot be inside t, which has `each: true`" in found
     inner = f"{{id: t, type: try, each: true, body: [{LOG.replace('l,', 'k,')}], {caught}}}"
     sound(with_steps(f"  [{EACH % inner}]"))
 
 
 def test_a_failover_that_ends_executions_is_refused() -> None:
     text = f"molecule: 1\nprocess: p\noptions: {{failover: fail}}\nsteps: [{EACH % LOG}]\n"
-    assert "would end the execution" in told(parse(text).findings)[0]
+    assert (
+        "fail cannot be used with `spread`: the execution would end"
+        in told(parse(text).findings)[0]
+    )

@@ -110,7 +110,7 @@ def test_an_option_that_needs_a_record_is_refused(option: str) -> None:
 @pytest.mark.parametrize(
     ("trigger", "fault"),
     [
-        ("{type: schedule, every: 1s}", "trigger: schedule starts executions that nobody waits"),
+        ("{type: schedule, every: 1s}", "trigger: schedule cannot be used"),
         ("{type: http.listen, path: /a, reply: accepted}", "trigger.reply: must be result"),
         ("{type: http.listen, path: /a, dedup: b}", "trigger.dedup: has no effect"),
     ],
@@ -136,4 +136,4 @@ def test_a_connection_with_a_breaker_is_refused() -> None:
         build({path: text.encode() for path, text in files.items()}, "dev", REGISTRY).findings
     )
     assert len(found) == 1
-    assert "the connection d has a breaker, a rate or at_once" in found[0]
+    assert "the connection d sets `breaker`, `rate` or `at_once`" in found[0]

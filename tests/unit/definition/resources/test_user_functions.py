@@ -79,22 +79,34 @@ def test_a_function_that_changes_gives_another_version_and_an_unused_one_does_no
 @pytest.mark.parametrize(
     ("name", "text", "fault"),
     [
-        ("gross", b"1 + 1", "functions/gross.jsonata:1:1 must be one function"),
-        ("gross", b"function($a) { $a }(1)", "functions/gross.jsonata:1:1 must be one function"),
+        (
+            "gross",
+            b"1 + 1",
+            "functions/gross.jsonata:1:1 the file must contain exactly one function",
+        ),
+        (
+            "gross",
+            b"function($a) { $a }(1)",
+            "functions/gross.jsonata:1:1 the file must contain exactly one function",
+        ),
         ("gross", b"function($a) {\n  $a +\n}", "functions/gross.jsonata:3:1 "),
-        ("gross", b"function($a) {\n  $a + $b\n}", "functions/gross.jsonata:2:8 nothing is called"),
+        (
+            "gross",
+            b"function($a) {\n  $a + $b\n}",
+            "functions/gross.jsonata:2:8 unknown variable or function",
+        ),
         ("gross", b"function($a) {\n  $add($a)\n}", "functions/gross.jsonata:2:3 $add takes 2"),
         (
             "gross",
             b"function($a) {\n  $eval($a)\n}",
             "functions/gross.jsonata:2:3 $eval is refused",
         ),
-        ("gross", b"function($a, $a) { $a }", "two parameters have one name"),
+        ("gross", b"function($a, $a) { $a }", "two parameters with the same name"),
         ("gross", b"function($a) { '\xff' }", "functions/gross.jsonata:1:1 not UTF-8"),
-        ("sum", b"function($a) { $a }", "functions/sum.jsonata:1:1 $sum is there already"),
-        ("trigger", b"function($a) { $a }", "$trigger is there already"),
-        ("add", b"function($a) { $a }", "$add is there already"),
-        ("to-net", b"function($a) { $a }", "$to-net is no name"),
+        ("sum", b"function($a) { $a }", "functions/sum.jsonata:1:1 $sum is already a built-in"),
+        ("trigger", b"function($a) { $a }", "$trigger is already a built-in"),
+        ("add", b"function($a) { $a }", "$add is already a built-in"),
+        ("to-net", b"function($a) { $a }", "$to-net is not a valid function name"),
     ],
 )
 def test_a_fault_of_a_function_is_told_with_its_place(name: str, text: bytes, fault: str) -> None:

@@ -43,12 +43,12 @@ def test_an_alias_bomb_is_refused_at_its_first_anchor() -> None:
     )
     (fault,) = faults(bomb)
     assert (fault.line, fault.column) == (1, 4)
-    assert "anchors are refused" in fault.what
+    assert "anchors are not supported" in fault.what
 
 
 def test_fifty_thousand_brackets_are_refused_not_crashed_on() -> None:
     (fault,) = faults("[" * 50_000)
-    assert fault.what == f"nested deeper than {LIMITS.yaml_depth_max} levels"
+    assert fault.what == f"nested more than {LIMITS.yaml_depth_max} levels deep"
 
 
 def test_nesting_up_to_the_bound_is_taken() -> None:
@@ -60,21 +60,21 @@ def test_nesting_up_to_the_bound_is_taken() -> None:
 def test_a_key_that_stands_twice_names_both_lines_and_all_are_found() -> None:
     first, second = faults("a: 1\nb:\n  c: 1\n  c: 2\na: 3\n")
     assert (first.line, first.column, first.what) == (
-        4, 3, "the key 'c' stands twice, first in line 3",
+        4, 3, "duplicate key 'c', first used on line 3",
     )  # fmt: skip
-    assert (second.line, second.what) == (5, "the key 'a' stands twice, first in line 1")
+    assert (second.line, second.what) == (5, "duplicate key 'a', first used on line 1")
 
 
 @pytest.mark.parametrize(
     ("text", "what"),
     [
         ("", "the file is empty"),
-        ("a: 1\n---\nb: 2\n", "more than one document"),
-        ("a: !!python/object:os.system x", "tags are refused"),
-        ("? [a, b]\n: 1", "a key must be a text"),
-        ("a: [1, 2", "not YAML"),
-        ("a: b: c", "not YAML"),
-        (b"a: \xff", "not UTF-8"),
+        ("a: 1\n---\nb: 2\n", "more than one YAML document"),
+        ("a: !!python/object:os.system x", "tags are not supported"),
+        ("? [a, b]\n: 1", "a map key must be a string"),
+        ("a: [1, 2", "invalid YAML"),
+        ("a: b: c", "invalid YAML"),
+        (b"a: \xff", "not valid UTF-8"),
     ],
 )
 def test_what_is_refused_says_why(text: str | bytes, what: str) -> None:
@@ -83,17 +83,20 @@ def test_what_is_refused_says_why(text: str | bytes, what: str) -> None:
 
 def test_an_expression_without_quotes_is_told_to_need_them() -> None:
     (told,) = faults('to: {price: $add(price, "1")}')
-    assert (told.line, told.hint) == (1, "a text with , : # [ ] { or } stands in quotes")
+    assert (told.line, told.hint) == (
+        1,
+        "check the indentation, and put quotes around strings that contain , : # [ ] { or }",
+    )
 
 
 @pytest.mark.parametrize(
     ("text", "place", "hint"),
     [
-        ("a: 1\n\tb: 2\n", (2, 1), "indent by spaces, not by tabs"),
-        ("\ta: 1\n", (1, 1), "indent by spaces, not by tabs"),
-        ("a: 1\nb: `order-id`\n", (2, 4), "a text that begins with ` stands in quotes"),
-        ("ä: é\nü: é\x00\n", (2, 5), "remove the character 0x00"),
-        ("ä: é\x7f", (1, 5), "remove the character 0x7f"),
+        ("a: 1\n\tb: 2\n", (2, 1), "indent with spaces, not tabs"),
+        ("\ta: 1\n", (1, 1), "indent with spaces, not tabs"),
+        ("a: 1\nb: `order-id`\n", (2, 4), "put quotes around a string that starts with `"),
+        ("ä: é\nü: é\x00\n", (2, 5), "remove the non-printable character 0x00"),
+        ("ä: é\x7f", (1, 5), "remove the non-printable character 0x7f"),
     ],
 )
 def test_characters_that_yaml_refuses_are_told_with_their_place_and_what_to_do(
@@ -113,4 +116,4 @@ def test_more_faults_than_the_bound_end_with_a_word_about_it() -> None:
     text = "".join(f"a{n}: 1\na{n}: 1\n" for n in range(20))
     found = faults(text, Limits(findings_max=5))
     assert len(found) == 6
-    assert "and more faults" in [fault.what for fault in found]
+    assert "too many findings; the rest are not shown" in [fault.what for fault in found]

@@ -21,10 +21,10 @@ steps:
 """
     found = lint({"processes/p.yaml": text.encode()}, REGISTRY, Limits())
     assert [f"{one.what} ({one.hint})" for one in found.faults] == [
-        "there is no trigger Cron (it is called schedule here)",
-        "there is no step Try/Catch (it is called try here)",
-        "there is no step set-payload (it is called message here)",
-        "there is no step mpa (did you mean map?)",
+        "unknown trigger type Cron (Molecule calls this schedule)",
+        "unknown step type Try/Catch (Molecule calls this try)",
+        "unknown step type set-payload (Molecule calls this message)",
+        "unknown step type mpa (did you mean map?)",
     ]
 
 

@@ -95,7 +95,7 @@ def test_a_position_of_another_kind_or_version_is_refused(content: bytes) -> Non
 def test_a_blob_that_is_missing_is_told() -> None:
     execution = in_doubt({"text": "x" * 10_000})
     run = Run(execution.process, FACTS, execution.limits)
-    with pytest.raises(DamagedData, match="was not given"):
+    with pytest.raises(DamagedData, match="was not provided"):
         positions.restore(run, execution.kept.position, {})
 
 

@@ -253,7 +253,7 @@ def test_a_document_does_not_go_on_behind_what_was_taken_back(shape: str) -> Non
     (letter,) = execution.letters
     flight = path.replace("bad", "flight")
     assert execution.target.step_counts()[f"{flight}/cancel"] == 2
-    with pytest.raises(Conflict, match="taken back") as refused:
+    with pytest.raises(Conflict, match="may have been compensated") as refused:
         start_at_step.check_redrive(process.definition, asked_for(letter, finish.state))
     assert refused.value.facts["steps"] == flight
     start_at_step.check_redrive(process.definition, asked_for(letter))  # somebody named the step
@@ -275,7 +275,7 @@ steps:
     assert execution.run().state is COMPLETED
     inside, behind = execution.letters
     assert execution.target.step_counts()["safe/flight/cancel"] == 2
-    with pytest.raises(Conflict, match="taken back") as refused:
+    with pytest.raises(Conflict, match="may have been compensated") as refused:
         start_at_step.check_redrive(process.definition, asked_for(inside, COMPLETED))
     assert refused.value.facts["steps"] == "safe/flight"
     # What was caught before it is as the process wants it.

@@ -42,7 +42,10 @@ def test_what_is_no_such_file_fails_as_a_whole() -> None:
     ended = stored(EACH, "a,a\n1,2\n").run()
     assert ended.failure is not None
     assert (ended.failure.step, ended.state) == ("rows", ExecutionState.FAILED)
-    assert ended.failure.message.startswith("rows.csv: the first line must name each column once")
+    assert ended.failure.message.startswith(
+        "rows.csv: invalid CSV header: the first line must give every column a unique, "
+        "non-empty name"
+    )
 
 
 @pytest.mark.parametrize("rows", [0, 7])
@@ -74,7 +77,7 @@ def test_positions_do_not_grow_with_the_file() -> None:
 def test_other_steps_refuse_stored_bytes_and_say_what_to_do() -> None:
     told = {
         "{id: rows, type: split, format: csv}": "can only be split directly before a foreach",
-        "{id: rows, type: map, to: {n: a}}": "too many for an expression: split them",
+        "{id: rows, type: map, to: {n: a}}": "too large to use in an expression; split it first",
     }
     for step, message in told.items():
         ended = stored(f"steps: [{step}]", "a\n1\n").run()

@@ -45,7 +45,7 @@ def test_only_the_failed_document_is_caught_and_all_go_on_in_input_order() -> No
     assert values(finish) == [{"n": 1}, {"caught": 2, "code": "X"}, {"n": 3}]
     assert execution.target.step_counts() == {"safe/put": 3}
     (row,) = [note for note in execution.kept.notes if note.step == "safe"]
-    assert (row.documents_in, row.documents_out, row.detail) == (3, 3, "failed alone: 1")
+    assert (row.documents_in, row.documents_out, row.detail) == (3, 3, "failed individually: 1")
 
 
 def test_without_it_one_takes_all_along() -> None:

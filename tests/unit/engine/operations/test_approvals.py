@@ -87,7 +87,7 @@ def test_without_a_decision_in_time_a_choice_may_count_and_the_timeline_says_so(
     assert due_ms >= NOW_MS + HOUR_MS
     told = {"choice": "reject", "by": "timeout", "at": shown(due_ms), "comment": ""}
     assert finish.documents[0].value == {"n": 1, "decision": told}
-    assert execution.kept.notes[0].detail == "nobody decided in time: reject"
+    assert execution.kept.notes[0].detail == "the approval timed out: reject"
 
 
 def test_without_a_decision_in_time_the_document_fails() -> None:

@@ -90,7 +90,7 @@ def test_it_fails_as_what_it_waits_for_fails() -> None:
     finish = execution.run()
     assert finish.failure is not None
     assert (finish.state, finish.failure.code) == (FAILED, "too_dear")
-    assert "e1-1, which it started, is FAILED: 42 is too much" in finish.failure.message
+    assert "the dispatched execution e1-1 is FAILED: 42 is too much" in finish.failure.message
 
 
 def test_a_result_that_was_purged_meanwhile_is_told() -> None:

@@ -267,8 +267,8 @@ def test_damage_below_a_mark_is_refused_with_file_offset_and_advice() -> None:
     with pytest.raises(DamagedData) as refused:
         open_journal(files, bounds=SMALL, where="data/journal")
 
-    assert f"data/journal/{FIRST} is damaged at offset {broken.position}" in str(refused.value)
-    assert "let it join again" in str(refused.value)
+    assert f"data/journal/{FIRST} is corrupt at offset {broken.position}" in str(refused.value)
+    assert "join it again" in str(refused.value)
 
 
 def test_damage_changes_nothing_on_the_disk() -> None:
@@ -295,7 +295,7 @@ def test_a_lost_segment_is_refused_by_name() -> None:
 
 
 def test_a_folder_without_segments_is_refused() -> None:
-    with pytest.raises(DamagedData, match="holds no segment"):
+    with pytest.raises(DamagedData, match="contains no journal segments"):
         open_journal(MemoryFiles(), bounds=SMALL)
 
 
@@ -303,7 +303,7 @@ def test_a_damaged_first_header_is_refused() -> None:
     files = a_disk(batches=1)
     flip(files, 30)
 
-    with pytest.raises(DamagedData, match="header is not whole"):
+    with pytest.raises(DamagedData, match="header is not valid"):
         open_journal(files, bounds=SMALL)
 
 
@@ -313,7 +313,9 @@ def test_a_newer_format_is_refused_with_both_versions(monkeypatch: pytest.Monkey
         later.setattr(record_format, "FORMAT_VERSION", 7)
         Journal.create(files, bounds=SMALL)
 
-    with pytest.raises(DamagedData, match=r"format 7, this version reads up to 1"):
+    with pytest.raises(
+        DamagedData, match=r"format 7, but this version of Molecule reads only formats up to 1"
+    ):
         open_journal(files, bounds=SMALL)
 
 

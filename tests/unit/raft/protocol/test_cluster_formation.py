@@ -121,7 +121,7 @@ def test_an_emptied_voter_is_refused_by_a_formed_cluster() -> None:
     refusal = forming.members["c"].refusal
     assert refusal is not None
     assert "emptied" in refusal
-    assert "let it join again" in refusal
+    assert "join it again" in refusal
 
 
 def test_an_emptied_voter_forms_nothing_with_another_emptied_one() -> None:
@@ -146,7 +146,7 @@ def test_a_voter_emptied_between_promise_and_agreement_is_refused() -> None:
     forming.tell("c", "b")
 
     assert "emptied" in (forming.members["c"].refusal or "")
-    assert "emptied while the cluster was being formed" in (forming.members["b"].refusal or "")
+    assert "emptied while the cluster was forming" in (forming.members["b"].refusal or "")
 
 
 def test_a_promise_survives_a_restart() -> None:
@@ -195,7 +195,7 @@ def test_a_newcomer_forms_nothing_and_waits_until_a_member_knows_it() -> None:
     newcomer = a_newcomer()
     newcomer.hear("a", a_member().frame(NOBODY, NOBODY).formation)
     assert not newcomer.take_unsaved()
-    assert "does not know it" in (newcomer.join_wait_reason or "")
+    assert "does not list this node" in (newcomer.join_wait_reason or "")
 
     newcomer.hear("a", a_member().frame(GROWN, NOBODY).formation)
     assert newcomer.take_unsaved()
@@ -212,7 +212,7 @@ def test_a_newcomer_that_a_member_knows_with_another_folder_waits_and_says_why()
     newcomer.hear("a", a_member().frame(GROWN, GROWN).formation)
 
     assert newcomer.stop_reason is None
-    assert "another data folder" in (newcomer.join_wait_reason or "")
+    assert "a different data directory" in (newcomer.join_wait_reason or "")
 
 
 def test_whoever_was_removed_stops_however_long_it_took_part() -> None:

@@ -102,7 +102,7 @@ async def test_a_result_that_is_too_large_says_what_to_do() -> None:
     end = Finish(ExecutionState.COMPLETED, documents("x" * 100_001), None, (), (), ())
     with pytest.raises(LimitExceeded) as refused:
         await AssignmentClient(Heard(), "e1", 1, limits).finish(end)
-    assert "all steps are done" in refused.value.message
+    assert "all steps finished" in refused.value.message
     assert "document_bytes_max" in refused.value.message
 
 
