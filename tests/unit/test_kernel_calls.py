@@ -1,4 +1,4 @@
-"""What some builds of Python lack behaves as its namesake in those that have it."""
+"""Fallbacks for calls that some Python builds lack behave like the originals."""
 
 import os
 import signal

@@ -1,4 +1,4 @@
-"""What commands print and ask for."""
+"""The output and requests of the execution, apply, cluster, node and process commands."""
 
 import io
 import json

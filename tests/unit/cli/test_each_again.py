@@ -1,4 +1,4 @@
-"""`molecule execution submit --each`, repeated: what was known already is told."""
+"""Retrying `molecule execution submit --each` reports the inputs that were already accepted."""
 
 from pathlib import Path
 

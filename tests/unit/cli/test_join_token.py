@@ -1,4 +1,4 @@
-"""The token of `cluster join`: nobody else reads it, and no lost answer uses it up."""
+"""The join token stays private, and a lost response does not use it up."""
 
 import io
 import ssl

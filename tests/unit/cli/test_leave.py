@@ -1,4 +1,4 @@
-"""`cluster leave` stops a node of this machine when it is the one that left, and no namesake."""
+"""`cluster leave` stops a local node only if it left, not another node of the same name."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""Levers and actions for many on the command line: what is sent, asked and told."""
+"""Operator overrides and bulk actions: requests, confirmations and output."""
 
 import json
 from typing import Any

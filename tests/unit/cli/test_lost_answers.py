@@ -1,4 +1,4 @@
-"""Answers that were lost: what a first node may have done, and what is never said twice."""
+"""After a lost response, the CLI reports the unknown outcome and never repeats unsafely."""
 
 import httpx2
 import pytest

@@ -1,4 +1,4 @@
-"""What people type and set that nobody meant: empty, strange or moved; told with what to do."""
+"""Empty, malformed or outdated arguments and settings produce actionable errors."""
 
 import json
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""How characters are coded, in every format that has them."""
+"""Character encodings, in every text format."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Excel: what people see in a sheet arrives, and what cannot is told by sheet and cell."""
+"""Excel: cells are read as displayed, and errors name the sheet and cell."""
 
 import datetime as dt
 import io

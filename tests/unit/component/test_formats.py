@@ -1,4 +1,4 @@
-"""Bytes to records, in whatever pieces they come."""
+"""Reading bytes into records, however the bytes are split into chunks."""
 
 import csv
 import gzip

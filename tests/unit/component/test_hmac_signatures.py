@@ -1,4 +1,4 @@
-"""Signatures of HTTP requests: those of well-known senders, and everything that is none."""
+"""HMAC signatures of HTTP requests: well-known senders, and invalid signatures."""
 
 import base64
 

@@ -1,4 +1,4 @@
-"""The field `layout`: each fault is told with its place."""
+"""Validation of `layout`: each error names its field."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Reading that begins in the middle of a file gives what reading from its beginning gives."""
+"""Resuming in the middle of a file gives the same records as reading from the start."""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,4 @@
-"""Parquet: no digit is lost, rows come one by one, and damage is told."""
+"""Parquet: numbers keep their precision, rows are streamed, and corruption is reported."""
 
 import sys
 from typing import Any

@@ -1,4 +1,4 @@
-"""Packed bytes, in whatever pieces they come, whole or damaged."""
+"""Decompression of intact and corrupt input, however it is split into chunks."""
 
 import bz2
 import io

@@ -1,4 +1,4 @@
-"""XML: records in a shape that does not depend on their content, and what must not get through."""
+"""XML: records have a stable structure, and unsafe input is rejected."""
 
 import sys
 from collections.abc import Iterable, Iterator

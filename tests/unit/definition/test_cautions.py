@@ -1,4 +1,4 @@
-"""Settings of connections that work and may hurt: told by lint and apply, and never refused."""
+"""Risky connection settings produce warnings in lint and apply, never errors."""
 
 import pytest
 

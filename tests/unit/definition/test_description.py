@@ -1,4 +1,4 @@
-"""What people are told of a version: what it holds, which steps have effects, what it needs."""
+"""The description of a process version: its contents, effects and requirements."""
 
 from molecule.config import Limits
 from molecule.definition import description, package

@@ -1,5 +1,5 @@
 # ruff: noqa: E501 - findings stand here as people read them
-"""Faults in a process's text: all at once, each with its place and what to do."""
+"""Validation errors in a process file are all reported, each with a location and a hint."""
 
 import pytest
 

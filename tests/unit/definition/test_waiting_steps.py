@@ -1,4 +1,4 @@
-"""What `approval` and `dispatch` refuse in a file, and why."""
+"""Validation of the fields of `approval` and `dispatch`."""
 
 import pytest
 

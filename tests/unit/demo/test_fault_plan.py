@@ -1,4 +1,4 @@
-"""The demo breaks a node only when that proves something."""
+"""The demo injects a fault only when the fault would demonstrate something."""
 
 from dataclasses import replace
 

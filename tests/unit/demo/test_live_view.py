@@ -1,4 +1,4 @@
-"""The picture of the demo names nodes, leader, flow and failovers."""
+"""The demo's live view shows nodes, leader, throughput and failovers."""
 
 import io
 

@@ -1,4 +1,4 @@
-"""The demo's count of the outside world finds everything that may go wrong there."""
+"""The demo's reconciliation detects every kind of mismatch in the external systems."""
 
 from dataclasses import replace
 from typing import Any

@@ -1,4 +1,4 @@
-"""The verdict of a demo run: clean only when nothing at all speaks against it."""
+"""A demo run passes only if there is no reason at all to fail it."""
 
 import json
 from dataclasses import replace

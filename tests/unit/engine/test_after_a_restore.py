@@ -1,4 +1,4 @@
-"""`once` effects that may have happened in the time that a restored cluster has forgotten."""
+"""`once` effects that may have happened in the data-loss window of a restore."""
 
 import pytest
 

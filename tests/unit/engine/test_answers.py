@@ -1,4 +1,4 @@
-"""`respond` in the engine: the answer goes with a word that is said at once."""
+"""`respond`: the response travels with a command that is sent immediately."""
 
 from molecule.component.http_answer import Answer
 from molecule.engine.protocol.instructions import Commit, Instruction

@@ -1,4 +1,4 @@
-"""Steps that take the whole list wait for a document in doubt, so that a total is one total."""
+"""Steps that process the whole list wait for in-doubt documents, so totals are complete."""
 
 import pytest
 

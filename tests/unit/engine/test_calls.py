@@ -1,4 +1,4 @@
-"""`call` and `return`: another process inside of an execution, through crashes and doubts."""
+"""`call` and `return`: subprocesses, including crashes and in-doubt effects."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Documents that a position names are there, however long an attempt lasts."""
+"""Documents that a checkpoint refers to stay available, however long an attempt runs."""
 
 from collections.abc import Iterable
 

@@ -1,4 +1,4 @@
-"""Requests that were too slow to leave: announced anew, so nobody asks about them too early."""
+"""A request that misses its send deadline is announced again, so it is not verified early."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Effects of which nobody knows whether they happened."""
+"""In-doubt effects, whose outcome is unknown."""
 
 from dataclasses import replace
 

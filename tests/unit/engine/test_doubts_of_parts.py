@@ -1,4 +1,4 @@
-"""Parts of one document in doubt: what takes that document up again does so once."""
+"""When parts of a split document are in doubt, the document is resumed only once."""
 
 from collections import Counter
 

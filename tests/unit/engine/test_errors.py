@@ -1,4 +1,4 @@
-"""What becomes of documents whose step failed."""
+"""The handling of documents whose step failed."""
 
 import pytest
 

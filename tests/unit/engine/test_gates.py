@@ -1,4 +1,4 @@
-"""A closed gate: the request waits before it, no try is burnt, nothing is in doubt afterwards."""
+"""A request held by a connection gate uses no retry and leaves no effect in doubt."""
 
 from dataclasses import replace
 from typing import Any

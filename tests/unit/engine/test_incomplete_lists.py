@@ -1,4 +1,4 @@
-"""`diff` of a list that lacks a document would have it removed at the target: it is refused."""
+"""`diff` rejects an incomplete list, because a missing document would look deleted."""
 
 from dataclasses import replace
 from typing import Any

@@ -1,4 +1,4 @@
-"""Signals that are accepted while an attempt runs: it began without them, and they count."""
+"""Signals accepted after an attempt has started are still delivered."""
 
 from molecule.engine.protocol.instructions import Instruction, PerformRequest, StartTimer
 from molecule.model.runtime.execution_states import ExecutionState

@@ -1,4 +1,4 @@
-"""How steps on lists stand among others: their order stays, and what they make has ids."""
+"""Steps that process whole lists keep their order and give their output IDs."""
 
 import cProfile
 

@@ -1,4 +1,4 @@
-"""Answers that come too late: nothing is done again, and nothing is taken back by them."""
+"""Late responses neither repeat nor revert anything."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""What a later owner may find otherwise is committed before an effect that depends on it leaves."""
+"""Non-deterministic results are committed before an effect that depends on them is sent."""
 
 from dataclasses import replace
 

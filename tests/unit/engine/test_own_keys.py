@@ -1,4 +1,4 @@
-"""Effects `once` under one `effect_key` of the process's own: each happens once all the same."""
+"""`once` effects that share a custom `effect_key` still happen once each."""
 
 from collections import Counter
 

@@ -1,4 +1,4 @@
-"""`$parent` of documents that are split more than once: each time as they came to that `split`."""
+"""`$parent` of a document that is split repeatedly is the input of each `split`."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""`repeat`: rounds of the same steps until a condition holds; each is a unit of its own."""
+"""`repeat`: iterating until a condition holds, with each iteration a separate unit."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Which requests are told to their operation as ones that may have happened before."""
+"""Which requests are flagged to their operation as possible repeats."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Blocks that fail, or from which documents were set apart: nothing is lost, nothing done twice."""
+"""Blocks that fail or lose documents to dead letters neither drop nor repeat work."""
 
 from typing import Any
 

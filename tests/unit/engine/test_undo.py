@@ -1,4 +1,4 @@
-"""`undo`: what was done is taken back, the last first, when a `try` or the execution fails."""
+"""`undo`: effects are compensated in reverse order when a `try` or the execution fails."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""The cluster knows of an effect that can be undone while nobody knows yet whether it happened."""
+"""The cluster records a compensable effect while its outcome is still unknown."""
 
 import pytest
 

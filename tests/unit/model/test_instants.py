@@ -1,4 +1,4 @@
-"""Instants of callers, sound or not."""
+"""Parsing valid and invalid timestamps."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Votes: each voter once, and those of a node that lost its tail only if all agree."""
+"""Each voter votes once; a node that lost its log tail counts only in a unanimous vote."""
 
 from molecule.raft.protocol.elections import Ballot
 

@@ -1,4 +1,4 @@
-"""A member is a node with one data folder: another one under the same name counts for nothing."""
+"""A node with a member's name but another data directory ID is not that member."""
 
 from molecule.raft.core.replica_context import ReplicaContext, create_context
 from molecule.raft.model.configuration import Configuration, Member

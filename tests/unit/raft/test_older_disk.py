@@ -1,4 +1,4 @@
-"""A voter whose disk was put back to an older copy is told so by those who heard it."""
+"""Peers detect a voter whose disk was rolled back to an older copy."""
 
 import copy
 

@@ -1,4 +1,4 @@
-"""Who leads: elections, living leaders, slow disks, lost tails, handing over."""
+"""Elections: live leaders, slow disks, lost log tails and leadership transfer."""
 
 import pytest
 

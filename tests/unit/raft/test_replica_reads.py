@@ -1,4 +1,4 @@
-"""Barriers: a read is fresh only after a majority round of its own."""
+"""Read barriers: each read is confirmed by its own majority round."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Snapshots: who is asked for, what is installed, what survives it."""
+"""Requesting and installing snapshots, and the state that survives an installation."""
 
 from dataclasses import replace
 

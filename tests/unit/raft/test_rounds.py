@@ -1,4 +1,4 @@
-"""Majority rounds: who answered what, and since when."""
+"""Tracking which heartbeat rounds a majority has acknowledged, and when."""
 
 from molecule.raft.protocol.keepalive import KeepAliveRounds
 

@@ -1,4 +1,4 @@
-"""What a designer is told of a case: that it holds, what differs, what is missing."""
+"""Test case results: passes, differences and missing answers."""
 
 import pytest
 

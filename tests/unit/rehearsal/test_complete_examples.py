@@ -1,4 +1,4 @@
-"""What the complete examples ask of their databases, against the tables that come with them."""
+"""The SQL of the complete examples runs against the tables that come with them."""
 
 import sqlite3
 from collections.abc import Iterator

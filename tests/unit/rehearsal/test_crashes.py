@@ -1,4 +1,4 @@
-"""Workers that die in a rehearsal: the outcome stays, or the designer is told where it does not."""
+"""Simulated worker crashes keep the outcome of a test case, or the difference is reported."""
 
 import asyncio
 from pathlib import Path

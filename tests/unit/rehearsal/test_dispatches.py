@@ -1,4 +1,4 @@
-"""Cases of processes that start others."""
+"""Test cases for processes that dispatch other processes."""
 
 from tests.unit.rehearsal.trying import problems
 

@@ -1,4 +1,4 @@
-"""What a dry run is given beside its documents, which travels as JSON."""
+"""The JSON inputs of a dry run other than its documents."""
 
 from typing import Any
 

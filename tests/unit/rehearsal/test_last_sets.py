@@ -1,4 +1,4 @@
-"""Cases of processes that look for changes."""
+"""Test cases for processes that detect changes with `diff`."""
 
 import pytest
 

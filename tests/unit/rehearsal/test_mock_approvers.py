@@ -1,4 +1,4 @@
-"""Cases of processes that ask people."""
+"""Test cases for processes with approvals."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Cases of operations that ask several times, or whose answers the database makes."""
+"""Test cases for operations that make several requests or return database-generated values."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What the pages tell designers to write holds as it stands there, and editors know it."""
+"""The test cases shown in the docs pass as written and match the editor schema."""
 
 import asyncio
 import re

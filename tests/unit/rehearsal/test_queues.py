@@ -1,4 +1,4 @@
-"""Cases of processes that put into queues and take from them."""
+"""Test cases for processes that use queues."""
 
 from tests.unit.rehearsal.trying import problems, report
 

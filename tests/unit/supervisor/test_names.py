@@ -1,4 +1,4 @@
-"""A list of processes tells which node each process belongs to."""
+"""OS process names show which node each process belongs to."""
 
 import json
 import os

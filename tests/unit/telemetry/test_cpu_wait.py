@@ -1,4 +1,4 @@
-"""The time in which the machine had no processor for this process."""
+"""Measuring the time that a process waits for a CPU."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Lines of the log: ids in their places, levels of processes, repeats that are counted."""
+"""Log lines: ID fields, per-process levels, and counting of repeated lines."""
 
 import errno
 import io

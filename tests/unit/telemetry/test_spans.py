@@ -1,4 +1,4 @@
-"""Spans on their way out: bounded, counted when they are lost, sampled alike everywhere."""
+"""Span export is bounded, counts dropped spans, and samples alike on every node."""
 
 from collections.abc import Sequence
 from threading import Event

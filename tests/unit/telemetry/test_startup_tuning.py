@@ -1,4 +1,4 @@
-"""The processes of a node do without what they never use."""
+"""A node's OS processes do not load modules that they never use."""
 
 import subprocess
 import sys

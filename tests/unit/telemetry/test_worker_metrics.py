@@ -1,4 +1,4 @@
-"""From what workers count, over the message, to what the node tells of them."""
+"""Worker metrics, from the worker's counters through the message to the node's output."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""A seal holds for one value, environment, name and version, and for who has the master key."""
+"""A ciphertext is bound to its environment, name and version, and needs the master key."""
 
 import base64
 from pathlib import Path

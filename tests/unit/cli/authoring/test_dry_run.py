@@ -1,4 +1,4 @@
-"""`process dry-run`: the list that people read, keep and compare."""
+"""`process dry-run`: printing, saving and comparing the result."""
 
 import json
 from typing import Any

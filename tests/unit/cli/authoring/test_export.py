@@ -1,4 +1,4 @@
-"""`export`: files appear as they are active, and nothing that is there is lost."""
+"""`export` writes the active files and never discards local files."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""The commands for whoever writes processes, in an empty folder and without a cluster."""
+"""The authoring commands, run in an empty folder without a cluster."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""`apply --plan`: what people read, and the exit code for scripts."""
+"""`apply --plan`: its output and its exit code."""
 
 import json
 from typing import Any

@@ -1,4 +1,4 @@
-"""`process promote` and `rollback`: what is asked, what is told, and that nothing is said twice."""
+"""`process promote` and `rollback`: requests, output, and no repeat after a lost response."""
 
 import json
 from typing import Any

@@ -1,4 +1,4 @@
-"""How `molecule process test` tells what came of the cases."""
+"""The output of `molecule process test`."""
 
 from xml.etree import ElementTree as ET
 

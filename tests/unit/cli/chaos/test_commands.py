@@ -1,4 +1,4 @@
-"""`molecule chaos` as its users meet it: what it lists, and everything that it refuses."""
+"""`molecule chaos`: listing faults, and rejecting unsafe or invalid runs."""
 
 import json
 from pathlib import Path

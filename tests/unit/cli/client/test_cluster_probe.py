@@ -1,4 +1,4 @@
-"""What `doctor`, `top` and the support bundle see where something else answers for a node."""
+"""The cluster probe, when a proxy or another server responds instead of a node."""
 
 from dataclasses import dataclass
 from types import SimpleNamespace

@@ -1,4 +1,4 @@
-"""Documents that a person hands to a command."""
+"""Input documents passed to a command."""
 
 from pathlib import Path
 

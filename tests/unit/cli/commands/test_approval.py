@@ -1,4 +1,4 @@
-"""Deciding from the command line."""
+"""`molecule approval`: deciding approvals from the command line."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""`molecule deadletter`: one letter or many, planned, at a rate, repeated after a stop."""
+"""`molecule deadletter`: single and bulk actions, plans, rate limits and resuming."""
 
 import json
 from typing import Any

@@ -1,4 +1,4 @@
-"""`molecule retention`: what destroys asks first."""
+"""`molecule retention`: destructive commands ask for confirmation."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""`molecule table`: what is sent for a row, and what is refused before."""
+"""`molecule table`: the requests it sends, and the input it rejects locally."""
 
 import io
 import json

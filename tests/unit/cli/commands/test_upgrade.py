@@ -1,4 +1,4 @@
-"""`molecule upgrade`: what it prints, and when it says no."""
+"""`molecule upgrade`: its output, and when it advises against an upgrade."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""What may not leave the house: payloads, keys, what targets said, credentials in any text."""
+"""The support bundle redacts payloads, keys, target responses and credentials."""
 
 import json
 from pathlib import Path

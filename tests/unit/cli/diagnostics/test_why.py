@@ -1,4 +1,4 @@
-"""`molecule why`, post-mortems and timelines: what people read about an execution."""
+"""The output of `molecule why`, failover reports and timelines."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""`molecule ca`: an authority and its certificates as files, and what nodes tell of theirs."""
+"""`molecule ca`: CA and certificate files, and the certificate status of nodes."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""What the commands on files leave behind for the node that is started next."""
+"""Offline commands leave files that the node can use at its next start."""
 
 import os
 from pathlib import Path

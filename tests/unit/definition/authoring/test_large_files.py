@@ -1,4 +1,4 @@
-"""Who would make one list of a file larger than memory is told before it runs."""
+"""Lint warns about steps that would load a large file into memory as one list."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What `molecule process lint` says of a repository, and where it is silent."""
+"""The warnings of `molecule process lint`, and the cases in which it must not warn."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Many documents that are written to one file are doubted; one document is not."""
+"""Lint warns when several documents are written to the same file."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The schema for editors takes every process that there is, and finds faults of form."""
+"""The JSON Schema for editors accepts all example processes and rejects malformed ones."""
 
 import re
 from typing import Any

@@ -1,4 +1,4 @@
-"""Where `collect` may stand, and which options contradict it."""
+"""Where `collect` is allowed, and which options conflict with it."""
 
 from typing import Any
 

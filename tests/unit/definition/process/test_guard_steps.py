@@ -1,4 +1,4 @@
-"""`guard`: which requests it holds back, and what does not go together with it."""
+"""`guard`: which requests it limits, and what it cannot be combined with."""
 
 import pytest
 

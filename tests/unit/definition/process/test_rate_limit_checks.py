@@ -1,4 +1,4 @@
-"""A rate is never exceeded: what sends several requests in one call is refused behind one."""
+"""A step that sends several requests per call cannot be used with a rate limit."""
 
 import pytest
 

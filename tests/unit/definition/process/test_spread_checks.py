@@ -1,4 +1,4 @@
-"""What belongs to a whole execution cannot stand where a round is one of its own."""
+"""Steps that apply to the whole execution are rejected inside a `foreach` with `spread`."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What a volatile process must not have is told at once, each fault at its place."""
+"""Features that a volatile process cannot use are all reported, each with its location."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""How the file of an environment reads that a cluster wrote."""
+"""The format of an environment file exported from a cluster."""
 
 from molecule.definition.resources import environment_export
 

@@ -1,4 +1,4 @@
-"""Functions of a repository: packed with what calls them, told with file and line."""
+"""User functions are packaged with their callers, and errors give the file and line."""
 
 from dataclasses import replace
 from typing import Any

@@ -1,4 +1,4 @@
-"""YAML that a stranger wrote."""
+"""Parsing untrusted YAML."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Whoever writes the word of another tool is told ours."""
+"""Type names from other integration tools are answered with Molecule's equivalent."""
 
 from molecule.component.registry import discover
 from molecule.config import Limits

@@ -1,4 +1,4 @@
-"""Positions as bytes: what they hold, what they name, what they refuse."""
+"""Encoding and decoding checkpoint positions, including blob references and bad input."""
 
 import orjson
 import pytest

@@ -1,4 +1,4 @@
-"""`branch` and `parallel`: the same documents down several paths, through crashes and doubts."""
+"""`branch` and `parallel`, including crashes and in-doubt effects."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""A document that failed goes on from where it stood: nothing is done for it a second time."""
+"""A redriven document resumes at the step that failed, without repeating earlier steps."""
 
 import pytest
 

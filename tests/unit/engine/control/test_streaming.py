@@ -1,4 +1,4 @@
-"""Stored documents: what becomes of their records, of bad ones, and of the document itself."""
+"""Streaming the records of a stored document, including invalid records."""
 
 from unittest import mock
 

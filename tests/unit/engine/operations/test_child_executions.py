@@ -1,4 +1,4 @@
-"""`foreach` with `spread`: the same as without, while its rounds run as executions of their own."""
+"""`foreach` gives the same result with `spread`, which runs iterations as child executions."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""`dispatch`: one execution for each document, whatever dies, and its end for who waits."""
+"""`dispatch` starts one execution per document despite crashes, and can wait for its result."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""What is committed before what is sent, retries, and what each costs in words."""
+"""Commit-before-send ordering, retries, and the number of commands each effect costs."""
 
 import pytest
 

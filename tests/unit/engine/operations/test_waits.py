@@ -1,4 +1,4 @@
-"""What waits holds no slot: retries, `wait`, `await` end the attempt and go on where they were."""
+"""Retries, `wait` and `await` release the worker slot and later resume where they paused."""
 
 from typing import Any
 

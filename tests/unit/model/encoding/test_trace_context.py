@@ -1,4 +1,4 @@
-"""Trace and span ids: the same for everybody who works on an execution."""
+"""Trace and span IDs are the same on every node that works on an execution."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Idempotency keys that hold their time."""
+"""Idempotency keys that contain a timestamp."""
 
 import uuid
 

@@ -1,4 +1,4 @@
-"""The picture of the states is the table."""
+"""The state diagram matches the transition table."""
 
 from molecule.model.runtime.execution_states import (
     ACTIVE,

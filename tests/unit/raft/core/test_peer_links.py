@@ -1,4 +1,4 @@
-"""Links: nothing said on an old one, in an old term or twice has any effect."""
+"""Frames from an old link or an old term, and duplicate frames, have no effect."""
 
 from molecule.raft.core.peer_links import Links
 from molecule.wire.v1.raft_pb2 import RaftFrame, TermTooLow

@@ -1,4 +1,4 @@
-"""The boundary to the core: one version, one file, no pickle."""
+"""PySyncObj is pinned to one version, imported by one module, and cannot use pickle."""
 
 import ast
 import socket

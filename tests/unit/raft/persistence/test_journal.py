@@ -1,4 +1,4 @@
-"""The journal: what was synced comes back, what was not is not claimed."""
+"""The journal recovers synced entries and never reports unsynced ones as durable."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""Records and segment headers: whole or nothing."""
+"""Records and segment headers are decoded completely or not at all."""
 
 import pytest
 

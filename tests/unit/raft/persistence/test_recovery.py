@@ -1,4 +1,4 @@
-"""Torn tails are cut, damage is refused, and each refusal says what to do."""
+"""Recovery truncates torn writes, and rejects corruption with advice for the operator."""
 
 import random
 from collections.abc import Callable

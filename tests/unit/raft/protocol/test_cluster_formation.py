@@ -1,4 +1,4 @@
-"""Forming a cluster once, and finding out who was emptied."""
+"""Forming a cluster once, and detecting voters whose data directory was emptied."""
 
 from molecule.raft.model.configuration import Configuration, Member
 from molecule.raft.protocol.cluster_formation import Formation

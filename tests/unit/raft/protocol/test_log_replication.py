@@ -1,4 +1,4 @@
-"""What of an append is news to a follower."""
+"""Which entries of an append are new to a follower."""
 
 import pickle
 

@@ -1,4 +1,4 @@
-"""Who belongs to the cluster: one change at a time, learners first, never without a majority."""
+"""Membership changes: one at a time, learners first, and never without a majority."""
 
 import pytest
 

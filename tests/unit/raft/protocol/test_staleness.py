@@ -1,4 +1,4 @@
-"""The age of a copy: never too small, and not without end while the copy keeps pace."""
+"""A replica's staleness is never underestimated, and stays bounded while it keeps up."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Words of an attempt: whatever it has to tell, they fit into an entry of the log."""
+"""Every command of an attempt fits into one log entry, however much it has to report."""
 
 from dataclasses import replace
 

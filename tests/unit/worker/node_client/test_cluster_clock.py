@@ -1,4 +1,4 @@
-"""Cluster time in a worker: carried on between two words of the leader, and corrected by each."""
+"""A worker extrapolates cluster time between messages of the leader, which correct it."""
 
 from molecule.worker.node_client.cluster_clock import ClusterClock
 

@@ -1,4 +1,4 @@
-"""Secrets are taken out by value, in the forms that errors, logs and dead letters have them."""
+"""Secrets are redacted by value, in every form they take in errors, logs and dead letters."""
 
 import base64
 import io

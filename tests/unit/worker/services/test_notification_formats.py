@@ -1,4 +1,4 @@
-"""What receivers read of several notices at once."""
+"""The payloads that receivers get for a batch of notifications."""
 
 from molecule.model.alerting.notifications import Notification, Severity, State
 from molecule.worker.services import notification_formats
