@@ -273,7 +273,7 @@ class Execution:
 
     def choose(self, choices: list[Instruction]) -> Instruction:
         """Which of the things under way ends next."""
-        return choices[self._rng.randrange(len(choices))]
+        return choices[self._chance.randrange(len(choices))]
 
     def _is_deadline(self, item: Instruction) -> bool:
         return isinstance(item, StartTimer) and item.timer == 1 and not self.fire_deadline
