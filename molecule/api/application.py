@@ -172,7 +172,7 @@ def build(
     None, tracing is disabled.
     """
     api = ApiContext(
-        node_client=node_client,
+        door=node_client,
         limits=limits,
         retry_timing=retry_timing or real_retry_timing(limits),
     )
