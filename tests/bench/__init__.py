@@ -1,5 +1,5 @@
-"""`./dev bench`: what a cluster of three real nodes carries, beside the goals for it.
+"""Benchmarks of a real three-node cluster, run with `./dev bench`.
 
-Not collected by pytest. Start at `__main__.py`; each workload is a module of its own, `goals.py`
-holds what is to be reached, `page.py` draws the result for the documentation.
+pytest does not collect this package. `__main__.py` lists the workloads, each workload module
+defines its own goals, and `page.py` formats the results.
 """

@@ -1,7 +1,7 @@
-"""`./dev bench`: run workloads on a fresh cluster, print figures beside goals, write them as JSON.
+"""Run benchmark workloads and compare the results with their goals.
 
-Each workload of each run gets a cluster of its own. A run in which a leader changed or a process
-died without a fault has no figures: it fails.
+Each run of a workload starts a new three-node cluster. If the leader changes or a process dies
+unexpectedly, the benchmark fails and reports no results.
 """
 
 import argparse
@@ -34,7 +34,7 @@ from tests.bench.site import Disturbed, Site
 
 @dataclass(frozen=True, slots=True)
 class Workload:
-    """What runs on a cluster of its own, and what of it must be the same at its end."""
+    """A workload that runs on its own cluster, and the conditions that make its run valid."""
 
     run: Callable[[Site, Figures, Scale], Awaitable[None]]
     keeps_processes: bool = True
@@ -45,12 +45,12 @@ class Workload:
 WORKLOADS: Final = {
     "W1": Workload(rates.w1),
     "W2": Workload(rates.w2),
-    # Each death is a sample.
+    # Each kill is one sample, so one run is enough.
     "W3": Workload(failures.w3, keeps_processes=False, keeps_leader=False, is_repeated=False),
-    # It restarts a follower.
+    # W4 restarts a follower.
     "W4": Workload(backlog.w4, keeps_processes=False),
     "W5": Workload(idle.w5),
-    # It kills a worker, and what it measures is memory, whoever leads.
+    # W7 kills a worker and measures memory, which does not depend on the leader.
     "W7": Workload(large_file.w7, keeps_processes=False, keeps_leader=False, is_repeated=False),
     "W8": Workload(servers.w8),
     "W9": Workload(servers.w9),
@@ -59,7 +59,7 @@ WORKLOADS: Final = {
 
 
 ALONE: Final = "W6"
-"""Runs in a worker without a cluster."""
+"""The workload that runs in a single worker, without a cluster."""
 
 
 def _say(line: str) -> None:
@@ -68,7 +68,7 @@ def _say(line: str) -> None:
 
 
 async def measure(names: list[str], *, runs: int, scale: Scale, figures: Figures) -> None:
-    """All runs of all workloads."""
+    """Run each named workload `runs` times and record the results in `figures`."""
     for run in range(1, runs + 1):
         for name in names:
             if name == ALONE:
@@ -95,26 +95,37 @@ async def _measure(site: Site, workload: Workload, scale: Scale, figures: Figure
     if workload.keeps_processes:
         site.check_alive(before)
     if workload.keeps_leader and await site.epoch() != epoch:
-        raise Disturbed("another node leads, and nobody broke anything")
+        raise Disturbed("the leader changed although no fault was injected")
 
 
 def main() -> int:
-    """Exit code 1 when the run has no valid figures; a missed goal is no error."""
+    """Return exit code 1 if the results are invalid. A missed goal is not an error."""
     parser = argparse.ArgumentParser(
         prog="./dev bench",
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument(
-        "--only", action="append", choices=[*WORKLOADS, ALONE], help="may be repeated"
+        "--only",
+        action="append",
+        choices=[*WORKLOADS, ALONE],
+        help="run only this workload (repeatable; default: all)",
     )
-    parser.add_argument("--runs", type=int, default=3, help="of each workload; 3 unless told")
-    parser.add_argument("--quick", action="store_true", help="short loads, for a comparison")
-    parser.add_argument("--kills", type=int, default=20, help="of each kind in W3; 20 unless told")
-    parser.add_argument("--json", type=Path, metavar="FILE", help="write the result there")
-    parser.add_argument("--pending", type=int, help="depth of W4; 100,000 unless told")
+    parser.add_argument("--runs", type=int, default=3, help="runs of each workload (default: 3)")
+    parser.add_argument(
+        "--quick", action="store_true", help="shorten the workloads, to compare two commits"
+    )
+    parser.add_argument(
+        "--kills", type=int, default=20, help="kills of each kind in W3 (default: 20)"
+    )
+    parser.add_argument(
+        "--json", type=Path, metavar="FILE", help="also write the results to FILE as JSON"
+    )
+    parser.add_argument(
+        "--pending", type=int, help="backlog size in W4 (default: 100,000, or 6,000 with --quick)"
+    )
     asked = parser.parse_args()
-    # Told to end, it ends like an interrupt: no node is left behind.
+    # Treat SIGTERM like Ctrl-C, so that the nodes are stopped.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     figures = Figures(_say)
     scale = Scale(
@@ -127,7 +138,7 @@ def main() -> int:
     try:
         asyncio.run(measure(names, runs=asked.runs, scale=scale, figures=figures))
     except Disturbed as disturbed:
-        sys.stderr.write(f"bench: {disturbed}\n")
+        sys.stderr.write(f"benchmark failed: {disturbed}\n")
         return 1
     except KeyboardInterrupt:
         return 130

@@ -1,7 +1,8 @@
-"""One execution in one worker without a cluster, as a process: `python -m tests.bench.alone`.
+"""Run one execution in a worker without a cluster: `python -m tests.bench.alone`.
 
-A job as JSON on standard input, what it took on output. The node's side keeps documents in a
-folder, and what is committed in a file, so that another process goes on where one was killed.
+The task is read as JSON from standard input, and the measurements are written to standard output. A
+fake node stores documents and the last checkpoint in a folder, so that a second process can resume
+after the first is killed.
 """
 
 import asyncio
@@ -13,7 +14,7 @@ import time
 from dataclasses import asdict
 from pathlib import Path
 
-from molecule.telemetry import startup_tuning  # before all else of ours, as a worker has it
+from molecule.telemetry import startup_tuning  # must be imported first, as in a real worker
 
 # isort: split
 from molecule.component import registry as registries
@@ -33,12 +34,12 @@ from tests.bench.job import KILLED, Task, Took
 
 _ENVIRONMENT = "bench"
 _OBJECTS = 20_000
-"""As in a worker."""
+"""The same garbage collector setting as in a real worker."""
 _LEASE_US = 3_600_000_000
 
 
 class _NodeSide:
-    """Implements `speaker.Calls` with a folder."""
+    """A fake node that serves the worker's calls from a folder."""
 
     def __init__(self, folder: Path, took: Took, words_max: int) -> None:
         self._folder, self._took, self._words_max = folder, took, words_max
@@ -79,18 +80,18 @@ class _NodeSide:
 
 
 def memory_mb() -> float:
-    """Resident memory of this process."""
+    """Return the resident memory of this process."""
     return resident_bytes() / 1e6
 
 
 def peak_mb() -> float:
-    """Most resident memory so far. `getrusage` would tell that of the parent, if it had more."""
+    """Return the peak resident memory. `getrusage` would report the parent's if that is higher."""
     status = Path("/proc/self/status").read_text(encoding="ascii")
     return int(status.partition("VmHWM:")[2].split()[0]) * 1024 / 1e6
 
 
 async def run(task: Task) -> Took:
-    """From what is committed in the folder, to the end."""
+    """Run the execution to completion, resuming from the folder's checkpoint if there is one."""
     registry, limits, took = registries.discover(), Limits(), Took()
     files = {name: text.encode() for name, text in task.files.items()}
     built = package.build(files, _ENVIRONMENT, registry, limits)
@@ -134,7 +135,7 @@ async def run(task: Task) -> Took:
 
 
 def main() -> None:
-    """The job from standard input."""
+    """Run the task from standard input and print its measurements."""
     took = asyncio.run(run(Task(**json.load(sys.stdin))))
     json.dump(asdict(took), sys.stdout)
 

@@ -1,8 +1,8 @@
-"""W4: a deep backlog. Memory of a voter, its restart, stalls of its loop, and how fast it drains.
+"""W4: voter memory, restart time, event loop stalls and drain rate with a large backlog.
 
-All keys are blocked by one execution in doubt each while the backlog is filled. Then a few keys are
-freed, while the others stay blocked, and then all. What a small backlog of the same executions does
-on the same cluster before, held by pauses, is the rate to compare with.
+While the backlog is filled, one in-doubt execution blocks each concurrency key. A few keys are then
+released, followed by the rest. The baseline is the drain rate of a small backlog on the same
+cluster, which is measured first.
 """
 
 import asyncio
@@ -23,7 +23,7 @@ _KEYS_QUICK: Final = 200
 _PART: Final = 0.1
 _LOOK_S: Final = 0.5
 _DRAIN_S_MAX: Final = 420.0
-"""A slower machine drains only a part of the backlog; what it does then is told beside."""
+"""Time limit of a drain. On a slow machine, the remaining backlog is reported as `left`."""
 _LAG: Final = re.compile(r'molecule_loop_(lag|stall)_seconds_bucket\{le="([^"]+)"\} (\S+)')
 
 FILL: Final = Goal("W4", "backlog accepted, batches of 100 with keys", "executions/s")
@@ -42,24 +42,24 @@ STALLS: Final = Goal("W4", "stalls of a node's loop over 50 ms", "stalls", 0)
 
 @dataclass(frozen=True, slots=True)
 class _Point:
-    """A moment of a drain: how many have ended, how many wait or run, and the CPU time of all."""
+    """One sample during a drain: finished and remaining executions, and CPU time."""
 
     at_s: float
     ended: int
     left: int
     cpu_s: Counter[str]
-    """By role."""
+    """CPU seconds by process role."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Drain:
-    """Moments of a drain, in order; the first is its beginning."""
+    """The samples of one drain, in order."""
 
     points: tuple[_Point, ...]
 
     @property
     def ended(self) -> int:
-        """How many executions it ended."""
+        """The number of executions that finished during the drain."""
         return self.points[-1].ended - self.points[0].ended
 
     @property
@@ -69,11 +69,11 @@ class _Drain:
 
     @property
     def cpu_us_each(self) -> float:
-        """Processor time per execution, of all processes of the cluster."""
+        """CPU microseconds per execution, summed over all processes of the cluster."""
         return sum(self.us_each().values())
 
     def us_each(self) -> dict[str, int]:
-        """The same by role."""
+        """Return CPU microseconds per execution by process role."""
         spent = self.points[-1].cpu_s - self.points[0].cpu_s
         return {
             role: round(seconds * 1e6 / max(self.ended, 1))
@@ -81,7 +81,7 @@ class _Drain:
         }
 
     def parts(self) -> "list[_Drain]":
-        """About tenths, one after the other."""
+        """Split the drain into consecutive parts of about a tenth of its executions each."""
         found, first = [], 0
         for place, point in enumerate(self.points):
             if point.ended - self.points[first].ended >= self.ended * _PART:
@@ -91,7 +91,7 @@ class _Drain:
 
 
 async def w4(site: Site, figures: Figures, scale: Scale) -> None:
-    """One run."""
+    """Run W4 once."""
     keys = _KEYS_QUICK if scale.is_quick else _KEYS
     few_alone = await _small(site, keys=_FREE_KEYS, pending=max(scale.pending // 200, 200))
     all_alone = await _small(site, keys=keys, pending=max(scale.pending // 10, 2 * keys))
@@ -139,9 +139,10 @@ def _beside(drain: _Drain, alone: _Drain) -> dict[str, Any]:
 def _note_stalls(
     figures: Figures, before: dict[str, Counter[str]], after: dict[str, Counter[str]]
 ) -> None:
-    """`stall`: the loop was late although the machine had a processor for it; `lag`: late at all.
+    """Record the event loop delays between two readings of the metrics.
 
-    The voter that was started again counts from there.
+    `lag` counts every delay, and `stall` only those during which a CPU was available. The restarted
+    voter's counters start from zero.
     """
     seen = Counter[str]()
     for node, counts in after.items():
@@ -153,7 +154,7 @@ def _note_stalls(
 
 
 async def _small(site: Site, *, keys: int, pending: int) -> _Drain:
-    """How a small backlog drains when nothing else is there."""
+    """Measure the baseline: the drain of a small backlog on an otherwise empty cluster."""
     await _pause(site, "pause")
     await site.load("fill", callers=8, count=pending, keys=keys)
     await _pause(site, "resume")
@@ -167,13 +168,13 @@ async def _pause(site: Site, verb: str) -> None:
 
 
 async def _drain(site: Site, left: int) -> _Drain:
-    """Watch until no more than so many executions wait or run, or the time is over."""
+    """Sample until at most `left` executions are pending or running, or the time limit passes."""
     leader, roles = await site.leader(), site.pids()
 
     async def look() -> _Point:
         status = await site.status(site.nodes[leader])
         if not status["leader"]:
-            raise Disturbed(f"{leader} does not tell how many have ended")
+            raise Disturbed(f"{leader} did not report its execution counts")
         law, counts = status["conservation"], status["counts"]
         ended = int(law["completed"] + law["failed"] + law["cancelled"])
         waiting = int(counts["PENDING"] + counts["ASSIGNED"])
@@ -186,7 +187,7 @@ async def _drain(site: Site, left: int) -> _Drain:
         if points[-1].at_s - points[0].at_s > _DRAIN_S_MAX:
             break
     if len(points) == 1 or points[-1].ended == points[0].ended:
-        raise Disturbed("the backlog does not drain")
+        raise Disturbed("the backlog is not draining")
     return _Drain(tuple(points))
 
 
@@ -203,7 +204,7 @@ async def _note_size(site: Site, figures: Figures, pending: int) -> None:
 
 
 async def _block(site: Site, keys: int) -> dict[str, str]:
-    """One execution in doubt per key; the executions by key."""
+    """Block each key with an in-doubt execution, and return the execution IDs by key."""
     node = next(iter(site.nodes))
     found = {}
     for number in range(BACKLOG_PROCESSES):
@@ -221,7 +222,7 @@ async def _block(site: Site, keys: int) -> dict[str, str]:
 
 
 async def _answer(site: Site, blockers: dict[str, str]) -> None:
-    """Say of what blocks these keys that it is done."""
+    """Release the keys by resolving their in-doubt executions as done."""
     node = await site.leader()
     left = iter(blockers.values())
 
@@ -235,7 +236,7 @@ async def _answer(site: Site, blockers: dict[str, str]) -> None:
 
 
 async def _late(site: Site) -> dict[str, Counter[str]]:
-    """How often each node's loop was late by more than 50 ms since its start, and its turns."""
+    """Return each node's counts of event loop delays over 50 ms and of all measurements."""
     found = {}
     for node in site.nodes:
         buckets: dict[str, dict[str, int]] = {"lag": {}, "stall": {}}

@@ -1,7 +1,7 @@
-"""W6: one execution with many documents, in one worker without a cluster (`alone.py`).
+"""W6: one execution with many documents, in a single worker without a cluster.
 
-Processor time and memory are those of the worker's process; its node's side is in it and costs
-little: documents go to files, words are answered at once.
+CPU time and memory are those of the worker process. They include the fake node, which costs little:
+it writes documents to files and acknowledges commands immediately.
 """
 
 import asyncio
@@ -72,7 +72,7 @@ _ROWS_AT_ONCE: Final = 1_000
 
 
 async def w6(figures: Figures, scale: Scale, folder: Path, *, is_first: bool) -> None:
-    """One run of the map and the foreach; the file in the first run only."""
+    """Measure `map` and `foreach` once. The large file is measured in the first run only."""
     site.extend(folder / "extension")
     number = 20_000 if scale.is_quick else 100_000
     took = await _run(folder, "ten", map(_flight, range(number)))
@@ -96,7 +96,7 @@ async def _file(figures: Figures, folder: Path, *, size_mb: int) -> None:
 
 
 async def _run(folder: Path, name: str, given: Iterable[object], *, words_max: int = 0) -> Took:
-    """What a process of its own took, from what an earlier one committed."""
+    """Run a process in a new worker, resuming from any checkpoint, and return its measurements."""
     kept = folder / name
     kept.mkdir(exist_ok=True)
     head = f"molecule: 1\nprocess: {name}\ntrigger: {{type: manual}}\nsteps:"
@@ -140,7 +140,7 @@ def _flight(number: int) -> dict[str, object]:
 
 
 def write_flights(path: Path, size_mb: int) -> None:
-    """A CSV of this size; the row in its middle alone has the carrier `MIDDLE`."""
+    """Write a CSV file of this size. Only its middle row has the carrier `MIDDLE`."""
     rows = [
         _ROW.format(n=n, delay=n % 60, text="x" * (800 + n % 100)) for n in range(_ROWS_AT_ONCE)
     ]

@@ -1,7 +1,7 @@
-"""W3: how long the cluster is without an answer, and work without a worker, after a death.
+"""W3: failover time, for new submissions and for running executions.
 
-Each sample is one `kill -9` of a healthy cluster. Nobody reports the death of a whole node, because
-its supervisor dies too; that of a node process alone is reported by its supervisor.
+Each sample is one `kill -9` in a healthy cluster. The death of a whole node must be detected by
+timeout, because its supervisor dies too. If only the node process dies, its supervisor reports it.
 """
 
 import asyncio
@@ -33,7 +33,7 @@ KNOWN_DEAD: Final = Goal(
 
 
 async def w3(site: Site, figures: Figures, scale: Scale) -> None:
-    """So many deaths of each kind."""
+    """Inject each kind of failure `scale.kills` times."""
     for _ in range(scale.kills):
         await _leader_dies(site, figures)
     for _ in range(scale.kills):
@@ -77,7 +77,7 @@ async def _leader_dies(site: Site, figures: Figures) -> None:
 async def _dies(
     site: Site, victim: str, strike: Callable[[], None], *, is_whole: bool = True
 ) -> tuple[float, float]:
-    """When it was struck, and how long until the last of its executions ran elsewhere, in ms."""
+    """Return the time of the kill and the milliseconds until the victim's work has moved."""
     names, mine = await _give_work(site, victim)
     began = time.monotonic()
     strike()
@@ -91,7 +91,7 @@ async def _dies(
 
 
 async def _give_work(site: Site, victim: str) -> tuple[list[str], list[str]]:
-    """Executions that stand at the target; all names, and those of the victim's own."""
+    """Submit executions that block at the target. Return all names and those on the victim."""
     names = [f"held{next(_names)}" for _ in range(_HELD)]
     executions = {}
     for name in names:
@@ -105,5 +105,5 @@ async def _give_work(site: Site, victim: str) -> tuple[list[str], list[str]]:
         if shown["node"] == victim:
             mine.append(name)
     if not mine:
-        raise Disturbed(f"none of {len(names)} executions was given to {victim}")
+        raise Disturbed(f"none of {len(names)} executions was assigned to {victim}")
     return names, mine

@@ -1,4 +1,4 @@
-"""Figures: what was measured in each run, and the goal beside it."""
+"""Benchmark results and the goals they are compared with."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -8,7 +8,7 @@ from typing import Any
 
 @dataclass(frozen=True, slots=True)
 class Scale:
-    """How much is done: short loads for a comparison, deaths of each kind, depth of the backlog."""
+    """The size of the workloads: short or full runs, the number of kills and the backlog size."""
 
     is_quick: bool
     kills: int
@@ -17,19 +17,19 @@ class Scale:
 
 @dataclass(frozen=True, slots=True)
 class Goal:
-    """What is to be reached. `at_least` for rates, otherwise at most."""
+    """The target for one figure: a lower limit if `at_least` is set, otherwise an upper limit."""
 
     workload: str
     name: str
     unit: str
     value: float | None = None
-    """For the median."""
+    """The limit for the median."""
     at_least: bool = False
     worst: float | None = None
-    """For the maximum."""
+    """The limit for the maximum."""
 
     def met_by(self, runs: Sequence[float]) -> bool | None:
-        """None when there is no goal."""
+        """Return whether the runs meet the goal, or None if no limit is set."""
         if self.value is None and self.worst is None:
             return None
         middle, bound = median(runs), self.value
@@ -38,7 +38,7 @@ class Goal:
         return self.worst is None or max(runs) <= self.worst
 
     def text(self) -> str:
-        """The goal for people."""
+        """Return the goal as readable text."""
         told = []
         if self.value is not None:
             told.append(f"{'at least' if self.at_least else 'at most'} {self.value:,g}")
@@ -49,12 +49,12 @@ class Goal:
 
 @dataclass(slots=True)
 class Figure:
-    """The runs of one goal; `median` is quoted."""
+    """The results of all runs for one goal."""
 
     goal: Goal
     runs: list[float] = field(default_factory=list)
     notes: list[dict[str, Any]] = field(default_factory=list)
-    """Beside each run: load average, CPU by role and the like."""
+    """Context for each run, such as the load average and CPU time by role."""
 
     @property
     def quoted(self) -> float:
@@ -62,7 +62,7 @@ class Figure:
         return median(self.runs)
 
     def document(self) -> dict[str, Any]:
-        """As JSON."""
+        """Return the figure as a JSON object."""
         goal = self.goal
         return {
             "workload": goal.workload,
@@ -79,14 +79,14 @@ class Figure:
 
 
 class Figures:
-    """All figures of a run of the bench, in the order in which they were first noted."""
+    """All figures of a benchmark, in the order in which they were first recorded."""
 
     def __init__(self, say: Callable[[str], None]) -> None:
         self._say = say
         self._kept: dict[str, Figure] = {}
 
     def note(self, goal: Goal, value: float, **beside: Any) -> None:
-        """One more run of a figure."""
+        """Record and print the result of one run."""
         figure = self._kept.setdefault(f"{goal.workload} {goal.name}", Figure(goal))
         figure.runs.append(value)
         if beside:
@@ -95,18 +95,18 @@ class Figures:
         self._say(f"{goal.workload} {goal.name}: {rounded(value):,} {goal.unit}   {told}")
 
     def documents(self) -> list[dict[str, Any]]:
-        """All as JSON."""
+        """Return all figures as JSON objects."""
         return [figure.document() for figure in self._kept.values()]
 
 
 def rounded(value: float) -> float:
-    """Three digits are more than such a measurement holds."""
+    """Round to about three significant digits, which is more than the measurements justify."""
     if abs(value) >= 100:
         return round(value)
     return round(value, 1 if abs(value) >= 10 else 2)
 
 
 def quantile(values: list[float], share: float) -> float:
-    """The value below which this share of them lies."""
+    """Return the value below which `share` of the values fall."""
     ordered = sorted(values)
     return ordered[min(len(ordered) - 1, int(len(ordered) * share))]

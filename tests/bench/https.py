@@ -1,7 +1,7 @@
-"""One kept HTTPS connection of one caller, cheap enough not to be what is measured.
+"""A minimal keep-alive HTTPS client, so that client overhead does not dominate the results.
 
-It speaks the part of HTTP/1.1 that the gateway answers with: a head, a length and a body. What must
-stay true: an answer that is not understood raises, so a figure never counts it.
+It supports only the part of HTTP/1.1 that the gateway uses: headers, a content length and a body.
+Invariant: a response that cannot be parsed raises an error and is never counted.
 """
 
 import asyncio
@@ -13,7 +13,7 @@ _LENGTH = b"content-length: "
 
 
 class Caller:
-    """One connection; one request at a time."""
+    """One connection that sends one request at a time."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader = reader
@@ -21,7 +21,7 @@ class Caller:
 
     @classmethod
     async def connect(cls, address: str, context: ssl.SSLContext) -> Self:
-        """Dial and shake hands."""
+        """Open a TLS connection."""
         host, port = address.rsplit(":", 1)
         reader, writer = await asyncio.open_connection(
             host, int(port), ssl=context, limit=32 * 1024 * 1024
@@ -29,7 +29,7 @@ class Caller:
         return cls(reader, writer)
 
     async def call(self, request: bytes) -> tuple[int, bytes]:
-        """Status and body of the answer."""
+        """Send a request and return the response's status and body."""
         self._writer.write(request)
         head = await self._reader.readuntil(_HEAD_END)
         lower = head.lower()
@@ -39,12 +39,12 @@ class Caller:
         return int(head[9:12]), body
 
     async def close(self) -> None:
-        """Hang up."""
+        """Close the connection."""
         self._writer.close()
 
 
 def post(path: str, body: bytes, *, address: str, token: str, key: str = "") -> bytes:
-    """The bytes of a request."""
+    """Encode a POST request."""
     named = f"idempotency-key: {key}\r\n" if key else ""
     head = (
         f"POST {path} HTTP/1.1\r\nhost: {address}\r\nauthorization: Bearer {token}\r\n{named}"

@@ -1,4 +1,4 @@
-"""W5: what three nodes take while nobody asks anything of them."""
+"""W5: memory and CPU usage of three idle nodes."""
 
 import asyncio
 from collections import Counter
@@ -13,7 +13,7 @@ CPU: Final = Goal("W5", "three idle nodes, CPU", "% of a core", 5)
 
 
 async def w5(site: Site, figures: Figures, scale: Scale) -> None:
-    """Some work first, so that everything that starts on demand has been started."""
+    """Measure after a warm-up, so that everything that starts on demand is running."""
     seconds = 10.0 if scale.is_quick else 30.0
     await site.load("callers", callers=12, seconds=1.0)
     await asyncio.sleep(5.0)

@@ -1,29 +1,29 @@
-"""What `alone.py` is given and what it tells, for whoever starts it.
+"""The input and output of the standalone worker.
 
-Apart from it, because that one leaves out modules as soon as it is imported.
+They are in a separate module because importing the worker's module disables some imports.
 """
 
 from dataclasses import dataclass, field
 
 KILLED = 137
-"""The exit code after so many words."""
+"""The exit code of a worker that stopped itself after `words_max` commands."""
 
 
 @dataclass(frozen=True, slots=True)
 class Task:
-    """An execution: the files of its repository, the process, its documents as they are given."""
+    """An execution to run: the repository's files, the process name and the input documents."""
 
     files: dict[str, str]
     process: str
     folder: str
     input: list[object]
     words_max: int = 0
-    """The process kills itself directly after so many words; 0: never."""
+    """The worker exits abruptly after this many commands. 0 means never."""
 
 
 @dataclass(slots=True)
 class Took:
-    """What it took; memory is that of the whole process."""
+    """The measurements of one execution. Memory is that of the whole process."""
 
     state: str = ""
     error: str = ""
@@ -32,4 +32,4 @@ class Took:
     peak_mb: float = 0.0
     words: int = 0
     memory_mb: list[float] = field(default_factory=list)
-    """After each hundredth word."""
+    """Resident memory after every hundredth command."""

@@ -1,7 +1,7 @@
-"""W7: a file larger than memory, through three real nodes; its worker is killed in the middle.
+"""W7: a file larger than memory on a three-node cluster, with the worker killed halfway.
 
-The row in the middle asks the target, which holds it: so the kill falls there, whatever the speed.
-Memory is the most that each process had, as the kernel counts it.
+The middle row calls the target, which blocks it, so the kill happens at that row on any machine.
+Memory is each process's peak, as reported by the kernel.
 """
 
 import asyncio
@@ -62,11 +62,11 @@ class _Seen:
     role: str
     peak_mb: float
     cpu_s: float
-    """From its start."""
+    """CPU seconds since the process started."""
 
 
 async def w7(site: Site, figures: Figures, scale: Scale) -> None:
-    """One execution with one file."""
+    """Process the file in one execution."""
     size_mb = 100 if scale.is_quick else 2_000
     await asyncio.to_thread(write_flights, site.folder / "flights.csv", size_mb)
     node = await site.leader()
@@ -87,11 +87,13 @@ async def w7(site: Site, figures: Figures, scale: Scale) -> None:
             shown = await _show(site, node, execution)
             return shown if shown["state"] in TERMINAL | PARKED else None
 
-        shown = await poll_until(ended, what="the end of the file", within_s=_WITHIN_S, pause_s=1.0)
+        shown = await poll_until(
+            ended, what="the file to be processed", within_s=_WITHIN_S, pause_s=1.0
+        )
     finally:
         watch.cancel()
     if shown["state"] != "COMPLETED":
-        raise Disturbed(f"the file ended as {shown['state']}: {shown}")
+        raise Disturbed(f"the execution ended as {shown['state']}: {shown}")
     seconds = time.monotonic() - began
     most, cpu_s = dict.fromkeys(machine.ROLES.values(), 0.0), Counter[str]()
     for each in seen.values():
@@ -103,7 +105,7 @@ async def w7(site: Site, figures: Figures, scale: Scale) -> None:
 
 
 async def _watch(site: Site, seen: dict[int, _Seen]) -> None:
-    """What each process used, also of those that end meanwhile."""
+    """Sample each process's usage continuously, to include processes that exit during the run."""
     while True:
         for pid, role in site.pids().items():
             peak_mb = machine.peak_mb(pid)

@@ -1,7 +1,8 @@
-"""The client, a process of its own: a job as JSON on standard input, what came of it on output.
+"""The load generator, run as a separate process: `python -m tests.bench.load`.
 
-`python -m tests.bench.load`. It measures its own CPU time, because on a small machine the client's
-share is part of every figure. An answer other than the expected one ends the job with an error.
+It reads a job as JSON from standard input and writes the result to standard output. It measures its
+own CPU time, because on a small machine the client affects every figure. Any unexpected response
+fails the job.
 """
 
 import asyncio
@@ -23,7 +24,7 @@ _BATCH_PATH = "/api/v1/executions:batch"
 
 @dataclass(frozen=True, slots=True)
 class Job:
-    """What to do; `kind` is the name of one of the functions in `_KINDS`."""
+    """The load to generate. `kind` is a key of `_KINDS`."""
 
     kind: str
     ca: str
@@ -36,12 +37,12 @@ class Job:
     batch: int = 100
     wait: bool = True
     keys: int = 0
-    """For `fill`: concurrency keys that `count` executions are spread over."""
+    """For `fill`: the number of concurrency keys to spread the executions over."""
 
 
 @dataclass(slots=True)
 class Found:
-    """What came of it."""
+    """The result of a job."""
 
     done: int = 0
     seconds: float = 0.0
@@ -50,11 +51,11 @@ class Found:
 
 
 class Unexpected(Exception):
-    """An answer that no figure may count."""
+    """An unexpected response, which invalidates the measurement."""
 
 
 async def callers(job: Job, context: ssl.SSLContext) -> Found:
-    """So many callers, each asking again as soon as it is answered, for `seconds`."""
+    """Run `callers` closed-loop clients for `seconds`."""
     found = Found()
     body = json.dumps({"process": job.process, "input": {"name": "bench"}}).encode()
 
@@ -77,9 +78,9 @@ async def callers(job: Job, context: ssl.SSLContext) -> Found:
 
 
 async def batches(job: Job, context: ssl.SSLContext) -> Found:
-    """`count` executions in batches, `callers` at a time, each batch waited for.
+    """Submit `count` executions in batches from `callers` clients, waiting for each batch.
 
-    From the first submission to the last result.
+    The time runs from the first submission to the last result.
     """
     found = Found()
     left = iter(range(0, job.count, job.batch))
@@ -107,7 +108,7 @@ async def batches(job: Job, context: ssl.SSLContext) -> Found:
 
 
 async def fill(job: Job, context: ssl.SSLContext) -> Found:
-    """Submit a backlog, without waiting for ends."""
+    """Submit a backlog without waiting for the executions to finish."""
     found = Found()
     left = batches_of(job.count, job.keys)
 
@@ -147,7 +148,7 @@ async def _run(job: Job) -> Found:
 
 
 def main() -> int:
-    """The exit code; an error is told in one line."""
+    """Run the job from standard input and return the exit code."""
     job = Job(**json.load(sys.stdin))
     try:
         found = uvloop.run(_run(job))

@@ -1,4 +1,4 @@
-"""What the machine is, and what processes used of it, read from /proc."""
+"""Read the machine's description and the resource usage of processes from /proc."""
 
 import os
 import platform
@@ -20,7 +20,7 @@ ROLES = {
 
 
 def description() -> dict[str, object]:
-    """Cores, model, memory, kernel, Python, and what was measured."""
+    """Return the cores, CPU model, memory, kernel, Python version and measured commit."""
     model = ""
     for line in (_PROC / "cpuinfo").read_text(encoding="utf-8").splitlines():
         if line.startswith("model name"):
@@ -45,18 +45,18 @@ def description() -> dict[str, object]:
 
 
 def load_average() -> float:
-    """Over the last minute: more than the cores means that others were working too."""
+    """Return the one-minute load average. A value above the core count suggests other load."""
     return round(os.getloadavg()[0], 2)
 
 
 def role_of(command: str) -> str:
-    """Which of Molecule's processes this command line is."""
+    """Return the role of the Molecule process with this command line."""
     words = command.split()
     return next((role for module, role in ROLES.items() if module in words), "other")
 
 
 def cpu_seconds(roles: Mapping[int, str]) -> Counter[str]:
-    """User and system time of processes so far, summed by role."""
+    """Return the user and system CPU time of the processes, summed by role."""
     spent: Counter[str] = Counter()
     for pid, role in roles.items():
         try:
@@ -69,7 +69,7 @@ def cpu_seconds(roles: Mapping[int, str]) -> Counter[str]:
 
 
 def pss_mb(pid: int) -> float:
-    """Proportional set size: shared pages are counted once among those that share them."""
+    """Return the proportional set size, which divides shared pages among their users."""
     try:
         text = (_PROC / str(pid) / "smaps_rollup").read_text(encoding="utf-8")
     except OSError:
@@ -81,7 +81,7 @@ def pss_mb(pid: int) -> float:
 
 
 def peak_mb(pid: int) -> float:
-    """Most resident memory so far, shared pages included; 0 when the process is gone."""
+    """Return the peak resident memory including shared pages, or 0 if the process has exited."""
     try:
         text = (_PROC / str(pid) / "status").read_text(encoding="utf-8")
     except OSError:

@@ -1,4 +1,4 @@
-"""The processes of the workloads, as the repository that is applied to the cluster."""
+"""The process definitions that the workloads deploy."""
 
 import json
 from typing import Final
@@ -16,11 +16,11 @@ _TOUCH: Final = "  - {id: touch, type: bench.touch, connection: nothing}\n"
 _LOOK: Final = "  - {id: look, type: bench.look, connection: nothing}\n"
 
 _STEPS: Final = {
-    # Nothing is evaluated, nothing is sent.
+    # Evaluates and sends nothing.
     "noop": "steps: [{id: nothing, type: log, message: done}]\n",
-    # The effect is committed with the end of the attempt, which follows at once.
+    # The effect is committed together with the completion, which follows immediately.
     "touched": "steps:\n" + _TOUCH,
-    # The look may leave only after a checkpoint holds the touch: an entry of its own.
+    # The read may be sent only after the write is checkpointed, which takes a separate log entry.
     "onestep": "steps:\n" + _TOUCH + _LOOK,
     "held": """steps:
   - id: ask
@@ -47,12 +47,12 @@ steps:
 
 
 def backlog_name(number: int) -> str:
-    """The name of one of the processes that the backlog is spread over."""
+    """Return the name of one of the processes that the backlog is spread over."""
     return f"backlog{number}"
 
 
 def repository(*, target: str) -> dict[str, str]:
-    """Files to apply; `target` is the address of the bench's own target."""
+    """Return the files to deploy. `target` is the URL of the benchmark's HTTP target."""
     steps = dict(_STEPS)
     for number in range(BACKLOG_PROCESSES):
         steps[backlog_name(number)] = _BACKLOG

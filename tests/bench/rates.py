@@ -1,4 +1,4 @@
-"""W1: executions per second. W2: one at a time, submission to result."""
+"""W1: throughput in executions per second. W2: latency from submission to result."""
 
 from statistics import median
 from typing import Final
@@ -23,7 +23,7 @@ BY_LEADER_P99: Final = Goal("W2", "through the leader, p99", "ms")
 
 
 async def w1(site: Site, figures: Figures, scale: Scale) -> None:
-    """One run of each rate, after a warm-up."""
+    """Measure each throughput figure once, after a warm-up."""
     seconds = 4.0 if scale.is_quick else 15.0
     await site.load("callers", callers=_CALLERS, seconds=2.0)
     for goal, process in ((NOOP, "noop"), (TOUCHED, "touched"), (ONESTEP, "onestep")):
@@ -47,7 +47,7 @@ async def w1(site: Site, figures: Figures, scale: Scale) -> None:
 
 
 async def w2(site: Site, figures: Figures, scale: Scale) -> None:
-    """One run through a follower and one through the leader."""
+    """Measure latency once through a follower and once through the leader."""
     seconds = 3.0 if scale.is_quick else 10.0
     leader, follower = await site.leader(), (await site.followers())[0]
     for node, half, rest in (

@@ -1,4 +1,4 @@
-"""W10: what executions that have ended take on the disk of a voter."""
+"""W10: disk space that finished executions use on a voter."""
 
 from collections import Counter
 from pathlib import Path
@@ -13,7 +13,7 @@ _KEPT: Final = ("state.db", "documents.db")
 
 
 async def w10(site: Site, figures: Figures, scale: Scale) -> None:
-    """The difference between few and many, so that what is written late counts at neither end."""
+    """Measure the growth between two loads, so that delayed writes cancel out."""
     count = 5_000 if scale.is_quick else 30_000
     await site.load("batches", callers=4, count=5_000)
     before = _sizes(site.folder)
@@ -27,7 +27,7 @@ async def w10(site: Site, figures: Figures, scale: Scale) -> None:
 
 
 def _sizes(folder: Path) -> Counter[str]:
-    """Bytes of blocks by file, over all nodes; the journals of a database count as the database."""
+    """Return allocated bytes by file over all nodes. A database's size includes its journals."""
     found: Counter[str] = Counter()
     for path in folder.glob("cluster/*/data/**/*"):
         if path.is_file():

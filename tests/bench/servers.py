@@ -1,7 +1,7 @@
-"""W8: a CSV into a real database. W9: messages of a real broker, as executions.
+"""W8: loading a CSV file into PostgreSQL. W9: consuming messages from RabbitMQ.
 
-Both servers run on the same machine and are part of the figure, as the client is in W1. What must
-stay true: a figure counts only when the server holds every row once, or every message has run.
+Both servers run on the same machine, so their cost is included. Invariant: a result counts only if
+every row is stored exactly once, or every message has run.
 """
 
 import csv
@@ -22,12 +22,12 @@ from tests.components import postgresql_server
 from tests.connectors import rabbitmq_server
 
 ROWS: Final = 27_004
-"""The flights of a month from New York."""
+"""The number of flights from New York in one month."""
 _CSV: Final = f"a CSV of {ROWS:,} flights into PostgreSQL, upsert, exactly once"
 INSERTED: Final = Goal("W8", f"{_CSV}: all new", "rows/s", 8_000, at_least=True)
 CHANGED: Final = Goal("W8", f"{_CSV}: all there", "rows/s", 8_000, at_least=True)
 BY_CPU: Final = Goal("W8", "that, for each second of a processor of all of them", "rows")
-"""What the others on a busy machine change little."""
+"""Depends little on other load on the machine."""
 MESSAGES: Final = Goal("W9", "messages of RabbitMQ, each an execution", "executions/s")
 SHARE: Final = Goal("W9", "that, part of the rate of batches just before", "%", 70, at_least=True)
 
@@ -66,7 +66,7 @@ _TABLE: Final = """
 
 
 async def w8(site: Site, figures: Figures, scale: Scale) -> None:
-    """The same file twice: into an empty table, then with other values into a full one."""
+    """Load the file twice: into an empty table, and then with changed values."""
     async with postgresql_server.running() as database:
         await database.run(_TABLE)
         password = _word(database.folder, postgresql_server.PASSWORD)
@@ -82,14 +82,17 @@ async def w8(site: Site, figures: Figures, scale: Scale) -> None:
             after = machine.cpu_seconds({**roles, **_pids(database)})
             found = await database.run("SELECT count(*), min(delay), max(delay) FROM flights")
             if found != [[(ROWS, delay, delay)]]:
-                raise Disturbed(f"of {ROWS} rows with the delay {delay} there are {found}")
+                raise Disturbed(
+                    f"expected {ROWS} rows with delay {delay}, but count, minimum and maximum "
+                    f"are {found}"
+                )
             cpu_s = {role: round(after[role] - before[role], 1) for role in after}
             figures.note(goal, ROWS / seconds, cpu_s=cpu_s, load_average=machine.load_average())
             figures.note(BY_CPU, ROWS / (after.total() - before.total()))
 
 
 async def w9(site: Site, figures: Figures, scale: Scale) -> None:
-    """Batches of submissions as in W1, then as many messages that wait in a queue."""
+    """Measure batch submissions as in W1, and then the same number of queued messages."""
     count = 5_000 if scale.is_quick else 30_000
     await site.load("batches", callers=4, count=1_000)
     batches: Used = await site.load("batches", callers=4, count=count)
@@ -114,14 +117,14 @@ async def w9(site: Site, figures: Figures, scale: Scale) -> None:
 
 
 def _pids(database: postgresql_server.Server) -> dict[int, str]:
-    """Its processes, one for each connection among them."""
+    """Return the database's processes, including one for each connection."""
     assert database.process is not None
     first = psutil.Process(database.process.pid)
     return dict.fromkeys([first.pid, *(one.pid for one in first.children())], "database")
 
 
 def _word(folder: Path, password: str) -> str:
-    """The credential of a connection: a file that nodes can read."""
+    """Write the password to a file and return a credential reference to it."""
     word = folder / "password"
     word.write_text(password, encoding="utf-8")
     return f"file:{word}"
@@ -157,7 +160,7 @@ async def _apply(
 
 
 async def _run(site: Site) -> float:
-    """Seconds from the submission to the end."""
+    """Load the file and return the seconds from submission to completion."""
     node = await site.leader()
     body = {"process": "load", "environment": _ENVIRONMENT, "input": {"name": "flights.csv"}}
     began = time.perf_counter()
@@ -167,14 +170,14 @@ async def _run(site: Site) -> float:
         shown: dict[str, Any] = (await site.get(node, f"/api/v1/executions/{execution}")).json()
         return shown if shown["state"] in TERMINAL | PARKED else None
 
-    shown = await poll_until(ended, what="the end of the file", within_s=_WITHIN_S, pause_s=0.05)
+    shown = await poll_until(ended, what="the file to be loaded", within_s=_WITHIN_S, pause_s=0.05)
     if shown["state"] != "COMPLETED":
-        raise Disturbed(f"the file ended as {shown['state']}: {shown}")
+        raise Disturbed(f"the execution ended as {shown['state']}: {shown}")
     return time.perf_counter() - began
 
 
 async def _fill(port: int, count: int) -> None:
-    """So many messages into the queue, which keeps them."""
+    """Publish `count` persistent messages to the queue."""
     import aio_pika
 
     connection = await aio_pika.connect(

@@ -1,7 +1,7 @@
-"""The cluster under measurement: three real nodes, started as `molecule up` starts them.
+"""The cluster being measured: three real nodes, started in the same way as by `molecule up`.
 
-What must stay true: a leader that changes or a process that dies while nobody broke anything fails
-the run, because its figures would be those of a failover.
+Invariant: an unexpected leader change or process exit fails the run, because the results would then
+measure a failover.
 """
 
 import asyncio
@@ -31,12 +31,12 @@ _EXTENSION = "[molecule.components]\nbench = tests.bench.touch\n"
 
 
 class Disturbed(Exception):
-    """Something died or another node leads, and the bench did not do it."""
+    """The run is invalid, for example because a process died or the leader changed unexpectedly."""
 
 
 @dataclass(frozen=True, slots=True)
 class Used:
-    """What a piece of load cost: CPU seconds by role, the client's too."""
+    """The result of a load job, with the CPU seconds by role, including the client's."""
 
     found: Found
     cpu_s: Mapping[str, float]
@@ -48,11 +48,11 @@ class Used:
 
     @property
     def client_share(self) -> float:
-        """The client's part of the CPU time of everything together."""
+        """The client's share of the total CPU time."""
         return self.cpu_s["client"] / sum(self.cpu_s.values())
 
     def us_each(self) -> dict[str, int]:
-        """CPU microseconds per execution, by role."""
+        """Return CPU microseconds per execution by role."""
         return {
             role: round(seconds * 1e6 / self.found.done)
             for role, seconds in sorted(self.cpu_s.items())
@@ -61,7 +61,7 @@ class Used:
 
 
 class Site:
-    """An async context manager; the folder is used up."""
+    """An async context manager that runs the cluster. Its folder cannot be reused."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -94,10 +94,10 @@ class Site:
         await self._client.aclose()
         await self.target.stop()
 
-    # ---- the nodes
+    # ---- nodes
 
     async def start_all(self) -> None:
-        """Start what does not run; returns when all take work."""
+        """Start all stopped nodes and wait until every node is ready."""
         for node in self.nodes.values():
             self.local.start(node)
         async with asyncio.TaskGroup() as group:
@@ -105,25 +105,25 @@ class Site:
                 group.create_task(self.local.ready(node, within_s=60))
 
     async def start(self, node: str) -> None:
-        """Start one and wait until it takes work."""
+        """Start one node and wait until it is ready."""
         self.local.start(self.nodes[node])
         await self.local.ready(self.nodes[node], within_s=60)
 
     def kill(self, node: str) -> None:
-        """`kill -9` of a whole node: the supervisor first, so that nobody reports the death."""
+        """Kill a whole node with SIGKILL, supervisor first so that it cannot report the death."""
         mark = self.local.mark(self.nodes[node])
         if mark is None:
-            raise Disturbed(f"{node} does not run")
+            raise Disturbed(f"{node} is not running")
         process_sessions.signal_all(mark, signal.SIGKILL)
 
     async def until_gone(self, node: str) -> None:
-        """Wait until no process of a killed node is left."""
+        """Wait until all processes of a killed node have exited."""
         mark = self.local.mark(self.nodes[node])
         if mark is not None:
             await process_sessions.wait_until_exited(mark, within_s=20)
 
     async def until_calm(self) -> None:
-        """Start what was killed, and wait until it takes work and nothing is assigned any more."""
+        """Restart killed nodes, and wait until all are up and no execution is assigned."""
         await self.start_all()
 
         async def look() -> bool | None:
@@ -133,16 +133,16 @@ class Site:
             counts = status["counts"]
             return True if counts["ASSIGNED"] == 0 else None
 
-        await poll_until(look, what="a calm cluster", within_s=60)
+        await poll_until(look, what="the cluster to become idle", within_s=60)
 
     def kill_role(self, node: str, role: str) -> None:
-        """`kill -9` of one process of a node."""
+        """Kill a node's processes of one role with SIGKILL."""
         for pid, found in self.pids(node).items():
             if found == role:
                 os.kill(pid, signal.SIGKILL)
 
     def pids(self, *nodes: str) -> dict[int, str]:
-        """Role by process id, of these nodes or all."""
+        """Return the role of each process of these nodes (default: all), by process ID."""
         found = {}
         for node in nodes or tuple(self.nodes):
             mark = self.local.mark(self.nodes[node])
@@ -151,7 +151,7 @@ class Site:
         return found
 
     async def leader(self) -> str:
-        """The node that leads, as a living node sees it."""
+        """Wait for a leader and return its ID."""
 
         async def look() -> str | None:
             for node in self.nodes.values():
@@ -166,14 +166,14 @@ class Site:
         return await poll_until(look, what="a leader", within_s=60)
 
     async def followers(self) -> list[str]:
-        """All the others."""
+        """Return the IDs of all nodes except the leader."""
         leader = await self.leader()
         return [node for node in self.nodes if node != leader]
 
-    # ---- asking
+    # ---- API calls
 
     async def status(self, node: LocalNode) -> dict[str, Any]:
-        """The cluster in numbers."""
+        """Return the cluster status as reported by a node."""
         answer = await self._client.get(f"{node.url}/api/v1/cluster")
         if not answer.is_success:
             return {"leader": ""}
@@ -181,12 +181,12 @@ class Site:
         return shown
 
     async def counts(self) -> dict[str, int]:
-        """Executions by state."""
+        """Return the number of executions in each state."""
         status = await self.status(self.nodes[await self.leader()])
         return dict(status["counts"])
 
     async def post(self, node: str, path: str, body: object, **query: str) -> Any:
-        """One call with the ordinary client, insisting on success."""
+        """Send a POST request and return its JSON body. Raise `Disturbed` if it fails."""
         answer = await self._client.post(
             f"{self.nodes[node].url}/api/v1{path}", json=body, params=query
         )
@@ -195,7 +195,7 @@ class Site:
         return answer.json()
 
     async def get(self, node: str, path: str, **query: str) -> httpx2.Response:
-        """One call with the ordinary client."""
+        """Send a GET request to a node."""
         return await self._client.get(f"{self.nodes[node].url}{path}", params=query)
 
     async def _apply(self) -> None:
@@ -206,7 +206,7 @@ class Site:
     # ---- measuring
 
     async def load(self, kind: str, *, at: list[str] | None = None, **settings: Any) -> Used:
-        """Let the client process do a job; what it found and what everybody used for it."""
+        """Run a job in the load generator, and return its result and the CPU time used."""
         place = self.local.place
         job = Job(
             kind=kind,
@@ -227,26 +227,26 @@ class Site:
         told, errors = await client.communicate(json.dumps(asdict(job)).encode())
         after = machine.cpu_seconds(roles)
         if client.returncode:
-            raise Disturbed(f"the client ended: {errors.decode().strip()[-2000:]}")
+            raise Disturbed(f"the load generator failed: {errors.decode().strip()[-2000:]}")
         found = Found(**json.loads(told))
         spent = Counter({role: after[role] - before[role] for role in after})
         spent["client"] = found.cpu_seconds  # type: ignore[assignment]  # seconds, not counts
         return Used(found, spent)
 
     def check_alive(self, before: Mapping[int, str]) -> None:
-        """Fails when a process that was there before is gone."""
+        """Raise `Disturbed` if a process in `before` has exited."""
         after = self.pids()
         gone = sorted(role for pid, role in before.items() if pid not in after and role != "other")
         if gone:
-            raise Disturbed(f"died without a fault: {', '.join(gone)}")
+            raise Disturbed(f"processes exited although no fault was injected: {', '.join(gone)}")
 
     async def epoch(self) -> int:
-        """Grows with every leader."""
+        """Return the cluster's epoch, which increases with every new leader."""
         return int((await self.status(self.nodes[await self.leader()]))["epoch"])
 
 
 def extend(folder: Path) -> None:
-    """An installed extension for every process that is started from here on."""
+    """Install the benchmark connector as an extension for all processes started later."""
     named = folder / "molecule_bench-0.0.dist-info"
     named.mkdir(parents=True)
     (named / "METADATA").write_text("Metadata-Version: 2.1\nName: molecule-bench\nVersion: 0.0\n")

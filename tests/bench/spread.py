@@ -1,4 +1,4 @@
-"""How a backlog is spread over processes and keys; the client makes it from two numbers."""
+"""Generate a backlog that is spread evenly over processes and concurrency keys."""
 
 from collections.abc import Iterator
 from typing import Any, Final
@@ -10,7 +10,7 @@ _PAD: Final = "x" * 940
 
 
 def batches_of(pending: int, keys: int) -> Iterator[dict[str, Any]]:
-    """Batches of one process each; every key gets its even part, one after the other."""
+    """Yield batches that each belong to one process, assigning keys in round-robin order."""
     used = min(BACKLOG_PROCESSES, keys)
     for start in range(0, pending, BATCH):
         number = start // BATCH % used

@@ -1,6 +1,6 @@
-"""A target outside the cluster: `/held/NAME` answers when told, `/doubt/KEY` never answers at all.
+"""An HTTP target: `/held/NAME` blocks until released, and `/doubt/KEY` drops the connection.
 
-It notes when each call arrived, by the monotonic clock that the faults are timed with.
+Arrival times use the same monotonic clock as the injected faults.
 """
 
 import asyncio
@@ -14,17 +14,17 @@ from molecule.cli.local.cluster_folder import HOST
 
 
 class Target:
-    """Lives in the process of the bench."""
+    """The HTTP target, which runs inside the benchmark process."""
 
     def __init__(self) -> None:
         self.url = ""
         self.arrived: dict[str, list[float]] = defaultdict(list)
-        """By name, the instants of its calls."""
+        """The arrival times of the calls, by name."""
         self._released: dict[str, asyncio.Event] = defaultdict(asyncio.Event)
         self._runner: web.AppRunner | None = None
 
     async def start(self) -> None:
-        """Listen on a free port; `url` is set then."""
+        """Listen on a free port and set `url`."""
         app = web.Application()
         app.add_routes(
             [web.get("/held/{name}", self._held), web.post("/doubt/{key}", self._report_file_error)]
@@ -35,23 +35,23 @@ class Target:
         self.url = f"http://{HOST}:{self._runner.addresses[0][1]}"
 
     async def stop(self) -> None:
-        """Let go of everybody and close."""
+        """Release all blocked calls and stop listening."""
         for released in self._released.values():
             released.set()
         if self._runner is not None:
             await self._runner.cleanup()
 
     def release(self, name: str) -> None:
-        """Answer everybody who is held under this name, from now on."""
+        """Let current and future calls with this name return."""
         self._released[name].set()
 
     async def calls(self, names: list[str], count: int, *, within_s: float) -> float:
-        """Wait until each name was called so often; the instant of the last of these calls."""
+        """Wait until each name has been called `count` times, and return the last arrival time."""
 
         async def look() -> bool | None:
             return True if all(len(self.arrived[name]) >= count for name in names) else None
 
-        what = f"{count} calls of each of {len(names)} names"
+        what = f"{count} calls for each of {len(names)} names"
         await poll_until(look, what=what, within_s=within_s, pause_s=0.005)
         return max(self.arrived[name][count - 1] for name in names)
 
@@ -63,7 +63,7 @@ class Target:
 
     async def _doubt(self, request: web.Request) -> web.Response:
         self.arrived[request.match_info["key"]].append(time.monotonic())
-        # Nobody will know whether it happened.
+        # Dropping the connection leaves the effect in doubt.
         if request.transport is not None:
             request.transport.abort()
         return web.Response()

@@ -1,7 +1,7 @@
-"""A connector that does nothing, as an extension of the cluster under measurement.
+"""A no-op connector, installed as an extension of the cluster being measured.
 
-A real target would be measured with the cluster. `bench.touch` has the effect of a keyed write and
-`bench.look` that of a read: before a look is sent, what touches did must be committed.
+A real target would add its own cost to the results. `bench.touch` acts as a keyed write and
+`bench.look` as a read, so earlier writes must be committed before `bench.look` is sent.
 """
 
 from collections.abc import Callable
@@ -13,30 +13,32 @@ from molecule.component.spec import ConnectorSpec, Example, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 
-_CONNECTOR = ConnectorSpec(summary="Nothing, at once.", fields={}, example=Example(config="{}"))
+_CONNECTOR = ConnectorSpec(
+    summary="A connector that does nothing.", fields={}, example=Example(config="{}")
+)
 _TOUCH = Spec(summary="An idempotent effect.", fields={}, effect=None, connection=True)
 
 
 @connector("bench", _CONNECTOR)
 class Bench:
-    """No client is needed to do nothing."""
+    """A client that does nothing."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         pass
 
     async def open(self) -> None:
-        """Nothing to open."""
+        """Do nothing."""
 
     async def close(self) -> None:
-        """Nothing to close."""
+        """Do nothing."""
 
     async def test(self) -> str:
-        """Nothing to ask."""
+        """Report success."""
         return "there"
 
 
 class _Nothing:
-    """Both operations: a request without content, answered at once."""
+    """Base class of both operations: an empty request that succeeds immediately."""
 
     effect = Effect.IDEMPOTENT
     default_output = "keep"
@@ -45,18 +47,18 @@ class _Nothing:
         pass
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """The same for every document."""
+        """Return the same request for every document."""
         return Request("nothing", None)
 
     async def perform(self, client: Bench, request: Request, call: CallContext) -> Reply:
-        """It is done."""
+        """Return an empty reply."""
         call.before_send()
         return Reply()
 
 
 @operation("bench.touch", _TOUCH)
 class Touch(_Nothing):
-    """As a keyed write."""
+    """An operation with the effect of a keyed write."""
 
 
 @operation(
@@ -64,6 +66,6 @@ class Touch(_Nothing):
     Spec(summary="A pure request.", fields={}, effect=None, connection=True, reads_outside=True),
 )
 class Look(_Nothing):
-    """As a read."""
+    """An operation with the effect of a read."""
 
     effect = Effect.PURE

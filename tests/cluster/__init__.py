@@ -1,5 +1,5 @@
-"""Tests with real nodes: `molecule serve` processes with a data folder each, broken on purpose.
+"""Tests that inject failures into real `molecule serve` processes.
 
-Start with `cluster.py`, the harness. A test file holds one story of failure; all files run in one
-process of the test run, because two clusters at a time would be too many for a small machine.
+The harness is in `cluster.py`. Each test file covers one failure scenario or feature, and the files
+share a cluster (see `conftest.py`).
 """

@@ -1,7 +1,7 @@
-"""A cluster of real nodes under test: started, asked over HTTPS, and broken in one way at a time.
+"""The test harness: starts real nodes, calls their HTTPS API and injects faults.
 
-Uses the same code as `molecule up`, so what is tested is what users start. What must stay true:
-every wait has a bound and says what it waited for, and `close` leaves no process behind.
+Nodes are started by the same code as in `molecule up`. Invariant: every wait has a timeout and
+names what it waits for, and `close` leaves no process running.
 """
 
 import asyncio
@@ -28,7 +28,7 @@ from tests.cluster.patience import insisted, until_shown
 from tests.cluster.recorder import Recorder
 
 LEASE_S: Final = 11.0
-"""Lease and margin of the timing profile `relaxed`."""
+"""Lease duration plus safety margin in the `relaxed` timing profile."""
 
 MOVED_WITHIN_S: Final = 120.0
 _STARTED_WITHIN_S: Final = 180.0
@@ -43,7 +43,7 @@ _MODULES: Final = {
 
 
 class Cluster:
-    """Three nodes in one folder, a recording target beside them. An async context manager."""
+    """An async context manager that runs local nodes and a recording HTTP target."""
 
     def __init__(
         self, folder: Path, *, with_links: bool = False, nodes: int = 3, worker_nodes: int = 0
@@ -53,7 +53,7 @@ class Cluster:
         self._links = Links(NODES) if with_links else None
         self._names = itertools.count(1)
         self.recorder = Recorder()
-        self.fragile = Recorder()  # of connections that have a gate
+        self.fragile = Recorder()  # the target of connections that have a gate
         self.inbox = folder / "inbox"
 
     async def __aenter__(self) -> Self:
@@ -77,14 +77,14 @@ class Cluster:
         return self
 
     def opened(self, place: ClusterFolder) -> LocalCluster:
-        """How nodes are started; others start them otherwise."""
+        """Return the object that starts the nodes. Subclasses override this."""
         return LocalCluster(place)
 
     async def __aexit__(self, *_error: object) -> None:
         await self.close()
 
     async def close(self) -> None:
-        """Kill everything that is left."""
+        """Kill all remaining processes and close the client, proxies and targets."""
         for node in self.local.place.nodes:
             mark = self.local.mark(node)
             if mark is not None:
@@ -96,14 +96,14 @@ class Cluster:
         await self.recorder.stop()
         await self.fragile.stop()
 
-    # --- asking -------------------------------------------------------------------------------
+    # --- API calls ----------------------------------------------------------------------------
 
     def name(self, of: str) -> str:
-        """A name that no other test uses; the target counts by it."""
+        """Return a name that no other test uses. The target counts calls by name."""
         return f"{of}{next(self._names)}"
 
     async def get(self, path: str, *, at: str = "", **query: str) -> httpx2.Response:
-        """One GET at one node, or at the first that answers at all."""
+        """Send a GET request to node `at`, or to the first available node."""
         return await self._run_on_node(
             at, lambda url: self._client.get(f"{url}{path}", params=query)
         )
@@ -111,7 +111,7 @@ class Cluster:
     async def post(
         self, path: str, body: object, *, at: str = "", key: str = "", **query: str
     ) -> httpx2.Response:
-        """One POST at one node, or at the first that answers at all."""
+        """Send a POST request to node `at`, or to the first available node."""
         headers = {"idempotency-key": key} if key else {}
         return await self._run_on_node(
             at,
@@ -119,51 +119,51 @@ class Cluster:
         )
 
     async def put(self, path: str, body: object, *, at: str = "") -> httpx2.Response:
-        """One PUT at one node, or at the first that answers at all."""
+        """Send a PUT request to node `at`, or to the first available node."""
         return await self._run_on_node(at, lambda url: self._client.put(f"{url}{path}", json=body))
 
     async def submit(
         self, process: str, name: str, *, at: str = "", wait: str = "", **fields: Any
     ) -> httpx2.Response:
-        """Submit one execution whose document is named; the name is the idempotency key too."""
+        """Submit one execution. `name` is both a field of its document and its idempotency key."""
         body = {"process": process, "input": {"name": name, **fields}}
         query = {"wait": wait} if wait else {}
         return await self.post("/api/v1/executions", body, at=at, key=name, **query)
 
     async def accepted(self, process: str, name: str, *, at: str = "", **fields: Any) -> str:
-        """Submit, and insist that it is accepted; the id of the execution."""
+        """Submit an execution, retrying until it is accepted, and return its ID."""
         answer = await insisted(lambda: self.submit(process, name, at=at, **fields))
         return str(answer.json()["execution"])
 
     async def deployed(self, files: Mapping[str, str], environment: str) -> None:
-        """Deploy, and insist that it is done."""
+        """Deploy the files, retrying until that succeeds."""
         body, query = {"files": dict(files)}, {"environment": environment}
         await insisted(lambda: self.post("/api/v1/apply", body, **query))
 
     async def accepted_many(self, process: str, names: Sequence[str], *, at: str = "") -> list[str]:
-        """Submit a batch, and insist that all of it is accepted."""
+        """Submit a batch, retrying until all of it is accepted, and return the execution IDs."""
         items = [{"idempotency_key": name, "input": {"name": name}} for name in names]
         body = {"process": process, "submissions": items}
         answer = await insisted(lambda: self.post("/api/v1/executions:batch", body, at=at))
         return [each["execution"] for each in answer.json()["results"]]
 
     async def read(self, path: str, *, at: str = "", **query: str) -> Any:
-        """What a GET tells; asked again, as readers do, while the answer says that it may help."""
+        """Return the JSON body of a GET request, retrying after retryable errors."""
         return (await insisted(lambda: self.get(f"/api/v1/{path}", at=at, **query))).json()
 
     async def show(self, execution: str, *, at: str = "", polls: bool = False) -> dict[str, Any]:
-        """One execution as it is now; as a node knows it with `at`, or for one who `polls`."""
+        """Return an execution. With `at` or `polls`, the node's local state may be stale."""
         fresh = "false" if at or polls else "true"
         return dict(await self.read(f"executions/{execution}", at=at, fresh=fresh))
 
     async def timeline(self, execution: str, *, at: str = "") -> list[dict[str, Any]]:
-        """What happened to one execution."""
+        """Return the timeline of an execution."""
         fresh = "false" if at else "true"
         path = f"executions/{execution}/timeline"
         return list((await self.read(path, at=at, limit="500", fresh=fresh))["items"])
 
     async def refused(self, execution: str) -> list[dict[str, Any]]:
-        """Wait until the timeline tells of a refused word; its facts."""
+        """Wait until the timeline shows rejected worker commands, and return their facts."""
         rows: list[dict[str, Any]] = []
 
         async def look() -> list[dict[str, Any]] | None:
@@ -171,7 +171,7 @@ class Cluster:
             rows = await self.timeline(execution)
             return [row["facts"] for row in rows if row["kind"] == "refused"] or None
 
-        return await until_shown(look, "a refused word", MOVED_WITHIN_S, lambda: rows)
+        return await until_shown(look, "a rejected worker command", MOVED_WITHIN_S, lambda: rows)
 
     async def ended(
         self, execution: str, *, within_s: float = MOVED_WITHIN_S, at: str = ""
@@ -184,7 +184,7 @@ class Cluster:
             shown = await self.show(execution, at=at, polls=True)
             return shown if shown["state"] in TERMINAL | PARKED else None
 
-        return await until_shown(look, f"the end of {execution}", within_s, lambda: shown)
+        return await until_shown(look, f"{execution} to finish", within_s, lambda: shown)
 
     async def all_completed(
         self, executions: Sequence[str], *, within_s: float = MOVED_WITHIN_S, at: str = ""
@@ -202,7 +202,7 @@ class Cluster:
         what: str,
         at: str = "",
     ) -> dict[str, Any]:
-        """Wait until a claim about an execution is true, as one node or any sees it."""
+        """Wait until `claim` is true for an execution, and return the execution."""
         shown: dict[str, Any] = {}
 
         async def look() -> dict[str, Any] | None:
@@ -222,7 +222,9 @@ class Cluster:
             items = [each for each in found["items"] if each["state"] not in TERMINAL]
             return None if items else True
 
-        await until_shown(look, f"the last of {process}", MOVED_WITHIN_S, lambda: items)
+        await until_shown(
+            look, f"all executions of {process} to finish", MOVED_WITHIN_S, lambda: items
+        )
 
     async def leaves(self, execution: str, node: str, *, at: str = "") -> dict[str, Any]:
         """Wait until an execution is no longer assigned to a node."""
@@ -234,11 +236,11 @@ class Cluster:
         )
 
     async def status(self, *, at: str = "", **query: str) -> dict[str, Any]:
-        """The cluster in numbers."""
+        """Return the cluster status."""
         return dict(await self.read("cluster", at=at, **query))
 
     async def leader(self, *, other_than: str = "", at: str = "") -> str:
-        """The node that leads; waits until there is one (another one)."""
+        """Wait for a running leader other than `other_than`, and return its ID."""
         status: dict[str, Any] = {}
 
         async def look() -> str | None:
@@ -250,12 +252,12 @@ class Cluster:
         return await until_shown(look, "a leader", MOVED_WITHIN_S, lambda: status)
 
     async def follower(self) -> str:
-        """A node that does not lead."""
+        """Return the ID of a node that is not the leader."""
         leader = await self.leader()
         return next(node for node in NODES if node != leader)
 
     async def conserved(self) -> None:
-        """Insist on the conservation law."""
+        """Assert that every accepted execution is accounted for."""
         law = (await self.status())["conservation"]
         others = ("completed", "failed", "cancelled", "active", "parked")
         assert law["accepted"] == sum(law[each] for each in others), law
@@ -272,13 +274,13 @@ class Cluster:
                 answer = await ask(place.url)
                 if answer.status_code != httpx2.codes.SERVICE_UNAVAILABLE:
                     break
-        assert answer is not None, "no node answers"
+        assert answer is not None, "no node is reachable"
         return answer
 
-    # --- breaking -----------------------------------------------------------------------------
+    # --- fault injection ----------------------------------------------------------------------
 
     async def start_all(self) -> None:
-        """Start every node that does not run, thaw and heal; returns when all take work."""
+        """Heal the network, resume or start every node, and wait until all are ready."""
         if self._links is not None:
             self._links.heal()
         for place in self.local.place.nodes:
@@ -291,16 +293,16 @@ class Cluster:
                 group.create_task(self.local.ready(place, within_s=_STARTED_WITHIN_S))
 
     async def start(self, node: str) -> None:
-        """Start one node and wait until it takes work."""
+        """Start one node and wait until it is ready."""
         self.local.start(self.local.node(node))
         await self.local.ready(self.local.node(node), within_s=_STARTED_WITHIN_S)
 
     async def stop(self, node: str) -> None:
-        """End one node gracefully."""
+        """Stop one node gracefully."""
         await self.local.stop(self.local.node(node))
 
     async def kill(self, *nodes: str) -> None:
-        """`kill -9` of every process of these nodes."""
+        """Kill all processes of these nodes with SIGKILL."""
         marks = [self._mark(node) for node in nodes]
         for mark in marks:
             process_sessions.signal_all(mark, signal.SIGKILL)
@@ -312,17 +314,17 @@ class Cluster:
         self._signal(node, roles, signal.SIGSTOP)
 
     def thaw(self, node: str, *roles: str) -> None:
-        """SIGCONT what was frozen."""
+        """Resume a frozen node, or only its processes of these roles."""
         self._signal(node, roles, signal.SIGCONT)
 
     async def kill_role(self, node: str, role: str) -> int:
-        """`kill -9` of one process of a node, by its role; its pid."""
+        """Kill one of a node's processes of this role with SIGKILL, and return its PID."""
         victim = await self.member(node, role)
         os.kill(victim.pid, signal.SIGKILL)
         return victim.pid
 
     async def member(self, node: str, role: str, *, other_than: int = 0) -> SessionMember:
-        """A process of a node by its role; waits until there is one."""
+        """Wait until a node has a process of this role, and return it."""
 
         async def look() -> SessionMember | None:
             found = [each for each in self.members(node, role) if each.pid != other_than]
@@ -331,7 +333,7 @@ class Cluster:
         return await poll_until(look, what=f"the {role} of {node}", within_s=60)
 
     def members(self, node: str, role: str) -> list[SessionMember]:
-        """All processes of a node with this role."""
+        """Return all processes of a node that have this role."""
         return [
             member
             for member in process_sessions.members(self._mark(node))
@@ -339,29 +341,29 @@ class Cluster:
         ]
 
     def cut(self, one: str, other: str) -> None:
-        """Separate two nodes."""
+        """Partition two nodes from each other."""
         assert self._links is not None
         self._links.cut(one, other)
 
     def isolate(self, node: str) -> None:
-        """Separate a node from all others."""
+        """Partition a node from all others."""
         assert self._links is not None
         self._links.isolate(node)
 
     def deafen(self, node: str) -> None:
-        """Let nothing that others say reach a node, whose own words arrive."""
+        """Drop all traffic to a node, while its own messages still arrive."""
         assert self._links is not None
         for other in NODES:
             if other != node:
                 self._links.cut_direction(other, node)
 
     def heal(self) -> None:
-        """Undo every cut."""
+        """Heal all partitions."""
         assert self._links is not None
         self._links.heal()
 
     def passed(self, one: str, other: str) -> int:
-        """Bytes between two nodes so far."""
+        """Return the number of bytes sent between two nodes so far."""
         assert self._links is not None
         return self._links.passed(one, other)
 
@@ -373,15 +375,15 @@ class Cluster:
         await self.deployed(files, processes.ENVIRONMENT)
 
     def place(self, node: str) -> LocalNode:
-        """Files of a node."""
+        """Return a node's paths and addresses."""
         return self.local.node(node)
 
     def log(self, node: str) -> str:
-        """What a node wrote."""
+        """Return a node's log."""
         return self.place(node).log.read_text(encoding="utf-8", errors="replace")
 
     def _runs(self, node: str) -> bool:
-        """True when the node process lives and is not frozen."""
+        """Return whether the node process is running and not frozen."""
         mark = self.local.mark(self.local.node(node))
         return mark is not None and any(
             member.state != "T" and _MODULES["node"] in member.command.split()
@@ -390,7 +392,7 @@ class Cluster:
 
     def _mark(self, node: str) -> ProcessIdentity:
         mark = self.local.mark(self.local.node(node))
-        assert mark is not None, f"{node} does not run"
+        assert mark is not None, f"{node} is not running"
         return mark
 
     def _signal(self, node: str, roles: Sequence[str], number: signal.Signals) -> None:

@@ -1,8 +1,8 @@
-"""Fixtures of the cluster tests: one cluster for each worker of the suite, whole before each test.
+"""Fixtures of the cluster tests: one cluster per pytest worker, healed before each test.
 
-A start of three nodes costs some ten seconds of a core, so files share one. Each test names what it
-submits by `Cluster.name`, and puts back what it switched or took away; drains and pauses end by
-themselves.
+Starting three nodes takes about ten CPU seconds, so the test files share a cluster. Each test names
+its submissions with `Cluster.name` and restores whatever it changes. Drains and pauses are undone
+automatically.
 """
 
 import inspect
@@ -32,20 +32,20 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest_asyncio.fixture(scope="package", loop_scope="session")
 async def shared(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Cluster]:
-    """The cluster of this worker; ends with the last test of this folder, for it is never idle."""
+    """Run this worker's cluster. It uses CPU while idle, so it stops after this folder's tests."""
     async with Cluster(tmp_path_factory.mktemp("cluster"), with_links=True) as cluster:
         yield cluster
 
 
 @pytest_asyncio.fixture(loop_scope="session")
 async def cluster(shared: Cluster) -> Cluster:
-    """The same, with every node running and taking work, and every link whole."""
+    """Return the shared cluster with all nodes ready and all partitions healed."""
     await make_whole(shared)
     return shared
 
 
 @pytest_asyncio.fixture(loop_scope="session")
 async def own_cluster(tmp_path: Path) -> AsyncIterator[Cluster]:
-    """A cluster for a test that leaves one unusable."""
+    """Run a separate cluster, for a test that leaves it unusable."""
     async with Cluster(tmp_path) as made:
         yield made

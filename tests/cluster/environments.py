@@ -1,4 +1,4 @@
-"""Environments with processes of their own: queues, lists and decisions of people."""
+"""Extra environments for the tests of queues, lists and approvals."""
 
 import json
 
@@ -35,7 +35,7 @@ steps:
 
 
 def queued(*, target: str) -> dict[str, str]:
-    """Files of an environment whose processes hand things to each other."""
+    """Return the files of an environment whose processes use queues, `collect` and `diff`."""
     environment = {
         "environment": "queued",
         "connections": {"target": {"base_url": target}},
@@ -62,7 +62,7 @@ steps:
 
 
 def deciding(*, target: str) -> dict[str, str]:
-    """Files of an environment where a person decides which process goes on."""
+    """Return the files of an environment in which an approval selects the next process."""
     environment = {"environment": "deciding", "connections": {"target": {"base_url": target}}}
     return {
         "processes/decides.yaml": DECIDES,

@@ -1,4 +1,4 @@
-"""A cluster whose nodes come and go, and the ways back from a drain and from a pause."""
+"""Membership changes for test clusters, and functions that undo drains and pauses."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -18,21 +18,21 @@ from tests.cluster.patience import insisted, settled, until_shown
 
 
 class Growing(Cluster):
-    """The same, with these deeds."""
+    """A test cluster that nodes can join and leave."""
 
     async def token(self, **fields: Any) -> str:
-        """A join token."""
+        """Create a join token."""
         answer = await self.post("/api/v1/cluster/tokens", fields)
         assert answer.is_success, answer.text
         return str(answer.json()["token"])
 
     async def join(self, node: str, *, at: str) -> None:
-        """A new node in this folder joins through the node `at`; returns when it votes."""
+        """Join a new local node through node `at`, and wait until it is a voter."""
         await self.let_in(node, at=at)
         self.local = await local_cluster.start_joined_node(self.local.place.folder, node)
 
     async def let_in(self, node: str, *, at: str) -> None:
-        """A new node in this folder has all that it needs to join, and is not started yet."""
+        """Enroll a new local node without starting it."""
         token = JoinToken.parse(await self.token())
         folder = self.local.place.folder
         place = cluster_folder.next_node(folder, node=node, host="127.0.0.1", first_port=None)
@@ -41,13 +41,13 @@ class Growing(Cluster):
         )
 
     async def leave(self, node: str, *, dead: bool = False) -> httpx2.Response:
-        """Drain a node and take it out; stop it when it left."""
+        """Drain and remove a node, and stop it if the removal succeeds."""
         others = [each.id for each in self.local.place.nodes if each.id != node]
         if not dead:
             await drain(self, node, timeout_ms=20_000)
             await drained(self, node)
         runs = next(each for each in others if self._runs(each))
-        # A removal takes several entries, and perhaps an election: longer than a call may.
+        # A removal takes several log entries and maybe an election, which can outlast one request.
         leave = partial(self.post, f"/api/v1/cluster/leave/{node}", {"dead": dead}, at=runs)
         answer = await _safe(leave)
         if answer.is_success:
@@ -57,7 +57,7 @@ class Growing(Cluster):
         return answer
 
     async def may_lose(self, count: int) -> None:
-        """Wait until the cluster says that so many voters may be lost."""
+        """Wait until the cluster reports that it can lose `count` voters."""
         seen: dict[str, Any] = {}
 
         async def look() -> bool | None:
@@ -68,7 +68,7 @@ class Growing(Cluster):
         await until_shown(look, f"{count} voters to spare", MOVED_WITHIN_S, lambda: seen)
 
     async def registered(self, node: str) -> None:
-        """Wait until the cluster knows this life of a node."""
+        """Wait until the node's current incarnation is registered."""
 
         async def look() -> bool | None:
             shown = await self.get(f"/api/v1/nodes/{node}")
@@ -77,24 +77,24 @@ class Growing(Cluster):
         await poll_until(look, what=f"{node} to be registered", within_s=MOVED_WITHIN_S)
 
     async def becomes_lost(self, node: str) -> None:
-        """Wait until the cluster says so."""
+        """Wait until the node is declared lost."""
 
         async def look() -> bool | None:
             shown = await self.get(f"/api/v1/nodes/{node}")
             return (shown.is_success and not shown.json()["up"]) or None
 
-        await poll_until(look, what=f"{node} to be lost", within_s=MOVED_WITHIN_S)
+        await poll_until(look, what=f"{node} to be declared lost", within_s=MOVED_WITHIN_S)
 
 
 async def drain(cluster: Cluster, node: str, *, timeout_ms: int = 60_000) -> None:
-    """Have a node emptied, as soon as that endangers nothing."""
+    """Start draining a node as soon as the cluster allows it."""
     body = {"timeout_ms": timeout_ms}
     answer = await _safe(partial(cluster.post, f"/api/v1/nodes/{node}/drain", body))
     assert answer.is_success, answer.text
 
 
 async def drained(cluster: Cluster, node: str) -> None:
-    """Wait until nothing is left there."""
+    """Wait until the node is drained."""
 
     async def look() -> bool | None:
         return (await cluster.read(f"nodes/{node}", fresh="true"))["drained"] or None
@@ -103,7 +103,7 @@ async def drained(cluster: Cluster, node: str) -> None:
 
 
 async def knows_that_it_drains(cluster: Cluster, node: str) -> None:
-    """Wait until the node itself says so: it hears of it with a heartbeat."""
+    """Wait until the node has learned from a heartbeat that it is draining."""
 
     async def look() -> bool | None:
         return (await cluster.get("/readyz", at=node)).json()["draining"] or None
@@ -112,9 +112,9 @@ async def knows_that_it_drains(cluster: Cluster, node: str) -> None:
 
 
 async def _safe(ask: Callable[[], Awaitable[httpx2.Response]]) -> httpx2.Response:
-    """The first answer that does not say to wait for other voters, as people do who are told so.
+    """Repeat a request while the cluster rejects it as unsafe, as an operator would.
 
-    On a busy machine one of them may be silent for a moment, or lack a document for long.
+    On a busy machine, a voter may briefly be unresponsive or take long to replicate a document.
     """
     seen: list[str] = []
 
@@ -129,14 +129,14 @@ async def _safe(ask: Callable[[], Awaitable[httpx2.Response]]) -> httpx2.Respons
 
 
 async def make_whole(cluster: Cluster) -> None:
-    """Every node runs and takes work, every link is whole, no process is paused."""
+    """Make every node ready, heal all partitions and resume all processes."""
     await cluster.start_all()
     await undrain_all(cluster)
     await resume_all(cluster)
 
 
 async def undrain_all(cluster: Cluster) -> None:
-    """Let every node take work; returns when the cluster says so and each node was told."""
+    """Undrain all nodes, and wait until the cluster and each node report it."""
     seen: list[tuple[str, str]] = []
 
     async def look() -> bool | None:
@@ -146,18 +146,18 @@ async def undrain_all(cluster: Cluster) -> None:
             seen.extend((node, each["id"]) for each in nodes if each["draining"])
         for node in {node for _, node in seen}:
             await cluster.post(f"/api/v1/nodes/{node}/undrain", {})
-        # A node goes by what the leader tells it with a heartbeat, not by its copy of the log.
+        # A node learns its drain state from the leader's heartbeat, not from its copy of the log.
         for node in NODES:
             told = (await cluster.get("/readyz", at=node)).json()
             if not told["ready"]:
                 seen.append((node, str(told["reasons"])))
         return not seen or None
 
-    await until_shown(look, "no node to be drained", MOVED_WITHIN_S, lambda: seen)
+    await until_shown(look, "all nodes to be undrained", MOVED_WITHIN_S, lambda: seen)
 
 
 async def resume_all(cluster: Cluster) -> None:
-    """Let every paused process start its work again."""
+    """Resume every paused process."""
     items = (await cluster.read("processes", fresh="true"))["items"]
     for each in items:
         if each["paused"]:

@@ -1,4 +1,4 @@
-"""Waiting for what a cluster does, so that a failure tells what was seen last."""
+"""Polling and retry functions whose timeout errors include the last observed value."""
 
 from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
@@ -16,7 +16,7 @@ async def until_shown(
     within_s: float,
     last: Callable[[], object],
 ) -> Found:
-    """The first answer of `look` that is not None; an AssertionError that shows `last()`."""
+    """Return the first result of `look` that is not None. On timeout, fail and show `last()`."""
     try:
         return await poll_until(look, what=what, within_s=within_s, pause_s=0.2)
     except PollTimeout as error:
@@ -24,10 +24,10 @@ async def until_shown(
 
 
 async def insisted(ask: Callable[[], Awaitable[httpx2.Response]]) -> httpx2.Response:
-    """The first answer of success. Asks again, as clients must, while the answer says it may help.
+    """Repeat a request after retryable errors, and return the first successful response.
 
-    Only for what may be asked twice: a submission with its key, an apply. Of a batch everything has
-    to succeed.
+    The request must be idempotent, such as a submission with a key or an apply. A batch succeeds
+    only if all its items do.
     """
     answers: list[httpx2.Response] = []
 
@@ -37,22 +37,22 @@ async def insisted(ask: Callable[[], Awaitable[httpx2.Response]]) -> httpx2.Resp
         assert all(problem.get("retryable") for problem in problems), answer.text
         return None if problems else answer
 
-    return await until_shown(look, "a success", 120, lambda: answers[-1].text)
+    return await until_shown(look, "a successful response", 120, lambda: answers[-1].text)
 
 
 async def settled(ask: Callable[[], Awaitable[httpx2.Response]]) -> httpx2.Response:
-    """The first answer that is for good, success or not; what may pass by itself is waited for."""
+    """Repeat a request after retryable errors, and return the final response, even an error."""
     answers: list[httpx2.Response] = []
 
     async def look() -> httpx2.Response | None:
         answers.append(answer := await ask())
         return None if any(one.get("retryable") for one in _problems(answer)) else answer
 
-    return await until_shown(look, "an answer for good", 120, lambda: answers[-1].text)
+    return await until_shown(look, "a final response", 120, lambda: answers[-1].text)
 
 
 def _problems(answer: httpx2.Response) -> list[dict[str, Any]]:
-    """What was refused: the request, or parts of a batch."""
+    """Return the errors of a response: that of the request, or those of the batch's items."""
     if not answer.is_success:
         return [answer.json()]
     if answer.status_code != httpx2.codes.MULTI_STATUS:

@@ -1,4 +1,4 @@
-"""Work that stands at the target and was given to one node: what a test then takes away."""
+"""Place executions on a chosen node and block them at the target, ready for a fault."""
 
 import itertools
 import os
@@ -14,10 +14,10 @@ from tests.cluster.recorder import Hold
 async def held_at(
     cluster: Cluster, node: str, process: str, prefix: str, hold: Hold
 ) -> tuple[str, str]:
-    """Submit until one execution runs on this node and stands at the target; its id and name.
+    """Submit until an execution on this node is blocked at the target. Return its ID and name.
 
-    A node that only comes back from the test before gives its work to others. Those stand at the
-    target too, and go on when the hold ends.
+    A node that is still recovering from the previous test passes work to other nodes. Those
+    executions also block at the target, and continue when the hold is released.
     """
     for number in itertools.count(1):
         name = f"{prefix}.{number}"
@@ -31,10 +31,10 @@ async def held_at(
 async def several_held_at(
     cluster: Cluster, node: str, process: str, prefix: str, hold: Hold, *, count: int
 ) -> list[str]:
-    """The same, and so many more that this node accepts and any node may have; their ids.
+    """Block one execution on this node and `count` more on any node, and return their IDs.
 
-    Those come at once: the time-outs of the calls that stand run meanwhile, and one that passes
-    takes its execution from the node before the test does.
+    The additional executions are submitted as one batch. Otherwise a blocked call could time out
+    and move its execution before the test injects its fault.
     """
     first, _ = await held_at(cluster, node, process, prefix, hold)
     stand = len(set(hold.waiting))
@@ -45,7 +45,7 @@ async def several_held_at(
 
 
 def caller(cluster: Cluster, hold: Hold, name: str = "") -> tuple[str, int]:
-    """The node and the worker whose call came last, of those with this name."""
+    """Return the node and PID of the worker that made the latest call with this name."""
     calls = zip(hold.waiting, hold.ports, strict=True)
     port = [port for called, port in calls if name in ("", called)][-1]
     workers = [(node, each.pid) for node in NODES for each in cluster.members(node, "worker")]
@@ -54,10 +54,10 @@ def caller(cluster: Cluster, hold: Hold, name: str = "") -> tuple[str, int]:
 
 
 def kill_caller(cluster: Cluster, hold: Hold, name: str = "") -> None:
-    """`kill -9` of the worker whose call came last, of those with this name.
+    """Kill the worker that made the latest call with this name.
 
-    With all workers dead at once a try may be given to one whose death its node has not seen yet:
-    that one would be lost too, and never stand at the target.
+    If all workers were killed at once, the node could assign the retry to one that it does not yet
+    know is dead. That attempt would be lost too, and would never reach the target.
     """
     os.kill(caller(cluster, hold, name)[1], signal.SIGKILL)
 
@@ -66,14 +66,14 @@ def _ports(pid: int) -> set[int]:
     try:
         found = psutil.Process(pid).net_connections("inet")
     except psutil.NoSuchProcess:
-        return set()  # another one, which ended a moment ago
+        return set()  # an unrelated worker that has just exited
     return {each.laddr.port for each in found if each.laddr}
 
 
 async def workers_end(cluster: Cluster, node: str, pids: set[int]) -> None:
-    """Wait until none of them lives: a busy machine takes a moment to end who was killed."""
+    """Wait until the killed workers have exited, which takes a moment on a busy machine."""
 
     async def look() -> bool | None:
         return pids.isdisjoint(member.pid for member in cluster.members(node, "worker")) or None
 
-    await poll_until(look, what=f"the end of workers {pids} of {node}", within_s=120)
+    await poll_until(look, what=f"workers {pids} of {node} to exit", within_s=120)

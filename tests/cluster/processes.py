@@ -1,4 +1,4 @@
-"""The processes that the cluster tests run: small, and named by what they do to the target."""
+"""The process definitions of the cluster tests, named after what they do to the target."""
 
 import json
 from pathlib import Path
@@ -52,7 +52,7 @@ TEN: Final = (
 )
 
 PATIENT: Final = TEN.replace("process: ten", "process: patient").replace("5s", "60s")
-"""For calls that are held while nobody dies: after a death its effects are in doubt for so long."""
+"""For calls that block while no node is killed. After a kill, effects stay in doubt this long."""
 
 KEEPS: Final = (
     _HEAD.format(process="keeps")
@@ -96,7 +96,7 @@ KEYED: Final = (
     + "options: {concurrency: {by: key, limit: 1}}\nsteps:\n"
     + (_TELL + _VERIFY).format(id="tell", suffix="").replace("5s", "60s")
 )
-"""Nobody dies while it runs: see `PATIENT`."""
+"""For tests that kill no node: see `PATIENT`."""
 
 NUMBERS: Final = (
     _HEAD.format(process="numbers")
@@ -159,7 +159,7 @@ UNDOES: Final = (
     catch: [{errors: [FULL], steps: [{id: told, type: log, message: "no room"}]}]
 """
 )
-"""Looks twice, then takes back what it did."""
+"""Reads twice and then compensates its effect."""
 
 LATE: Final = (
     _HEAD.format(process="late")
@@ -175,7 +175,7 @@ FRAGILE: Final = (
     + (_TELL + _VERIFY).format(id="tell", suffix="").replace("target", "fragile")
     + "    retry: {max: 4, first: 1s, cap: 1s}\n"
 )
-"""Whoever dies while he tries whether the target is back leaves a doubt."""
+"""If a worker dies while it retries the unavailable target, the effect is in doubt."""
 
 PACED: Final = (
     _HEAD.format(process="paced")
@@ -272,9 +272,9 @@ steps:
 
 
 def ticking(name: str, *, target: str, is_on: bool) -> dict[str, str]:
-    """Files of the environment `name` in which `name.TIME` happens every second.
+    """Return the files of environment `name`, which causes the effect `name.TIME` every second.
 
-    Files of tests share a cluster and its target, so each needs a name of its own.
+    Test files share a cluster and its target, so each needs its own name.
     """
     environment = {
         "environment": name,
@@ -289,7 +289,7 @@ def ticking(name: str, *, target: str, is_on: bool) -> dict[str, str]:
 
 
 def guarded(*, target: str) -> dict[str, str]:
-    """Files of an environment whose one connection stays closed for long once it failed twice."""
+    """Return the files of an environment whose circuit breaker stays open after two failures."""
     environment = {"environment": "guarded", "connections": {"guarded": {"base_url": target}}}
     return {
         "processes/guarded.yaml": _HEAD.format(process="guarded")
@@ -304,7 +304,7 @@ def guarded(*, target: str) -> dict[str, str]:
 
 
 def repairing(*, target: str) -> dict[str, str]:
-    """Files of an environment whose process takes documents with the right code only."""
+    """Return the files of an environment whose process accepts only documents with a valid code."""
     environment = {"environment": "repairing", "connections": {"target": {"base_url": target}}}
     return {
         "processes/repaired.yaml": _HEAD.format(process="repaired")
@@ -340,7 +340,7 @@ LARGE: Final = (
 
 
 def repository(*, target: str, inbox: Path, fragile: str = NOWHERE) -> dict[str, str]:
-    """The files to apply."""
+    """Return the files to deploy."""
     processes = {
         "nothing": NOTHING,
         "once": ONCE,

@@ -1,8 +1,8 @@
-"""A target outside the cluster that remembers every call, and can be told to answer late.
+"""An HTTP target that records every call and can delay its responses.
 
-It honours no key. `hold` stops calls either before they have their effect or between the effect and
-the answer: the two places where a crash leaves different truths. A caller who goes away while held
-before the effect has caused none.
+It ignores idempotency keys. `hold` blocks calls either before their effect or between the effect
+and the response, the two points where a crash has different consequences. A caller that disconnects
+while blocked before the effect causes no effect.
 """
 
 import asyncio
@@ -21,17 +21,17 @@ from molecule.cli.local.cluster_folder import HOST, free_ports
 
 @dataclass
 class Hold:
-    """Calls whose name begins so wait here until released."""
+    """Blocks calls whose name starts with `prefix` until it is released."""
 
     prefix: str
     after_effect: bool
     waiting: list[str] = field(default_factory=list)
     ports: list[int] = field(default_factory=list)
-    """Where each of them called from."""
+    """The source port of each blocked call."""
     released: asyncio.Event = field(default_factory=asyncio.Event)
 
     async def reached(self, count: int = 1, *, within_s: float = 120.0) -> None:
-        """Wait until so many calls stand here."""
+        """Wait until `count` calls with different names are blocked."""
 
         async def look() -> bool | None:
             return True if len(set(self.waiting)) >= count else None
@@ -43,7 +43,7 @@ class Hold:
 
 @dataclass
 class Slow:
-    """A call that is carried out so long after it came, whether its caller still waits or not."""
+    """A call that takes effect after a delay, even if its caller has disconnected."""
 
     seconds: float
     came: asyncio.Event = field(default_factory=asyncio.Event)
@@ -51,13 +51,13 @@ class Slow:
 
 
 class Recorder:
-    """`POST /told/NAME` has an effect; `GET /told/NAME` asks for it; `GET /read/NAME` has none."""
+    """The target: `POST /told/NAME` has an effect, `GET` checks it, and `/read/NAME` only reads."""
 
     def __init__(self) -> None:
         self.effects: list[tuple[str, str]] = []
-        """(name, effect key) of every effect, in order."""
+        """The name and effect key of every effect, in order."""
         self.heard_at: list[float] = []
-        """When each of them happened, seconds of the monotonic clock."""
+        """The monotonic time of each effect, in seconds."""
         self.reads: Counter[str] = Counter()
         self.questions: Counter[str] = Counter()
         self.url = ""
@@ -68,8 +68,8 @@ class Recorder:
         self._transports: set[asyncio.WriteTransport] = set()
 
     async def start(self, *, port: int = 0) -> None:
-        """Listen on a free port, or on this one; `url` is set then."""
-        # One that nobody else is given while it is away.
+        """Listen on `port`, or on a free port, and set `url`."""
+        # Choose a port that is not given to another process while the target is down.
         port = port or free_ports(1, first=None)[0]
         app = web.Application()
         app.add_routes(
@@ -94,19 +94,19 @@ class Recorder:
         self._runner = None
 
     async def come_back(self) -> None:
-        """Listen again where it listened before."""
+        """Listen on the same port again."""
         await self.start(port=self._port)
 
     async def stop(self) -> None:
-        """Let go of everybody and close."""
+        """Release all blocked calls and stop listening."""
         for hold in self._holds:
             hold.released.set()
         if self._runner is None:
             return
         for site in list(self._runner.sites):
             await site.stop()
-        # A caller that was accepted just now is known to the server a few turns later only, and
-        # what is closed lets go of its socket in the turn after.
+        # The server registers a new connection only after a few event loop iterations, and a closed
+        # connection releases its socket one iteration later.
         await _turns()
         await self._runner.cleanup()
         for transport in self._transports:
@@ -114,7 +114,7 @@ class Recorder:
         await _turns()
 
     def _remember_connections(self) -> None:
-        """Keep hold of every connection: a caller that is killed leaves one that nobody closes."""
+        """Track all connections, because a killed caller leaves one that would never be closed."""
         server = self._runner.server if self._runner is not None else None
         assert server is not None
         made = server.connection_made
@@ -127,7 +127,7 @@ class Recorder:
 
     @contextmanager
     def hold(self, prefix: str, *, after_effect: bool = False) -> Iterator[Hold]:
-        """Make calls wait for as long as the context lasts, or until released before."""
+        """Block matching calls until the context exits or the hold is released."""
         hold = Hold(prefix, after_effect)
         self._holds.append(hold)
         try:
@@ -137,16 +137,16 @@ class Recorder:
             self._holds.remove(hold)
 
     def slow(self, name: str, *, seconds: float) -> Slow:
-        """Take so long for the first effect of this name."""
+        """Delay the first effect with this name."""
         self._slow[name] = Slow(seconds)
         return self._slow[name]
 
     def count(self, name: str) -> int:
-        """How often the effect of this name happened."""
+        """Return how often the effect with this name happened."""
         return sum(told == name for told, _ in self.effects)
 
     def counts(self, prefix: str) -> dict[str, int]:
-        """The same for all names that begin so."""
+        """Return the effect counts of all names that start with `prefix`."""
         return dict(Counter(told for told, _ in self.effects if told.startswith(prefix)))
 
     async def _tell(self, request: web.Request) -> web.Response:
@@ -157,7 +157,7 @@ class Recorder:
         if slow is None:
             self._note(name, key)
         else:
-            # Not by this handler, which ends with its caller.
+            # Use a timer, because this handler is cancelled when its caller disconnects.
             asyncio.get_running_loop().call_later(slow.seconds, self._note, name, key, slow.done)
             slow.came.set()
             await slow.done.wait()
@@ -193,6 +193,6 @@ class Recorder:
 
 
 async def _turns(count: int = 5) -> None:
-    """Let the loop go on with what it has begun."""
+    """Let the event loop run its pending callbacks."""
     for _ in range(count):
         await asyncio.sleep(0)

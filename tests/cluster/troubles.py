@@ -1,6 +1,7 @@
-"""A step that does what no step should, as an extension brings it: by entry point.
+"""A misbehaving step, installed as an extension through an entry point.
 
-The document says what: `die` by a signal, `eat` memory, `sleep` so that nothing can interrupt it.
+The document selects the behaviour: `die` crashes the worker, `eat` exhausts memory, and `sleep`
+blocks without being interruptible.
 """
 
 import os
@@ -18,18 +19,18 @@ from molecule.model.document import Document
 @step(
     "test.trouble",
     Spec(
-        summary="Do as the document says: `die`, `eat`, `sleep`, or nothing.",
+        summary="Misbehave as the document requests: `die`, `eat` or `sleep`.",
         fields={"note": Field.text("Nothing.", default="none")},
     ),
 )
 class Trouble:
-    """The document as it came, unless the worker did not survive it."""
+    """Passes the document on unchanged, if the worker survives."""
 
     def __init__(self, config: Config) -> None:
         self._note = config.text("note")
 
     def process(self, document: Document, _context: StepContext) -> Emit:
-        """Trouble."""
+        """Misbehave as the document's `do` field requests."""
         asked = document.value.get("do", "") if isinstance(document.value, dict) else ""
         if asked == "die":
             os.kill(os.getpid(), signal.SIGSEGV)
@@ -43,7 +44,7 @@ class Trouble:
 
 
 def install(folder: Path) -> str:
-    """Make this module an installed extension of whoever has the answer in `PYTHONPATH`."""
+    """Install this module as an extension, and return the `PYTHONPATH` that enables it."""
     info = folder / "molecule_troubles-1.0.dist-info"
     info.mkdir(parents=True)
     (info / "METADATA").write_text("Metadata-Version: 2.1\nName: molecule-troubles\nVersion: 1.0\n")

@@ -1,4 +1,4 @@
-"""A cluster whose nodes run different versions of the software, each as its release starts it."""
+"""A test cluster whose nodes run different releases of Molecule."""
 
 import sys
 from pathlib import Path
@@ -12,7 +12,7 @@ from tests.upgrade import releases
 
 
 class Versions(LocalCluster):
-    """Starts a node with the release that `runs` names for it; with today's source without one."""
+    """Starts each node with the release named in `runs`, or with the current source by default."""
 
     def __init__(self, place: ClusterFolder, sources: Path) -> None:
         super().__init__(place)
@@ -20,7 +20,7 @@ class Versions(LocalCluster):
         self.runs: dict[str, str] = {}
 
     def start(self, node: LocalNode) -> ProcessIdentity:
-        """The same, by the command line of that release: it reads the configuration itself."""
+        """Start a node. A release is started through its own CLI, which reads the configuration."""
         running = self.mark(node)
         if node.id not in self.runs:
             return super().start(node)
@@ -34,20 +34,20 @@ class Versions(LocalCluster):
 
 
 class Mixed(Cluster):
-    """Three nodes that begin with a release."""
+    """Three nodes that initially run an earlier release."""
 
     def __init__(self, folder: Path, release: str) -> None:
         super().__init__(folder)
         self._release = release
 
     def opened(self, place: ClusterFolder) -> LocalCluster:
-        """All nodes with that release."""
+        """Return a local cluster that starts all nodes with the release."""
         self.versions = Versions(place, self._folder / "sources")
         self.versions.runs = {node.id: self._release for node in place.nodes}
         return self.versions
 
     async def change(self, node: str, release: str = "") -> None:
-        """Stop a node and start it with another release, or with today's source."""
+        """Restart a node with another release, or with the current source."""
         await self.stop(node)
         self.versions.runs.pop(node, None)
         if release:

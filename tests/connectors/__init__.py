@@ -1,1 +1,1 @@
-"""Connectors and their triggers against the real servers, which the tests start for themselves."""
+"""Tests of connectors and triggers against real servers, which the tests start."""

@@ -1,4 +1,4 @@
-"""Certificates of a server of a test, and the authority that clients trust."""
+"""TLS certificates for test servers, and the CA that clients trust."""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -8,7 +8,7 @@ from molecule.rpc import certificates
 
 @dataclass(frozen=True)
 class Files:
-    """PEM files. `other_ca` is an authority that has signed nothing here."""
+    """Paths of the PEM files. `other_ca` is an unrelated CA."""
 
     ca: Path
     other_ca: Path
@@ -17,7 +17,7 @@ class Files:
 
 
 def made(folder: Path) -> Files:
-    """For a server at 127.0.0.1, written into this folder."""
+    """Write a CA and a certificate for a server at 127.0.0.1 into the folder."""
     files = Files(*(folder / name for name in ("ca.pem", "other.pem", "server.pem", "server.key")))
     authority = certificates.create_authority("tests")
     issued = certificates.issue_gateway(

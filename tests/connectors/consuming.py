@@ -1,4 +1,4 @@
-"""A consuming trigger on a real broker, with a cluster in memory that outlives it."""
+"""Run a consuming trigger against a real broker and an in-memory cluster."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -15,11 +15,11 @@ from tests.components.files import Cluster, Context, Died
 from tests.connectors.programs import WITHIN_S
 
 A_DATE_MS = 1_700_000_000_000
-"""Late in 2023: what is greater is an instant of today in milliseconds."""
+"""A time in late 2023, for checking that a value is a recent timestamp in milliseconds."""
 
 
 def a_trigger(type_: str, **fields: Any) -> Trigger:
-    """Made as that of a process is."""
+    """Build a trigger by parsing a process definition."""
     lines = [f"  {name}: {value}" for name, value in {"type": type_, **fields}.items()]
     text = "\n".join(
         ["molecule: 1", "process: late", "trigger:", *lines, "steps: [{id: a, type: stop}]"]
@@ -32,7 +32,7 @@ def a_trigger(type_: str, **fields: Any) -> Trigger:
 
 @dataclass
 class Rounds(Context):
-    """Knows what was there when its trigger came through a round: all of that is acknowledged."""
+    """A trigger context that records its counts after each poll, once all is acknowledged."""
 
     executions: int = 0
     letters: int = 0
@@ -45,13 +45,13 @@ class Rounds(Context):
 
 @dataclass
 class Life:
-    """One life of a trigger."""
+    """One run of a trigger."""
 
     context: Rounds
     task: asyncio.Task[None]
 
     async def taken(self, executions: int, *, letters: int = 0) -> list[Any]:
-        """The values of all, once there are so many and what made them is acknowledged."""
+        """Wait until enough messages are submitted and acknowledged, and return all values."""
 
         async def look() -> list[Any] | None:
             if self.task.done():
@@ -67,7 +67,7 @@ class Life:
 
 @asynccontextmanager
 async def living(trigger: Trigger, client: Any, cluster: Cluster) -> AsyncIterator[Life]:
-    """It runs meanwhile; how it ended is for `task` to tell."""
+    """Run a trigger in the background. Any error it raises is available from `task`."""
     context = Rounds(cluster, client, rounds=-1)
     life = Life(context, asyncio.create_task(trigger.run(context)))
     try:
@@ -78,6 +78,6 @@ async def living(trigger: Trigger, client: Any, cluster: Cluster) -> AsyncIterat
 
 
 async def dies(trigger: Trigger, client: Any, cluster: Cluster, *, dies_at: int) -> None:
-    """One life of it, which ends at this call to the cluster."""
+    """Run a trigger until it crashes at cluster call number `dies_at`."""
     with suppress(Died):
         await trigger.run(Context(cluster, client, rounds=-1, dies_at=dies_at))

@@ -1,4 +1,4 @@
-"""Real servers of files, OpenSSH and vsftpd; both serve a folder at which the tests look."""
+"""Real OpenSSH and vsftpd servers, each serving a folder that the tests inspect."""
 
 import asyncio
 import getpass
@@ -21,7 +21,7 @@ WORD = "a-test-only-word"
 
 @dataclass
 class FileServer:
-    """A server, what a connection to it says, and the folder that it serves."""
+    """A running server, its connection settings and the folder that it serves."""
 
     connector: str
     program: Program
@@ -32,13 +32,13 @@ class FileServer:
     """The account that must own the files, if the server does not log in as the current user."""
 
     def client(self, **more: Any) -> Any:
-        """A connector to it, not opened; other settings by name, None for without."""
+        """Return an unopened client. Keywords override settings, and None removes one."""
         fields = {"port": self.program.port, **self.fields, **more}
         told = {name: value for name, value in fields.items() if value is not None}
         return a_client(self.connector, json.dumps(told, default=str), self.secrets)
 
     def names(self) -> list[str]:
-        """All files, notes of triggers left out."""
+        """Return the names of all files, except the triggers' bookkeeping files."""
         return sorted(
             str(path.relative_to(self.root))
             for path in self.root.rglob("*")
@@ -46,7 +46,7 @@ class FileServer:
         )
 
     def put(self, name: str, content: bytes | str = b"") -> Path:
-        """A file that the server's user may change."""
+        """Write a file that the server's user may modify."""
         path = self.root / name
         for folder in reversed(path.relative_to(self.root).parents):
             (self.root / folder).mkdir(exist_ok=True)
@@ -56,14 +56,14 @@ class FileServer:
         return path
 
     def clear(self) -> None:
-        """As it was in the beginning."""
+        """Delete everything in the served folder."""
         for path in self.root.iterdir():
             shutil.rmtree(path) if path.is_dir() and not path.is_symlink() else path.unlink()
 
 
 @asynccontextmanager
 async def openssh(**more: str) -> AsyncIterator[FileServer]:
-    """Whoever runs the test logs in with a key made for it. `more`: words of its settings."""
+    """Run sshd for the current user with a generated key. `more` holds extra sshd options."""
 
     def arguments(folder: Path, port: int) -> list[str]:
         for name in ("host", "user", "other"):

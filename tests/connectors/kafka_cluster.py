@@ -1,7 +1,7 @@
-"""Brokers that speak Kafka's protocol on loopback: the mock cluster of Confluent's librdkafka.
+"""A Kafka broker on loopback, provided by librdkafka's mock cluster.
 
-There is no package of the real broker that tests could install. These keep topics and groups in
-memory; a broker that is down refuses connections and has lost nothing when it is up again.
+The real broker has no package that the tests could install. The mock keeps topics and groups in
+memory. While it is down it refuses connections, but it loses no data.
 """
 
 import ctypes
@@ -20,12 +20,12 @@ from tests.components.calls import a_client
 PASSWORD = "a-test-only-word"
 _PRODUCER: Final = 0
 _PRODUCE: Final = 0
-"""The number of this request in the protocol."""
+"""The API key of the Produce request in the Kafka protocol."""
 
 
 @dataclass
 class Cluster:
-    """One broker, and the ways in which a test disturbs it."""
+    """One mock broker, with methods that inject faults."""
 
     library: Any
     handle: Any
@@ -40,12 +40,12 @@ class Cluster:
         return int(self.server.rpartition(":")[2])
 
     def advertise(self, port: int) -> None:
-        """Tell clients to come by another port of this machine."""
+        """Advertise a different local port to clients."""
         host = b"127.0.0.1"
         assert not self.library.rd_kafka_mock_broker_set_host_port(self.handle, 1, host, port)
 
     async def messages(self, topic: str) -> list[Any]:
-        """All of them, as a reader without a group gets them."""
+        """Read all messages of a topic without a consumer group."""
         from aiokafka import AIOKafkaConsumer, TopicPartition
 
         reader = AIOKafkaConsumer(bootstrap_servers=self.server, auto_offset_reset="earliest")
@@ -64,18 +64,18 @@ class Cluster:
             await reader.stop()
 
     def stop(self) -> None:
-        """Connections break, and new ones are refused."""
+        """Drop all connections and refuse new ones."""
         assert not self.library.rd_kafka_mock_broker_set_down(self.handle, 1)
 
     def start(self) -> None:
         assert not self.library.rd_kafka_mock_broker_set_up(self.handle, 1)
 
     def delay(self, milliseconds: int) -> None:
-        """How long each answer takes from now on."""
+        """Delay every later response."""
         assert not self.library.rd_kafka_mock_broker_set_rtt(self.handle, 1, milliseconds)
 
     def refuse(self, *errors: int) -> None:
-        """The next messages are refused, each with one of these codes of the protocol."""
+        """Reject the next Produce requests, each with one of these protocol error codes."""
         self.library.rd_kafka_mock_push_request_errors_array(
             self.handle, _PRODUCE, len(errors), (ctypes.c_int * len(errors))(*errors)
         )
@@ -83,7 +83,7 @@ class Cluster:
 
 @contextmanager
 def running() -> Iterator[Cluster]:
-    """A fresh one; skips where the library is missing, which the judging run refuses."""
+    """Run a new mock cluster, or skip the test if the library is missing. CI fails on skips."""
     library = _library()
     told = ctypes.create_string_buffer(512)
     client = library.rd_kafka_new(_PRODUCER, library.rd_kafka_conf_new(), told, len(told))
@@ -99,7 +99,7 @@ def running() -> Iterator[Cluster]:
 
 
 async def opened(server: str, **more: str) -> Kafka:
-    """A connection to it."""
+    """Return an open client for the broker."""
     fields = {"servers": f'["{server}"]', "tls": "off", **more}
     settings = "{" + ", ".join(f"{name}: {value}" for name, value in fields.items()) + "}"
     made: Kafka = a_client("kafka", settings, {"env:WORD": PASSWORD})

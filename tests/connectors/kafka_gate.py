@@ -1,4 +1,4 @@
-"""The entrance of a Kafka broker that refuses every password: the mock cluster has none."""
+"""A fake Kafka broker that rejects every password, since the mock cluster has no SASL."""
 
 import asyncio
 import struct
@@ -10,7 +10,7 @@ _WRONG = 58
 
 
 def refusing() -> AbstractAsyncContextManager[int]:
-    """Its port."""
+    """Return a context manager that runs the fake broker and yields its port."""
     return serving(_refuse)
 
 

@@ -1,4 +1,4 @@
-"""A real SMTP server in this process, and a real Dovecot; both on free loopback ports."""
+"""An in-process SMTP server and a real Dovecot server, both on free loopback ports."""
 
 import asyncio
 import getpass
@@ -27,13 +27,13 @@ USER, PASSWORD = "shop@example.com", "a-test-only-word"
 
 @dataclass
 class Post:
-    """What an SMTP server has taken, and what it says to certain words."""
+    """An SMTP handler that records accepted mails and can reject recipients or content."""
 
     files: Files
     port: int = 0
     taken: list[Envelope] = field(default_factory=list)
     refusals: dict[str, str] = field(default_factory=dict)
-    """Answers by recipient, and to the text itself by `DATA`."""
+    """Error replies by recipient, or under `DATA` for the message content."""
 
     async def handle_RCPT(
         self, _server: SMTP, _session: Session, envelope: Envelope, address: str, _options: Any
@@ -60,7 +60,7 @@ class Post:
         return [message_from_bytes(one.content or b"") for one in self.taken]  # type: ignore[arg-type]  # bytes
 
     def settings(self, **more: str) -> str:
-        """Of a connection to it."""
+        """Return the settings of a connection to this server."""
         port = more.pop("port", str(self.port))
         url = f'"smtp://shop%40example.com@127.0.0.1:{port}"'
         fields = {"smtp": url, "ca": str(self.files.ca), "password": '"env:WORD"', **more}
@@ -69,7 +69,7 @@ class Post:
 
 @contextmanager
 def an_smtp_server(folder: Path, *, wrapped: bool = False) -> Iterator[Post]:
-    """It takes nothing without TLS and the password."""
+    """Run an SMTP server that requires TLS and, unless `wrapped` is set, the password."""
     files = certificates.made(folder)
     trust = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     trust.load_cert_chain(files.certificate, files.key)
@@ -95,13 +95,13 @@ def an_smtp_server(folder: Path, *, wrapped: bool = False) -> Iterator[Post]:
 
 @dataclass
 class Boxes:
-    """A Dovecot with one account."""
+    """A Dovecot server with one account."""
 
     program: Program
     files: Files
 
     def settings(self, **more: str) -> str:
-        """Of a connection to it."""
+        """Return the settings of a connection to this server."""
         port = more.pop("port", str(self.program.port))
         url = f'"imap://shop%40example.com@127.0.0.1:{port}"'
         fields = {"imap": url, "ca": str(self.files.ca), "password": '"env:WORD"', **more}
@@ -109,7 +109,7 @@ class Boxes:
 
     @contextmanager
     def account(self) -> Iterator[IMAPClient]:
-        """As its owner sees it."""
+        """Log in to the account with an independent IMAP client."""
         trust = ssl.create_default_context(cafile=str(self.files.ca))
         port, within_s = self.program.port, programs.WITHIN_S
         with IMAPClient("127.0.0.1", port, ssl=False, timeout=within_s) as client:
@@ -120,7 +120,7 @@ class Boxes:
 
 @asynccontextmanager
 async def an_imap_server(tmp: Path) -> AsyncIterator[Boxes]:
-    """A fresh one; skips where there is none, which the judging run refuses."""
+    """Run a new Dovecot server, or skip the test if it is not installed."""
     files = certificates.made(tmp)
 
     def arguments(folder: Path, port: int) -> tuple[str, ...]:
@@ -136,7 +136,7 @@ async def an_imap_server(tmp: Path) -> AsyncIterator[Boxes]:
 def _configured(folder: Path, port: int, files: Files) -> str:
     me, group = getpass.getuser(), grp.getgrgid(os.getgid()).gr_name
     is_root = os.getuid() == 0
-    # Whoever has not logged in must not be served by root, and root has no mail.
+    # Dovecot refuses to run its login process as root or to deliver mail to root.
     stranger = "dovenull" if is_root else me
     owner = pwd.getpwnam("nobody" if is_root else me)
     for name in ("mail", "home"):

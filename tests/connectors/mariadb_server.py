@@ -1,6 +1,6 @@
-"""A real MariaDB server with TLS, and another client of it.
+"""A real MariaDB server with TLS, and an independent client for it.
 
-With `MOLECULE_TEST_MYSQL=1` the same tests speak to MySQL, whose `mysqld` is then on the path.
+With `MOLECULE_TEST_MYSQL=1`, the tests use MySQL instead. `mysqld` must then be on the path.
 """
 
 import os
@@ -46,7 +46,7 @@ GRANT ALL ON *.* TO 'tester'@'%';
 
 
 def settings(server: Program, **more: Any) -> str:
-    """Those of a connection, as YAML."""
+    """Return the settings of a connection as YAML."""
     fields = {
         "url": f'"mariadb://tester@127.0.0.1:{server.port}/shop"',
         "password": '"env:WORD"',
@@ -59,7 +59,7 @@ def settings(server: Program, **more: Any) -> str:
 
 @asynccontextmanager
 async def running() -> AsyncIterator[Program]:
-    """It keeps what it has answered through a kill."""
+    """Run a new server. Committed data survives a kill."""
     name, package = ("mysqld", "mysql-server") if IS_MYSQL else ("mariadbd", "mariadb-server")
     async with programs.running(name, package, _arguments, _answers) as found:
         yield found
@@ -80,7 +80,7 @@ def of(raised: pytest.ExceptionInfo[StepError]) -> tuple[ErrorClass, str]:
 
 @asynccontextmanager
 async def connected(server: Program) -> AsyncIterator[Sql]:
-    """An open connection to a database with an empty table `late` and no keys."""
+    """Yield an open client, after emptying the table `late` and dropping the effect keys."""
     await asked(server.port, f"DROP TABLE IF EXISTS {', '.join(TABLES)}", TABLE)
     made = a_sql(server)
     await made.open()
@@ -89,12 +89,12 @@ async def connected(server: Program) -> AsyncIterator[Sql]:
 
 
 async def asked(port: int, *statements: str) -> list[list[Any]]:
-    """Each statement's rows, as another client of the database."""
+    """Run statements with an independent client and return the rows of each."""
     import aiomysql
 
     class Cursor(aiomysql.Cursor):  # type: ignore[misc]  # the library has no types
         async def _show_warnings(self, connection: Any) -> None:
-            """What the server only notes is no error of a test."""
+            """Ignore the server's warnings, which would otherwise fail the test."""
 
     async with (
         aiomysql.connect(
@@ -119,7 +119,7 @@ def _arguments(folder: Path, port: int) -> tuple[str, ...]:
     files = certificates.made(folder)
     (folder / "users.sql").write_text(_USERS)
     data = folder / "data"
-    # Each that starts takes the temporary tables of all others out of the folder that it uses.
+    # A starting server deletes all temporary tables in its temporary folder, so each needs its own.
     own = folder / "tmp"
     own.mkdir()
     user = ("--user=root",) if os.geteuid() == 0 else ()

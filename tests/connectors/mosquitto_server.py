@@ -1,4 +1,4 @@
-"""A real Mosquitto in a folder of its own, on a free loopback port; ended by its pid."""
+"""A real Mosquitto server in a temporary folder, on free loopback ports."""
 
 import asyncio
 import getpass
@@ -23,7 +23,7 @@ _PROGRAM = shutil.which("mosquitto", path="/usr/sbin:/usr/local/sbin:/usr/bin:/u
 
 @dataclass
 class Server:
-    """Where it listens, and the ways in which a test ends it. Below `closed/` nobody may write."""
+    """A Mosquitto server that tests can kill and restart. Topics under `closed/` are read-only."""
 
     folder: Path
     port: int
@@ -31,14 +31,14 @@ class Server:
     process: asyncio.subprocess.Process | None = None
 
     def settings(self, **more: Any) -> str:
-        """Of a connection to it."""
+        """Return the settings of a connection to this server."""
         port = more.pop("port", self.port)
         fields = {"url": f'"mqtt://tester@127.0.0.1:{port}"', "tls": "off"}
         fields |= {"password": '"env:WORD"', **more}
         return "{" + ", ".join(f"{name}: {value}" for name, value in fields.items()) + "}"
 
     async def start(self) -> None:
-        """Run it and wait until it answers."""
+        """Start the server and wait until it responds."""
         assert _PROGRAM is not None
         self.process = await asyncio.create_subprocess_exec(
             _PROGRAM,
@@ -48,11 +48,11 @@ class Server:
             stderr=subprocess.DEVNULL,
         )
         await poll_until(
-            self._answers, what="Mosquitto answers", within_s=programs.WITHIN_S, pause_s=0.02
+            self._answers, what="Mosquitto to start", within_s=programs.WITHIN_S, pause_s=0.02
         )
 
     async def kill(self) -> None:
-        """As a power cut would: no goodbye to anybody."""
+        """Kill the server without a clean shutdown."""
         if self.process is not None:
             self.process.kill()
             await self.process.wait()
@@ -60,7 +60,7 @@ class Server:
 
     async def _answers(self) -> bool | None:
         assert self.process is not None
-        assert self.process.returncode is None, "it ended by itself"
+        assert self.process.returncode is None, "Mosquitto exited unexpectedly"
         for port in (self.port, self.tls_port):
             try:
                 _, writer = await asyncio.open_connection("127.0.0.1", port)
@@ -72,7 +72,7 @@ class Server:
 
 @asynccontextmanager
 async def running() -> AsyncIterator[Server]:
-    """A fresh server; skips where there is none, which the judging run refuses."""
+    """Run a new server, or skip the test if it is not installed."""
     if _PROGRAM is None:
         pytest.skip("Mosquitto is not installed (Debian: mosquitto)")
     folder = Path(tempfile.mkdtemp(prefix="molecule-mosquitto-"))

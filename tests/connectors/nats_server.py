@@ -1,4 +1,4 @@
-"""A real NATS server with JetStream: its settings, and another client of it."""
+"""A real NATS server with JetStream, and an independent client for it."""
 
 import json
 from collections.abc import AsyncIterator
@@ -16,7 +16,7 @@ PASSWORD = "a-test-only-word"
 
 
 def settings(port: int, **more: str) -> str:
-    """Those of a connection, as YAML."""
+    """Return the settings of a connection as YAML."""
     fields = {
         "servers": f'["127.0.0.1:{port}"]',
         "user": "tester",
@@ -29,14 +29,14 @@ def settings(port: int, **more: str) -> str:
 
 @asynccontextmanager
 async def running() -> AsyncIterator[Program]:
-    """It keeps what it has answered through a kill."""
+    """Run a new server. Acknowledged messages survive a kill."""
     async with programs.running("nats-server", "nats-server", _arguments, _answers) as found:
         yield found
 
 
 @asynccontextmanager
 async def streams(port: int) -> AsyncIterator["JetStreamContext"]:
-    """Those of the server, as somebody else has them."""
+    """Connect to the server's JetStream with an independent client."""
     import nats
 
     client = await nats.connect(
@@ -77,4 +77,4 @@ async def _answers(port: int) -> bool:
 
 
 async def _ignored(_error: Exception) -> None:
-    """While it starts, nobody answers."""
+    """Ignore connection errors, which are expected while the server starts."""

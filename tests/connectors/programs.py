@@ -1,4 +1,4 @@
-"""A server program in a folder of its own, on a free loopback port; ended by its pid."""
+"""Run a server program in a temporary folder, on a free loopback port."""
 
 import asyncio
 import pwd
@@ -17,15 +17,15 @@ from molecule.cli.client.polling import poll_until
 from molecule.cli.local import cluster_folder
 
 WITH_US: Final = ("setpriv", "--pdeathsig", "KILL") if shutil.which("setpriv") else ()
-"""The kernel ends what is started so when whoever started it is killed."""
+"""A command prefix that makes the kernel kill the server when the test process dies."""
 
 WITHIN_S: Final = 300.0
-"""For a server to begin, on a machine that does much else."""
+"""The time allowed for a server to start on a busy machine."""
 
 
 @dataclass
 class Program:
-    """How it is started, and the ways in which a test ends it."""
+    """A server program that tests can kill and restart."""
 
     command: Sequence[str]
     folder: Path
@@ -34,20 +34,20 @@ class Program:
     process: asyncio.subprocess.Process | None = field(default=None, repr=False)
 
     async def start(self) -> None:
-        """Run it and wait until it answers."""
+        """Start the server and wait until it responds."""
         with (self.folder / "told").open("ab") as told:
             self.process = await asyncio.create_subprocess_exec(
                 *(*WITH_US, *self.command),
                 stdout=told,
                 stderr=told,
                 cwd=self.folder,
-                # Who interrupts a run ends that, and the run its servers.
+                # Ctrl-C must reach only the test run, which then stops its servers.
                 start_new_session=True,
             )
-        await poll_until(self._answers, what=f"{self.command[0]} answers", within_s=WITHIN_S)
+        await poll_until(self._answers, what=f"{self.command[0]} to start", within_s=WITHIN_S)
 
     async def kill(self) -> None:
-        """As a power cut would: no goodbye to anybody."""
+        """Kill the server without a clean shutdown."""
         if self.process is not None:
             await kill(self.process)
             self.process = None
@@ -68,7 +68,7 @@ async def running(
     arguments: Callable[[Path, int], Sequence[str]],
     answers: Callable[[int], Awaitable[bool]],
 ) -> AsyncIterator[Program]:
-    """A fresh server; skips where there is none, which the judging run refuses."""
+    """Run a new server, or skip the test if it is not installed. CI fails on skips."""
     found = path_of(name)
     if found is None:
         pytest.skip(f"{name} is not installed (Debian: {package})")
@@ -86,13 +86,13 @@ async def running(
 
 
 async def kill(process: asyncio.subprocess.Process) -> None:
-    """End it and all that it started, which would go on to serve those who are connected."""
+    """Kill a process and its descendants, which would otherwise keep serving clients."""
     left: list[psutil.Process] = []
     with suppress(psutil.NoSuchProcess):
         first = psutil.Process(process.pid)
-        first.suspend()  # so that it starts no others meanwhile
-        # One that sees another end would still tell its client of it, so they stand still, too;
-        # and until then they may have started others.
+        first.suspend()  # so that it cannot start more children
+        # Suspend the children too, or one could notice another's death and notify its client.
+        # Repeat, because they may fork before they are suspended.
         while begun := [each for each in first.children(recursive=True) if each not in left]:
             left += begun
             for each in begun:
@@ -106,7 +106,7 @@ async def kill(process: asyncio.subprocess.Process) -> None:
     async def are_gone() -> bool | None:
         return not any(map(_lives, left)) or None
 
-    await poll_until(are_gone, what="the end of a server", within_s=WITHIN_S, pause_s=0.01)
+    await poll_until(are_gone, what="the server to exit", within_s=WITHIN_S, pause_s=0.01)
 
 
 def _lives(process: psutil.Process) -> bool:
@@ -125,16 +125,16 @@ def require_account(name: str, package: str) -> None:
 
 
 def path_of(name: str) -> str | None:
-    """Where the program is; None when it is not installed."""
+    """Return the path of a program, or None if it is not installed."""
     return shutil.which(name) or shutil.which(name, path="/usr/sbin")
 
 
 def free_port() -> int:
-    """Nobody listens there, and the kernel gives it to nobody while a server is down."""
+    """Return a free port that the kernel will not hand out while the server is down."""
     (port,) = free_ports(1)
     return port
 
 
 def free_ports(count: int) -> list[int]:
-    """Several for one server: two that are asked for one by one may be the same."""
+    """Return distinct free ports. Separate calls of `free_port` could return the same one."""
     return cluster_folder.free_ports(count, first=None)

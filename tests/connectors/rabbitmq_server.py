@@ -1,7 +1,7 @@
-"""A real RabbitMQ in a folder of its own, on free loopback ports; ended by its pid.
+"""A real RabbitMQ server in a temporary folder, on free loopback ports.
 
-Erlang's port mapper would stay behind, and would be shared with every other Erlang program of the
-machine: so it gets one of its own, which ends with it.
+The default Erlang port mapper would outlive the server and be shared with other Erlang programs, so
+each server gets its own.
 """
 
 import asyncio
@@ -27,7 +27,7 @@ _PROGRAM = Path("/usr/lib/rabbitmq/bin/rabbitmq-server")
 
 @dataclass
 class Server:
-    """Where it listens, and the ways in which a test ends it."""
+    """A RabbitMQ server that tests can kill and restart."""
 
     folder: Path
     port: int
@@ -36,14 +36,14 @@ class Server:
     environment: dict[str, str] = field(default_factory=dict)
 
     def settings(self, **more: Any) -> str:
-        """Of a connection to it."""
+        """Return the settings of a connection to this server."""
         port = more.pop("port", self.port)
         fields = {"url": f'"amqp://tester@127.0.0.1:{port}/"', "tls": "off"}
         fields |= {"password": '"env:WORD"', **more}
         return "{" + ", ".join(f"{name}: {value}" for name, value in fields.items()) + "}"
 
     async def start(self) -> None:
-        """Run it and wait until it answers."""
+        """Start the server and wait until it responds."""
         mapper_port, own_port = programs.free_ports(2)
         self.environment = {
             "PATH": os.environ["PATH"],
@@ -58,7 +58,7 @@ class Server:
             "RABBITMQ_MNESIA_BASE": str(self.folder / "data"),
             "RABBITMQ_LOG_BASE": str(self.folder / "log"),
             "RABBITMQ_PID_FILE": str(self.folder / "pid"),
-            # Two schedulers that sleep when there is nothing to do.
+            # Use two schedulers that do not busy-wait.
             "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "+S 2:2 +sbwt none +sbwtdcpu none +sbwtdio none",
         }
         for program in (shutil.which("epmd") or "epmd", str(_PROGRAM)):
@@ -71,10 +71,10 @@ class Server:
                 stderr=subprocess.DEVNULL,
             )
             self.processes.append(ended)
-        await poll_until(self._answers, what="RabbitMQ answers", within_s=2 * programs.WITHIN_S)
+        await poll_until(self._answers, what="RabbitMQ to start", within_s=2 * programs.WITHIN_S)
 
     async def control(self, *words: str) -> None:
-        """`rabbitmqctl` with these words."""
+        """Run `rabbitmqctl` with these arguments."""
         program = str(_PROGRAM.with_name("rabbitmqctl"))
         told = await asyncio.create_subprocess_exec(
             program, *words, env=self.environment, cwd=self.folder, stdout=subprocess.DEVNULL
@@ -82,7 +82,7 @@ class Server:
         assert await told.wait() == 0, words
 
     async def kill(self) -> None:
-        """As a power cut would: no goodbye to anybody."""
+        """Kill the server without a clean shutdown."""
         processes, self.processes = self.processes, []
         for process in processes:
             await programs.kill(process)
@@ -91,7 +91,7 @@ class Server:
         import aio_pika
 
         try:
-            # First whether anybody listens: the library says in the log that nobody does.
+            # Check the ports first, because the library logs every refused connection.
             for port in (self.port, self.tls_port):
                 _, writer = await asyncio.open_connection("127.0.0.1", port)
                 writer.close()
@@ -106,7 +106,7 @@ class Server:
 
 @asynccontextmanager
 async def running() -> AsyncIterator[Server]:
-    """A fresh server; skips where there is none, which the judging run refuses."""
+    """Run a new server, or skip the test if it is not installed."""
     if not _PROGRAM.exists():
         pytest.skip("RabbitMQ is not installed (Debian: rabbitmq-server)")
     folder = Path(tempfile.mkdtemp(prefix="molecule-rabbitmq-"))
@@ -137,7 +137,7 @@ async def running() -> AsyncIterator[Server]:
 
 
 def certified(folder: Path) -> None:
-    """`server.pem` and its key for 127.0.0.1, and `ca.pem` that vouches for it."""
+    """Write `server.pem` and its key for 127.0.0.1, and the `ca.pem` that signed it."""
     authority = certificates.create_authority("broker")
     pair = certificates.issue_gateway(
         authority, cluster="broker", name="broker", addresses=["127.0.0.1"]

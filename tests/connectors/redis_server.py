@@ -1,4 +1,4 @@
-"""A real Redis server: its settings, and another client of it."""
+"""A real Redis server, and an independent client for it."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -12,7 +12,7 @@ PASSWORD = "a-test-only-word"
 
 
 def settings(port: int, **more: str) -> str:
-    """Those of a connection, as YAML."""
+    """Return the settings of a connection as YAML."""
     scheme = "redis" if more.get("tls", "off") == "off" else "rediss"
     fields = {
         "url": f'"{scheme}://127.0.0.1:{port}"',
@@ -25,13 +25,13 @@ def settings(port: int, **more: str) -> str:
 
 @asynccontextmanager
 async def running() -> AsyncIterator[Program]:
-    """It keeps what it has answered through a kill."""
+    """Run a new server. Acknowledged writes survive a kill."""
     async with programs.running("redis-server", "redis-server", _arguments, _answers) as found:
         yield found
 
 
 async def asked(server: Program, *command: str | bytes | int) -> Any:
-    """What it answers to somebody else."""
+    """Run a command with an independent client and return the reply."""
     from redis.asyncio import Redis
 
     async with Redis(port=server.port, password=PASSWORD) as client:
@@ -39,7 +39,7 @@ async def asked(server: Program, *command: str | bytes | int) -> Any:
 
 
 async def entries(server: Program, stream: str) -> list[dict[bytes, bytes]]:
-    """The fields of all entries, in order."""
+    """Return the fields of all entries of a stream, in order."""
     found = await asked(server, "XRANGE", stream, "-", "+")
     return [fields for _, fields in found]
 

@@ -1,4 +1,4 @@
-"""A real S3 server (SeaweedFS) with a bucket `lake`, and what a connection to it needs."""
+"""A real S3 server (SeaweedFS) with a bucket named `lake`."""
 
 import json
 import shutil
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 KEY = "tester"
 SECRETS = {"env:S3_SECRET": "a-test-only-word", "env:WRONG": "another-word"}
 READER = "reader"
-"""The key of somebody who may not write."""
+"""The access key of a read-only user."""
 _SECRET = SECRETS["env:S3_SECRET"]
 _RIGHTS = {KEY: ["Admin"], READER: ["Read:lake", "List:lake"]}
 _IDENTITIES = {
@@ -38,7 +38,7 @@ _PROBES = ("first", "second")
 
 @dataclass
 class Server:
-    """Where it listens, and the program that a test may kill and start."""
+    """An S3 server whose program tests can kill and restart."""
 
     program: Program
 
@@ -47,7 +47,7 @@ class Server:
         return f"http://127.0.0.1:{self.program.port}"
 
     def settings(self, **more: Any) -> str:
-        """Of a connection to what lies below `in`; None leaves a setting out."""
+        """Return the settings of a connection to the prefix `in`. None removes a setting."""
         fields = {
             "url": "s3://lake/in",
             "endpoint": self.endpoint,
@@ -59,13 +59,13 @@ class Server:
         return json.dumps({name: value for name, value in fields.items() if value is not None})
 
     def bucket(self, prefix: str = "in") -> "S3Store":
-        """As another client of the store."""
+        """Return an independent client for the bucket."""
         return _bucket(self.program.port, prefix)
 
 
 @asynccontextmanager
 async def running() -> AsyncIterator[Server]:
-    """A fresh server; skips where there is none, which the judging run refuses."""
+    """Run a new server, or skip the test if it is not installed."""
     found = shutil.which("weed")
     if found is None:
         pytest.skip("weed is not installed (conda-forge: seaweedfs)")
@@ -97,10 +97,10 @@ def _arguments(ports: Mapping[str, tuple[int, int]]) -> list[str]:
 
 
 async def _answers(port: int) -> bool:
-    """It takes objects.
+    """Check that the server accepts writes.
 
-    A server that has just begun takes a first one at once and a second one ten seconds later, and
-    after a crash it reads long before it writes.
+    A new server accepts one object immediately but the second only ten seconds later. After a
+    crash, it serves reads long before it accepts writes.
     """
     bucket = _bucket(port, "")
     for name in _PROBES:

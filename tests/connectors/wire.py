@@ -1,8 +1,7 @@
-"""A TCP connection with somebody in between: what a server answers can be late or lost on its way.
+"""A TCP proxy that can delay or drop traffic between a client and a server.
 
-It forwards both ways. Once `loses_answers` is set, what the client says still arrives, and nothing
-that the server says does; with `cuts_answers` the connection breaks instead. With `loses_calls` it
-is the other way round.
+With `loses_answers`, requests still arrive but responses are dropped. With `cuts_answers`, a
+response breaks the connection instead. With `loses_calls`, requests are dropped.
 """
 
 import asyncio
@@ -17,15 +16,15 @@ from tests.components.calls import let_pass
 
 _CHUNK: Final = 64 * 1024
 _LATER_S: Final = 60
-"""All the time that a call has, unless its test says otherwise."""
+"""The default timeout of a call in these tests."""
 Given = TypeVar("Given")
 
 
 @dataclass
 class Wire:
-    """Listens on `port` for a server at `to_port`, both on loopback.
+    """A loopback proxy from `port` to `to_port`.
 
-    All fields but the ports may be changed while bytes flow.
+    All fields except the ports may be changed while connections are open.
     """
 
     to_port: int
@@ -34,25 +33,25 @@ class Wire:
     cuts_answers: bool = False
     loses_calls: bool = False
     delay_s: float = 0.0
-    """So late comes each thing that the server says."""
+    """The delay of each chunk from the server."""
     lost: asyncio.Event = field(default_factory=asyncio.Event)
-    """The server said something that did not arrive."""
+    """Set when data from the server is dropped."""
     harmed: int = 0
-    """How often something that the server said came late or not at all."""
+    """The number of chunks from the server that were delayed or dropped."""
     said: bytearray = field(default_factory=bytearray)
-    """By clients, all of them."""
+    """All bytes that clients have sent."""
     keeps_said: bool = True
-    """False: for long runs, which would fill the memory."""
+    """Set to False in long runs, where recording would exhaust memory."""
     writers: set[asyncio.StreamWriter] = field(default_factory=set)
-    """Both ends of each connection that is open."""
+    """Both ends of every open connection."""
 
     def cut(self) -> None:
-        """End every connection at once."""
+        """Abort all connections."""
         for writer in self.writers:
             writer.transport.abort()
 
     async def outlast(self, call: Coroutine[Any, Any, Given]) -> Given:
-        """What a call gives whose time is over once an answer was lost; so it was sent by then."""
+        """Run a call and make it time out once a response is dropped, which proves it was sent."""
         self.lost.clear()
         calling, losing = asyncio.create_task(call), asyncio.create_task(self.lost.wait())
         await asyncio.wait((calling, losing), return_when=asyncio.FIRST_COMPLETED)
@@ -61,7 +60,7 @@ class Wire:
         return await calling
 
     async def carry(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """One connection, until either side ends it."""
+        """Forward one connection until either side closes it."""
         ends = {writer}
         self.writers.add(writer)
         try:
@@ -92,7 +91,7 @@ class Wire:
         writer.close()
 
     async def _comes_through(self) -> bool:
-        """Whether what the server has just said arrives; when it is late, after a while."""
+        """Apply any delay to a chunk from the server, and return whether to forward it."""
         if self.delay_s:
             self.harmed += 1
             await asyncio.sleep(self.delay_s)
@@ -107,7 +106,7 @@ class Wire:
 
 @asynccontextmanager
 async def between(to_port: int, tls: ssl.SSLContext | None = None) -> AsyncIterator[Wire]:
-    """A wire to the server at this port; with `tls` clients must speak it."""
+    """Run a proxy to the server at this port. With `tls`, clients must use TLS."""
     wire = Wire(to_port)
     server = await asyncio.start_server(wire.run, "127.0.0.1", 0, ssl=tls)
     wire.port = server.sockets[0].getsockname()[1]

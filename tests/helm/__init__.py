@@ -1,1 +1,1 @@
-"""The Helm chart and what else installs a node: rendered, judged, run as far as one can."""
+"""Tests of the Helm chart and the other ways to install a node."""

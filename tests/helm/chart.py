@@ -1,4 +1,4 @@
-"""Renders the chart as `helm` does, and finds things in what comes out."""
+"""Render the chart with `helm` and look up the resulting manifests."""
 
 import json
 import shutil
@@ -19,7 +19,7 @@ Manifest = dict[str, Any]
 
 
 def program(name: str) -> str:
-    """Its path; skips where there is none, which the judging run refuses."""
+    """Return the path of a program, or skip the test if it is missing. CI fails on skips."""
     found = shutil.which(name)
     if found is None:
         pytest.skip(f"{name} is missing")
@@ -27,7 +27,7 @@ def program(name: str) -> str:
 
 
 def helm(*words: str, values: Mapping[str, Any] | None = None) -> subprocess.CompletedProcess[str]:
-    """One command; `values` are what a user's file would hold."""
+    """Run a `helm` command, with `values` as the content of a values file."""
     command = [program("helm"), *words]
     if values is not None:
         command += ["--values", "-"]
@@ -38,21 +38,21 @@ def helm(*words: str, values: Mapping[str, Any] | None = None) -> subprocess.Com
 def render(
     values: Mapping[str, Any] | None = None, *, release: str = "molecule", chart: Path = CHART
 ) -> list[Manifest]:
-    """All manifests, hooks and tests included."""
+    """Return all manifests, including hooks and tests."""
     done = helm("template", release, str(chart), "--namespace", NAMESPACE, values=values or {})
     assert done.returncode == 0, done.stderr
     return [each for each in yaml.load_all(done.stdout, yaml.CSafeLoader) if each]
 
 
 def refusal(values: Mapping[str, Any]) -> str:
-    """What `helm` says of values that it must not take."""
+    """Return the error that `helm` prints for invalid values."""
     done = helm("template", "molecule", str(CHART), values=values)
     assert done.returncode != 0, "these values were accepted"
     return done.stderr
 
 
 def one(manifests: list[Manifest], kind: str, name: str = "") -> Manifest:
-    """The only one of this kind, or that with this name."""
+    """Return the only manifest of this kind and, if given, this name."""
     found = [each for each in manifests if each["kind"] == kind]
     if name:
         found = [each for each in found if each["metadata"]["name"] == name]
@@ -61,7 +61,7 @@ def one(manifests: list[Manifest], kind: str, name: str = "") -> Manifest:
 
 
 def pod_specs(manifests: list[Manifest]) -> Iterator[tuple[str, Manifest]]:
-    """Kind and pod specification of everything that starts pods."""
+    """Yield the kind and pod spec of every manifest that starts pods."""
     for each in manifests:
         if each["kind"] == "Pod":
             yield "Pod", each["spec"]

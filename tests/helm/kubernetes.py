@@ -1,6 +1,6 @@
-"""A real API server with its controllers, and no machine that would run a pod.
+"""A real Kubernetes API server and controller manager, without a kubelet to run pods.
 
-What must stay true: it listens on this machine only, on free ports, and ends with the test.
+Invariant: the servers listen only on free loopback ports and stop with the test.
 """
 
 import json
@@ -33,17 +33,17 @@ Found = TypeVar("Found")
 
 
 def until(look: Callable[[], Found | None], what: str) -> Found:
-    """The first answer that is not None."""
+    """Poll until `look` returns something other than None, and return that."""
     end = time.monotonic() + WITHIN_S
     while time.monotonic() < end:
         if (found := look()) is not None:
             return found
-        time.sleep(_PAUSE_S)  # other processes bring it about
-    raise AssertionError(f"{what}: not within {WITHIN_S:.0f} s")
+        time.sleep(_PAUSE_S)  # the change comes from other processes
+    raise AssertionError(f"timed out after {WITHIN_S:.0f} s waiting for {what}")
 
 
 class Kubernetes:
-    """Asked as its administrator."""
+    """The control plane's files and an API client with administrator rights."""
 
     def __init__(self, folder: Path, port: int) -> None:
         self.folder = folder
@@ -54,7 +54,7 @@ class Kubernetes:
         self._token = secrets.token_hex(16)
 
     def write(self) -> None:
-        """Certificates, the key of service accounts, the administrator's token."""
+        """Write the certificates, the service account key and the administrator's token."""
         authority = certificates.create_authority("kubernetes")
         self.ca.write_bytes(authority.certificate_pem)
         front = certificates.issue_gateway(
@@ -86,7 +86,7 @@ class Kubernetes:
         self.config.chmod(0o600)
 
     def commands(self, etcd: int, etcd_peers: int, manager: int) -> Iterator[list[str]]:
-        """The three servers, in the order in which they need each other."""
+        """Yield the commands of the three servers in dependency order."""
         folder, store = self.folder, f"http://127.0.0.1:{etcd}"
         yield [
             program("etcd"),
@@ -124,7 +124,7 @@ class Kubernetes:
         ]
 
     def ask(self, method: str, path: str, body: object = None, **headers: str) -> httpx2.Response:
-        """One call of the API."""
+        """Send one API request."""
         content = None if body is None else json.dumps(body)
         told = {"authorization": f"Bearer {self._token}", "content-type": "application/json"}
         with httpx2.Client(
@@ -137,7 +137,7 @@ class Kubernetes:
             )
 
     def items(self, path: str, **labels: str) -> list[dict[str, Any]]:
-        """Objects of a kind, chosen by labels."""
+        """Return the objects of a kind that match the labels."""
         chosen = ",".join(f"{name.replace('_', '/')}={value}" for name, value in labels.items())
         answer = self.ask("GET", f"{path}?labelSelector={chosen}")
         assert answer.is_success, answer.text
@@ -145,7 +145,7 @@ class Kubernetes:
         return found
 
     def is_ready(self) -> bool | None:
-        """Whether it takes objects."""
+        """Return True if the API server is ready, otherwise None."""
         try:
             return self.ask("GET", "/readyz").is_success or None
         except httpx2.TransportError:
@@ -154,7 +154,7 @@ class Kubernetes:
 
 @contextmanager
 def running(folder: Path, environ: Mapping[str, str]) -> Iterator[Kubernetes]:
-    """All three servers."""
+    """Run etcd, the API server and the controller manager."""
     port, etcd, etcd_peers, manager = cluster_folder.free_ports(4, first=None)
     kubernetes = Kubernetes(folder, port)
     kubernetes.write()

@@ -1,8 +1,8 @@
-"""The pods of a rendered chart as plain processes: no container, else their own words.
+"""Run the pods of a rendered chart as ordinary processes, without containers.
 
-Commands, environment, settings, probes and `preStop` are those of the manifests. Only paths lie in
-a folder for each pod, and addresses lead to this machine. What must stay true: nothing is added
-that the chart does not say, or a test would show what no user has.
+Commands, environment, settings, probes and `preStop` come from the manifests. Only paths and
+addresses are rewritten, to a folder per pod and to loopback. Invariant: nothing is added that the
+chart does not specify, so the tests run what users get.
 """
 
 import base64
@@ -31,7 +31,7 @@ _PORTS: Final = {"https": 7443, "rpc": 7400}
 
 @dataclass
 class Pods:
-    """All pods of a release in one folder."""
+    """All pods of a release, in one folder."""
 
     folder: Path
     manifests: list[Manifest]
@@ -40,7 +40,7 @@ class Pods:
 
     @classmethod
     def of(cls, folder: Path, manifests: list[Manifest]) -> "Pods":
-        """With secrets as the job of the chart makes them."""
+        """Create the pods' shared state, with secrets like those the chart's job generates."""
         job = one(manifests, "Job")["spec"]["template"]["spec"]["containers"][0]["command"]
         options = dict(word[2:].split("=", 1) for word in job if word.startswith("--"))
         secrets: dict[str, Mapping[str, bytes]] = {
@@ -56,7 +56,7 @@ class Pods:
         voters = one(manifests, "StatefulSet")
         name = voters["metadata"]["name"]
         count = voters["spec"]["replicas"]
-        # All at once: two that are asked for one by one may be the same.
+        # Request all ports at once, because separate calls could return the same one.
         found = iter(cluster_folder.free_ports(count * len(_PORTS), first=None))
         for ordinal in range(count):
             pods.ports[f"{name}-{ordinal}"] = {port: next(found) for port in _PORTS.values()}
@@ -64,23 +64,23 @@ class Pods:
 
     @property
     def token(self) -> str:
-        """Of the administrator."""
+        """The admin token."""
         return next(each["token"] for each in self.secrets.values() if "token" in each).decode()
 
     @property
     def authority(self) -> str:
-        """The name of its secret."""
+        """The name of the secret that holds the CA."""
         return next(name for name, each in self.secrets.items() if "tls.crt" in each)
 
     def pod(self, name: str, kind: str) -> "Pod":
-        """One pod of the `StatefulSet` or the `Deployment`, with its files in place."""
+        """Return a pod of the `StatefulSet` or `Deployment`, with its volumes mounted."""
         spec = one(self.manifests, kind)["spec"]["template"]["spec"]
         pod = Pod(self, name, spec)
         pod.mount()
         return pod
 
     def local(self, text: str, pod: str) -> str:
-        """The same text with paths of this pod's folder and addresses of this machine."""
+        """Rewrite paths to the pod's folder and addresses to loopback."""
         text = _OURS.sub(lambda path: f"{self.folder}/{pod}{path[0]}", text)
         for name, ports in self.ports.items():
             for port, here in ports.items():
@@ -92,7 +92,7 @@ class Pods:
 
 @dataclass
 class Pod:
-    """One pod. `start` runs its init container first, as the kubelet does."""
+    """One pod. `start` runs the init containers first, as the kubelet does."""
 
     pods: Pods
     name: str
@@ -101,16 +101,16 @@ class Pod:
 
     @property
     def url(self) -> str:
-        """Where its gateway answers."""
+        """The URL of the pod's gateway."""
         return f"https://127.0.0.1:{self.pods.ports[self.name][_PORTS['https']]}"
 
     @property
     def log(self) -> Path:
-        """What its processes wrote."""
+        """The log file of the pod's processes."""
         return self.pods.folder / f"{self.name}.log"
 
     def mount(self) -> None:
-        """Every volume where the containers have it."""
+        """Write every volume's files to the containers' mount paths."""
         sources = {volume["name"]: volume for volume in self.spec["volumes"]}
         containers = [*self.spec["initContainers"], *self.spec["containers"]]
         for mount in (mount for each in containers for mount in each["volumeMounts"]):
@@ -132,7 +132,7 @@ class Pod:
         return {}
 
     def environ(self, container: Manifest) -> dict[str, str]:
-        """Of a container; from this machine only what finds the program."""
+        """Return a container's environment, plus the paths needed to find Molecule."""
         found = {
             "PATH": f"{self.pods.folder / 'bin'}:{os.environ['PATH']}",
             "PYTHONPATH": str(ROOT),
@@ -146,7 +146,7 @@ class Pod:
         return found
 
     def command(self, container: Manifest) -> list[str]:
-        """Its command; Kubernetes puts in variables of the form `$(NAME)`."""
+        """Return a container's command with `$(NAME)` variables expanded, as Kubernetes does."""
         environ = self.environ(container)
         words = [
             re.sub(r"\$\((\w+)\)", lambda name: environ[name[1]], word)
@@ -155,17 +155,17 @@ class Pod:
         return [self.pods.local(word, self.name) for word in words]
 
     def prepare(self) -> None:
-        """Run the init containers to their end."""
+        """Run the init containers to completion."""
         for container in self.spec["initContainers"]:
             self._run(self.command(container), container)
 
     def execute(self, command: str) -> str:
-        """As `kubectl exec` does in a pod that is prepared; what it said."""
+        """Run a command in a prepared pod, like `kubectl exec`, and return its standard error."""
         words = [self.pods.local(word, self.name) for word in command.split()]
         return self._run(words, self.spec["containers"][0])
 
     def start(self) -> None:
-        """Run the init containers to their end, then the node."""
+        """Run the init containers and then start the node."""
         self.prepare()
         node = self.spec["containers"][0]
         command = self.command(node)
@@ -173,7 +173,7 @@ class Pod:
         self.mark = process_sessions.start(command, log=self.log, environ=self.environ(node))
 
     def pre_stop(self) -> str:
-        """Run it as the kubelet does, which puts in no variables; what it said."""
+        """Run the `preStop` hook without expanding variables, and return its standard error."""
         node = self.spec["containers"][0]
         command = [
             self.pods.local(word, self.name)
@@ -194,17 +194,17 @@ class Pod:
         return done.stderr
 
     def stop(self) -> None:
-        """SIGTERM for the first process, as the kubelet sends it."""
+        """Send SIGTERM to the main process, as the kubelet does."""
         assert self.mark is not None
         process_sessions.send_signal(self.mark, self.mark.pid, signal.SIGTERM)
 
     def kill(self) -> None:
-        """End whatever is left."""
+        """Kill all remaining processes."""
         if self.mark is not None:
             process_sessions.signal_all(self.mark, signal.SIGKILL)
 
     async def probe(self, kind: str, client: httpx2.AsyncClient) -> bool:
-        """What the kubelet would find now."""
+        """Run an HTTP probe and return whether it succeeds."""
         assert self.mark is not None
         assert process_sessions.is_running(self.mark), self.log.read_text()
         told: dict[str, Any] = self.spec["containers"][0][kind]["httpGet"]
@@ -215,7 +215,7 @@ class Pod:
             return False
 
     def client(self) -> httpx2.AsyncClient:
-        """A person's client, with the authority of the cluster and the admin token."""
+        """Return an API client that trusts the cluster's CA and uses the admin token."""
         authority = self.pods.secrets[self.pods.authority]
         trust = ssl.create_default_context(cadata=authority["tls.crt"].decode())
         trust.verify_flags &= ~ssl.VERIFY_X509_STRICT
