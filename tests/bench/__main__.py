@@ -60,6 +60,19 @@ WORKLOADS: Final = {
 
 ALONE: Final = "W6"
 """The workload that runs in a single worker, without a cluster."""
+_WORKLOAD_HELP: Final = """\
+workloads:
+  W1   throughput in executions per second
+  W2   latency from submission to result
+  W3   failover time after a node is killed
+  W4   memory, restart time and drain rate with a large backlog
+  W5   memory and CPU usage of an idle cluster
+  W6   many documents in one execution (one worker, no cluster)
+  W7   a 2 GB file, with the worker killed halfway
+  W8   loading a CSV file into PostgreSQL
+  W9   consuming messages from RabbitMQ
+  W10  disk space per finished execution
+"""
 
 
 def _say(line: str) -> None:
@@ -103,11 +116,13 @@ def main() -> int:
     parser = argparse.ArgumentParser(
         prog="./dev bench",
         description=__doc__,
+        epilog=_WORKLOAD_HELP,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument(
         "--only",
         action="append",
+        metavar="WORKLOAD",
         choices=[*WORKLOADS, ALONE],
         help="run only this workload (repeatable; default: all)",
     )
@@ -133,7 +148,7 @@ def main() -> int:
         kills=asked.kills,
         pending=asked.pending or (6_000 if asked.quick else 100_000),
     )
-    names = asked.reject_unknown or [*WORKLOADS, ALONE]
+    names = asked.only or [*WORKLOADS, ALONE]
     before = machine.load_average()
     try:
         asyncio.run(measure(names, runs=asked.runs, scale=scale, figures=figures))

@@ -57,19 +57,19 @@ class _NodeSide:
                 place = self._folder / message.document_get.reference.digest
                 return w.CallAnswer(done=True, content=await asyncio.to_thread(place.read_bytes))
             case _:
-                return self._apply(message.word)
+                return self._word(message.word)
 
     def _word(self, word: w.Word) -> w.CallAnswer:
         for command in word.commands:
             if command.HasField("record_checkpoint"):
                 self._commit(command.record_checkpoint)
             elif command.HasField("end_attempt"):
-                self._durations.state = command.end_attempt.state
-                self._durations.error = command.end_attempt.error
-        self._durations.keywords += 1
-        if self._durations.keywords % 100 == 0:
-            self._durations.memory_mb.append(memory_mb())
-        if self._durations.keywords == self._words_max:
+                self._took.state = command.end_attempt.state
+                self._took.error = command.end_attempt.error
+        self._took.words += 1
+        if self._took.words % 100 == 0:
+            self._took.memory_mb.append(memory_mb())
+        if self._took.words == self._words_max:
             os._exit(KILLED)
         return w.CallAnswer(done=True, outcomes=[w.WordOutcome(applied=True)] * len(word.commands))
 

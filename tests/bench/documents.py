@@ -80,7 +80,7 @@ async def w6(figures: Figures, scale: Scale, folder: Path, *, is_first: bool) ->
     took = await _run(folder, "each", map(_flight, range(number)))
     half = len(took.memory_mb) // 2
     growth = max(took.memory_mb[half:]) - max(took.memory_mb[:half])
-    figures.note(EACH, max(0.0, growth), peak_mb=round(took.peak_mb), message_types=took.keywords)
+    figures.note(EACH, max(0.0, growth), peak_mb=round(took.peak_mb), words=took.words)
     figures.note(EACH_RATE, number / took.cpu_s)
     if is_first:
         await _file(figures, folder, size_mb=100 if scale.is_quick else 2_000)
@@ -91,8 +91,8 @@ async def _file(figures: Figures, folder: Path, *, size_mb: int) -> None:
     given = [{"name": "flights.csv"}]
     await _run(folder, "file", given, words_max=size_mb)
     took = await _run(folder, "file", given)
-    figures.note(FILE, took.peak_mb, message_types=took.keywords, words_before=size_mb)
-    figures.note(FILE_RATE, size_mb * took.keywords / (took.keywords + size_mb) / took.cpu_s)
+    figures.note(FILE, took.peak_mb, words=took.words, words_before=size_mb)
+    figures.note(FILE_RATE, size_mb * took.words / (took.words + size_mb) / took.cpu_s)
 
 
 async def _run(folder: Path, name: str, given: Iterable[object], *, words_max: int = 0) -> Took:

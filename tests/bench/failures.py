@@ -50,11 +50,11 @@ async def w3(site: Site, figures: Figures, scale: Scale) -> None:
 
 async def _leader_dies(site: Site, figures: Figures) -> None:
     leader, survivor = await site.leader(), (await site.followers())[0]
-    context = ssl.create_default_context(cafile=str(site.local.place.ca))
+    context = ssl.create_default_context(cafile=str(site.local.files.ca))
     address = site.nodes[survivor].http
     caller = await Caller.connect(address, context)
     body = json.dumps({"process": "noop", "input": {}}).encode()
-    request = post("/api/v1/executions", body, address=address, token=site.local.place.token)
+    request = post("/api/v1/executions", body, address=address, token=site.local.files.token)
     asked: list[asyncio.Task[float]] = []
 
     async def accepted() -> float:

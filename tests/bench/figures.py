@@ -5,6 +5,8 @@ from dataclasses import dataclass, field
 from statistics import median
 from typing import Any
 
+from tests.bench.labels import label
+
 
 @dataclass(frozen=True, slots=True)
 class Scale:
@@ -91,8 +93,9 @@ class Figures:
         figure.runs.append(value)
         if beside:
             figure.notes.append(beside)
-        told = ", ".join(f"{name} {each}" for name, each in beside.items())
-        self._say(f"{goal.workload} {goal.name}: {rounded(value):,} {goal.unit}   {told}")
+        details = ", ".join(f"{name}={each}" for name, each in beside.items())
+        line = f"{goal.workload} {label(goal.name)}: {rounded(value):,} {goal.unit}"
+        self._say(f"{line} ({details})" if details else line)
 
     def documents(self) -> list[dict[str, Any]]:
         """Return all figures as JSON objects."""

@@ -87,7 +87,7 @@ class Site:
 
     async def _close(self) -> None:
         for node in self.nodes.values():
-            mark = self.local.mark(node)
+            mark = self.local.running_supervisor(node)
             if mark is not None:
                 process_sessions.signal_all(mark, signal.SIGKILL)
                 await process_sessions.wait_until_exited(mark, within_s=20)
@@ -111,14 +111,14 @@ class Site:
 
     def kill(self, node: str) -> None:
         """Kill a whole node with SIGKILL, supervisor first so that it cannot report the death."""
-        mark = self.local.mark(self.nodes[node])
+        mark = self.local.running_supervisor(self.nodes[node])
         if mark is None:
             raise Disturbed(f"{node} is not running")
         process_sessions.signal_all(mark, signal.SIGKILL)
 
     async def until_gone(self, node: str) -> None:
         """Wait until all processes of a killed node have exited."""
-        mark = self.local.mark(self.nodes[node])
+        mark = self.local.running_supervisor(self.nodes[node])
         if mark is not None:
             await process_sessions.wait_until_exited(mark, within_s=20)
 
@@ -145,7 +145,7 @@ class Site:
         """Return the role of each process of these nodes (default: all), by process ID."""
         found = {}
         for node in nodes or tuple(self.nodes):
-            mark = self.local.mark(self.nodes[node])
+            mark = self.local.running_supervisor(self.nodes[node])
             members = process_sessions.members(mark) if mark is not None else []
             found.update({each.pid: machine.role_of(each.command) for each in members})
         return found
@@ -207,7 +207,7 @@ class Site:
 
     async def load(self, kind: str, *, at: list[str] | None = None, **settings: Any) -> Used:
         """Run a job in the load generator, and return its result and the CPU time used."""
-        place = self.local.place
+        place = self.local.files
         job = Job(
             kind=kind,
             ca=str(place.ca),

@@ -26,9 +26,7 @@ class Target:
     async def start(self) -> None:
         """Listen on a free port and set `url`."""
         app = web.Application()
-        app.add_routes(
-            [web.get("/held/{name}", self._held), web.post("/doubt/{key}", self._report_file_error)]
-        )
+        app.add_routes([web.get("/held/{name}", self._held), web.post("/doubt/{key}", self._doubt)])
         self._runner = web.AppRunner(app, handler_cancellation=True, shutdown_timeout=1)
         await self._runner.setup()
         await web.TCPSite(self._runner, HOST, 0).start()

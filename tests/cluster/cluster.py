@@ -85,8 +85,8 @@ class Cluster:
 
     async def close(self) -> None:
         """Kill all remaining processes and close the client, proxies and targets."""
-        for node in self.local.place.nodes:
-            mark = self.local.mark(node)
+        for node in self.local.files.nodes:
+            mark = self.local.running_supervisor(node)
             if mark is not None:
                 process_sessions.signal_all(mark, signal.SIGKILL)
                 await process_sessions.wait_until_exited(mark, within_s=60)
@@ -104,23 +104,21 @@ class Cluster:
 
     async def get(self, path: str, *, at: str = "", **query: str) -> httpx2.Response:
         """Send a GET request to node `at`, or to the first available node."""
-        return await self._run_on_node(
-            at, lambda url: self._client.get(f"{url}{path}", params=query)
-        )
+        return await self._at(at, lambda url: self._client.get(f"{url}{path}", params=query))
 
     async def post(
         self, path: str, body: object, *, at: str = "", key: str = "", **query: str
     ) -> httpx2.Response:
         """Send a POST request to node `at`, or to the first available node."""
         headers = {"idempotency-key": key} if key else {}
-        return await self._run_on_node(
+        return await self._at(
             at,
             lambda url: self._client.post(f"{url}{path}", json=body, headers=headers, params=query),
         )
 
     async def put(self, path: str, body: object, *, at: str = "") -> httpx2.Response:
         """Send a PUT request to node `at`, or to the first available node."""
-        return await self._run_on_node(at, lambda url: self._client.put(f"{url}{path}", json=body))
+        return await self._at(at, lambda url: self._client.put(f"{url}{path}", json=body))
 
     async def submit(
         self, process: str, name: str, *, at: str = "", wait: str = "", **fields: Any
@@ -268,7 +266,7 @@ class Cluster:
         if node:
             return await ask(self.local.node(node).url)
         answer: httpx2.Response | None = None
-        voters = [place for place in self.local.place.nodes if place.role == "voter"]
+        voters = [place for place in self.local.files.nodes if place.role == "voter"]
         for place in filter(lambda place: self._runs(place.id), voters):
             with contextlib.suppress(httpx2.TransportError):
                 answer = await ask(place.url)
@@ -283,13 +281,13 @@ class Cluster:
         """Heal the network, resume or start every node, and wait until all are ready."""
         if self._links is not None:
             self._links.heal()
-        for place in self.local.place.nodes:
-            mark = self.local.mark(place)
+        for place in self.local.files.nodes:
+            mark = self.local.running_supervisor(place)
             if mark is not None:
                 process_sessions.signal_all(mark, signal.SIGCONT)
             self.local.start(place)
         async with asyncio.TaskGroup() as group:
-            for place in self.local.place.nodes:
+            for place in self.local.files.nodes:
                 group.create_task(self.local.ready(place, within_s=_STARTED_WITHIN_S))
 
     async def start(self, node: str) -> None:
@@ -384,14 +382,14 @@ class Cluster:
 
     def _runs(self, node: str) -> bool:
         """Return whether the node process is running and not frozen."""
-        mark = self.local.mark(self.local.node(node))
+        mark = self.local.running_supervisor(self.local.node(node))
         return mark is not None and any(
             member.state != "T" and _MODULES["node"] in member.command.split()
             for member in process_sessions.members(mark)
         )
 
     def _mark(self, node: str) -> ProcessIdentity:
-        mark = self.local.mark(self.local.node(node))
+        mark = self.local.running_supervisor(self.local.node(node))
         assert mark is not None, f"{node} is not running"
         return mark
 

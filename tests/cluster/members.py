@@ -29,12 +29,12 @@ class Growing(Cluster):
     async def join(self, node: str, *, at: str) -> None:
         """Join a new local node through node `at`, and wait until it is a voter."""
         await self.let_in(node, at=at)
-        self.local = await local_cluster.start_joined_node(self.local.place.folder, node)
+        self.local = await local_cluster.start_joined_node(self.local.files.folder, node)
 
     async def let_in(self, node: str, *, at: str) -> None:
         """Enroll a new local node without starting it."""
         token = JoinToken.parse(await self.token())
-        folder = self.local.place.folder
+        folder = self.local.files.folder
         place = cluster_folder.next_node(folder, node=node, host="127.0.0.1", first_port=None)
         await asyncio.to_thread(
             node_enrollment.enroll_node, self.place(at).http, token, node=place, folder=folder
@@ -42,7 +42,7 @@ class Growing(Cluster):
 
     async def leave(self, node: str, *, dead: bool = False) -> httpx2.Response:
         """Drain and remove a node, and stop it if the removal succeeds."""
-        others = [each.id for each in self.local.place.nodes if each.id != node]
+        others = [each.id for each in self.local.files.nodes if each.id != node]
         if not dead:
             await drain(self, node, timeout_ms=20_000)
             await drained(self, node)
@@ -52,8 +52,8 @@ class Growing(Cluster):
         answer = await _safe(leave)
         if answer.is_success:
             await self.local.stop(self.local.node(node))
-            cluster_folder.remove_from_node_list(self.local.place.folder, node)
-            self.local = LocalCluster.at(self.local.place.folder)
+            cluster_folder.remove_from_node_list(self.local.files.folder, node)
+            self.local = LocalCluster.at(self.local.files.folder)
         return answer
 
     async def may_lose(self, count: int) -> None:

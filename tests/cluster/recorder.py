@@ -166,7 +166,7 @@ class Recorder:
 
     def _note(self, name: str, key: str, done: asyncio.Event | None = None) -> None:
         self.effects.append((name, key))
-        self.last_received_at.append(time.monotonic())
+        self.heard_at.append(time.monotonic())
         if done is not None:
             done.set()
 

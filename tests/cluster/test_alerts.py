@@ -1,4 +1,4 @@
-"""Real Prometheus and Alertmanager watch three nodes: one dies, and who is on call hears of it."""
+"""Real Prometheus and Alertmanager servers send an alert when one of three nodes dies."""
 
 import asyncio
 import json
@@ -95,7 +95,7 @@ def manager(receiver: int, folder: Path, port: int) -> Sequence[str]:
 
 
 def prometheus(cluster: Cluster, manager_port: int, folder: Path, port: int) -> Sequence[str]:
-    place = cluster.local.place
+    place = cluster.local.files
     (folder / "rules.yml").write_text(prometheus_rules.rules_yaml(faster=FASTER), encoding="utf-8")
     nodes = [node.url.removeprefix("https://") for node in place.nodes]
     scrape = {

@@ -1,4 +1,4 @@
-"""What a person on call asks: the doctor, a bundle for others, a leader that is alive and slow."""
+"""Diagnostics on real nodes: `doctor`, support bundles and a leader with a slow disk."""
 
 import asyncio
 import json
@@ -47,7 +47,7 @@ triggers: {lost: on}
 
 async def told(cluster: Cluster, *tokens: str) -> tuple[int, str]:
     """What a command says and ends with, as a person would run it."""
-    context = cluster.local.place.folder / "context.json"
+    context = cluster.local.files.folder / "context.json"
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-m", "molecule", *tokens),
         env={**os.environ, "MOLECULE_CONTEXT": str(context)},
@@ -87,7 +87,7 @@ async def test_the_doctor_finds_what_is_wrong_with_and_without_a_leader(cluster:
     assert "/nowhere/at/all" in found["trigger answers/lost"]["told"]
 
     leader = await cluster.leader()
-    others = [node.id for node in cluster.local.place.nodes if node.id != leader]
+    others = [node.id for node in cluster.local.files.nodes if node.id != leader]
     await cluster.kill(*others)
 
     async def nobody_leads() -> bool | None:
@@ -97,8 +97,8 @@ async def test_the_doctor_finds_what_is_wrong_with_and_without_a_leader(cluster:
     await poll_until(nobody_leads, what="the last voter to lead no more", within_s=120)
     code, alone = await examined(cluster)
     assert code == 1
-    assert "nobody leads" in alone["leader"]["told"]
-    assert "1 of 3 voters answer" in alone["leader"]["told"]
+    assert "no leader" in alone["leader"]["told"]
+    assert "1 of 3 voters are reachable" in alone["leader"]["told"]
     await cluster.start_all()
 
 
@@ -127,7 +127,7 @@ async def test_a_support_bundle_holds_no_payload_and_no_secret(
             for member in packed.getmembers()
             if (file := packed.extractfile(member)) is not None
         }
-    token = cluster.local.place.token
+    token = cluster.local.files.token
     assert token
     for name, text in texts.items():
         for secret in (CANARY, token, "PRIVATE KEY"):
@@ -169,5 +169,5 @@ async def test_a_leader_whose_disk_is_slow_hands_over_and_says_why(cluster: Clus
     try:
         await poll_until(hands_over, what=f"{leader} to say so and to hand over", within_s=240)
     finally:
-        await slow.let_go()
-    assert "its syncs took" in told["reason"]
+        await slow.detach()
+    assert "its disk syncs averaged" in told["reason"]

@@ -1,4 +1,4 @@
-"""Messages of a real broker on real nodes: each runs once, whatever happens to who takes them."""
+"""Each message of a real broker runs once, even if the consuming node fails."""
 
 from collections.abc import AsyncIterator
 from typing import Any

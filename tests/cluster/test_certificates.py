@@ -1,4 +1,4 @@
-"""Certificates through their life: renewed under load, re-rooted, all expired in one night."""
+"""Certificate renewal under load, CA rotation and recovery after all certificates expire."""
 
 import asyncio
 import contextlib
@@ -74,7 +74,7 @@ class Certificates:
             try:
                 await asyncio.to_thread(ca.rotate, ca_key=self.key, yes=True, shared=self.shared)
             except Failure as failure:
-                if "would lock nodes out" not in failure.what:
+                if "would lock out some nodes" not in failure.what:
                     raise
                 return None
             return True
@@ -181,7 +181,7 @@ async def looked_at_in_recovery(cluster: Cluster, execution: str) -> None:
 
         def ask(call: ApiRequest) -> ApiResponse:
             with Clients(known) as client:
-                return client.ask(call)
+                return client.request(call)
 
         async def look() -> str | None:
             shown = ApiRequest("show it", "GET", f"/api/v1/executions/{execution}")

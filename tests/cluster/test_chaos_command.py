@@ -1,4 +1,4 @@
-"""`molecule chaos` on real nodes: what it breaks is confirmed; what is not, proves nothing."""
+"""`molecule chaos` on real nodes confirms each fault, or reports the run as inconclusive."""
 
 import asyncio
 import json
@@ -42,7 +42,7 @@ def report(folder: Path) -> dict[str, Any]:
 async def test_a_node_is_killed_and_one_frozen_and_every_promise_is_kept(
     cluster: Cluster, tmp_path: Path
 ) -> None:
-    context = str(cluster.local.place.folder / "context.json")
+    context = str(cluster.local.files.folder / "context.json")
     faults = ("--faults", "kill,freeze", "--minutes", "0.01", "--seed", "3", "--out", "run")
 
     code, said = await molecule("run", *faults, "--context", context, folder=tmp_path)
@@ -62,7 +62,7 @@ async def test_a_node_is_killed_and_one_frozen_and_every_promise_is_kept(
 async def test_a_hook_that_does_nothing_makes_the_run_prove_nothing(
     cluster: Cluster, tmp_path: Path
 ) -> None:
-    place = cluster.local.place
+    place = cluster.local.files
     context = json.loads((place.folder / "context.json").read_text(encoding="utf-8"))
     idle = {"begin": ["true", "{node}"], "end": ["true", "{node}"]}
     context["chaos"] = {"hooks": {"partition": idle}, "seen_within": "2s"}
@@ -73,5 +73,5 @@ async def test_a_hook_that_does_nothing_makes_the_run_prove_nothing(
     )
 
     assert code == 3, said
-    assert "not confirmed: the cluster to notice it" in said
+    assert "not confirmed: the cluster to detect the fault" in said
     assert "proves nothing" in said

@@ -1,4 +1,4 @@
-"""Clocks that are off: they alarm, their node does not lead, and nobody's time moves with them."""
+"""Clock skew raises an alarm, keeps the node from leading and does not move cluster time."""
 
 from typing import Any, Final
 

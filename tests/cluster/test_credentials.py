@@ -1,4 +1,4 @@
-"""A credential on real nodes: its target hears it, and nobody finds it anywhere else."""
+"""A credential reaches its target system and appears nowhere else."""
 
 import base64
 import contextlib
@@ -122,6 +122,6 @@ async def test_a_credential_reaches_its_target_and_is_found_nowhere_else(cluster
     assert "[credential guarded-token]" in "".join(answers), "the target's answer is in its error"
     needles = [form for value in values for form in forms(value)]
     assert not [text for text in answers if any(form in text.encode() for form in needles)]
-    folder = cluster.local.place.folder
+    folder = cluster.local.files.folder
     assert holding(folder, bad.encode()), "what is kept can be searched"
     assert holding(folder, *needles) == []

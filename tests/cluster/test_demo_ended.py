@@ -1,4 +1,4 @@
-"""Whoever ends the demo in the middle leaves nothing running: with Ctrl-C, or with its terminal."""
+"""Interrupting the demo with Ctrl-C or by closing its terminal leaves nothing running."""
 
 import os
 import signal

@@ -1,4 +1,4 @@
-"""A node is emptied while it works: all goes on elsewhere, once, and nothing falls in doubt."""
+"""Draining a busy node moves its work without repeating effects or leaving them in doubt."""
 
 import pytest
 

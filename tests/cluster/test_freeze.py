@@ -1,4 +1,4 @@
-"""A node is frozen, its work moves, and what it says after waking is refused."""
+"""A frozen node's work moves, and its stale commands are rejected when it resumes."""
 
 import pytest
 

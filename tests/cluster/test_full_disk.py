@@ -39,7 +39,7 @@ class OnSmallVolumes(Cluster):
     async def start_all(self) -> None:
         if not self._is_mounted:
             self._is_mounted = True
-            for place in self.local.place.nodes:
+            for place in self.local.files.nodes:
                 self.mounted.enter_context(small_volume(place.data, megabytes=160))
         await super().start_all()
 
@@ -51,7 +51,7 @@ class OnSmallVolumes(Cluster):
 
     def fill(self, node: str, name: str, *, leave: int = 0) -> Path:
         """Take the room that is left on a voter's volume, but for `leave` bytes."""
-        data = next(place.data for place in self.local.place.nodes if place.id == node)
+        data = next(place.data for place in self.local.files.nodes if place.id == node)
         filler = data / name
         with filler.open("wb", buffering=0) as file, contextlib.suppress(OSError):
             while (free := _free(data) - leave) > 0:

@@ -1,4 +1,4 @@
-"""Breakers and rates, cluster-wide: what cannot be sent now waits, and is sent once."""
+"""Cluster-wide circuit breakers and rate limits delay calls and then send each once."""
 
 import time
 from typing import Any
@@ -78,7 +78,7 @@ async def test_calls_beyond_the_rate_wait_and_all_are_made_once(cluster: Cluster
     executions = await cluster.accepted_many("paced", names)
     await cluster.all_completed(executions, within_s=120)
     assert cluster.fragile.counts(name) == dict.fromkeys(names, 1)
-    heard_at = cluster.fragile.last_received_at[begun:]
+    heard_at = cluster.fragile.heard_at[begun:]
     # On a very busy machine they come so slowly by themselves that none has to wait.
     is_slow = heard_at[-1] - heard_at[0] > len(names) / 4
     assert is_slow or (await connection(cluster, "paced"))["waited_ms"] > 0
@@ -104,7 +104,7 @@ async def test_a_target_hears_no_more_than_the_rate_through_a_change_of_leader(
     assert cluster.fragile.counts(name) == dict.fromkeys(names, 1)
     # Calls that come evenly, four in a second, need so long; a busy machine only makes it longer.
     # Not counted from the first one: were that late, all others would seem early.
-    assert cluster.fragile.last_received_at[-1] - began_s > (len(names) - 4) / 4 * 0.8
+    assert cluster.fragile.heard_at[-1] - began_s > (len(names) - 4) / 4 * 0.8
     await cluster.start_all()
 
 

@@ -1,4 +1,4 @@
-"""A document that failed is mended and goes on, in a cluster of real nodes."""
+"""Fixing and redriving a dead letter on real nodes."""
 
 import json
 from typing import Any

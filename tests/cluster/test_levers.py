@@ -1,4 +1,4 @@
-"""An incident at three nodes: freeze, do something to many, fire, close, and ask who did what."""
+"""Operator overrides on real nodes: maintenance, bulk actions, triggers and the audit log."""
 
 from typing import Any
 

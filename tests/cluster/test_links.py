@@ -1,4 +1,4 @@
-"""Links pass bytes by themselves, also while the loop of the tests stands still."""
+"""The network proxies keep forwarding while the tests' event loop is blocked."""
 
 import asyncio
 import gc

@@ -30,7 +30,7 @@ async def test_two_nodes_finish_all_work_and_an_emptied_voter_is_refused(
 ) -> None:
     cluster = own_cluster
     victim = await cluster.follower()
-    others = [node.id for node in cluster.local.place.nodes if node.id != victim]
+    others = [node.id for node in cluster.local.files.nodes if node.id != victim]
     folders = [below(cluster.place(node).data) for node in (victim, *others)]
     assert not folders[0] & folders[1]
     assert not folders[1] & folders[2]

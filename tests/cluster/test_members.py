@@ -100,7 +100,7 @@ async def test_a_newcomer_finds_a_leader_that_came_after_it_was_let_in(alone: Gr
         return (await cluster.status(at="n1"))["leader"] == "n2" or None
 
     await poll_until(n2_leads, what="n2 to lead", within_s=MOVED_WITHIN_S)
-    cluster.local = await local_cluster.start_joined_node(cluster.local.place.folder, "n3")
+    cluster.local = await local_cluster.start_joined_node(cluster.local.files.folder, "n3")
 
     assert await voters(cluster) == ["n1", "n2", "n3"]
 
@@ -156,9 +156,11 @@ async def test_a_newcomer_with_a_wrong_token_address_or_name_is_told_so(
         assert not place.folder.exists()
         return f"{failed.value} {failed.value.why}"
 
-    assert "another authority" in await refused(JoinToken("local", "0" * 64, good.secret))
+    assert "does not match the token" in await refused(JoinToken("local", "0" * 64, good.secret))
     assert "belongs to" in await refused(JoinToken("other", good.fingerprint, good.secret))
-    assert "nobody made" in await refused(JoinToken("local", good.fingerprint, "guess"))
+    assert "this join token does not exist" in await refused(
+        JoinToken("local", good.fingerprint, "guess")
+    )
     assert "already" in await refused(good, node="n1")
     assert "does not answer" in await refused(good, at="127.0.0.1:1")
     short = JoinToken.parse(await cluster.token(lifetime_ms=1))

@@ -1,4 +1,4 @@
-"""People hear what steps and approvals have to say, whatever happens to the cluster."""
+"""Notifications from steps and approvals are delivered despite node failures."""
 
 import json
 from typing import Any

@@ -56,7 +56,7 @@ async def test_each_flight_is_in_one_total_though_the_node_dies_in_the_middle_of
         totals, invalid_rows = nightly_flights.expected()
         assert await outside.totals() == totals
         assert outside.invalid_rows() == invalid_rows
-        assert len(await outside.json_types()) == len(outside.processed_files()) == 3
+        assert len(await outside.objects()) == len(outside.processed_files()) == 3
     await cluster.conserved()
 
 

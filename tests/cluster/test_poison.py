@@ -1,4 +1,4 @@
-"""Work that kills its workers, with real workers: who is charged, who not, what people can do."""
+"""Executions that crash real workers: crash budgets, quarantine and operator actions."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""What a `diff` compares with outlives its leader; queues and lists: `test_waiting.py`."""
+"""The state of a `diff` step survives the loss of the leader."""
 
 import pytest
 

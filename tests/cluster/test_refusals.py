@@ -1,4 +1,4 @@
-"""A node that cannot be trusted or cannot work does not start, says why, and hurts nobody."""
+"""A node with bad data, ports or certificates fails with a reason and harms no other node."""
 
 import json
 import os
@@ -167,7 +167,7 @@ def stopped(spare: tuple[LocalNode, Path]) -> Iterator[LocalNode]:
 @pytest.fixture
 def rest(shared: Cluster, stopped: LocalNode) -> Cluster:
     """The cluster as its other nodes are."""
-    assert shared.local.mark(stopped) is None, "somebody started it"
+    assert shared.local.running_supervisor(stopped) is None, "somebody started it"
     return shared
 
 
@@ -179,17 +179,17 @@ async def test_a_data_folder_is_refused_with_its_reason(
 ) -> None:
     damage(stopped.data)
     said = await refused(rest, stopped)
-    assert "cannot run" in said
+    assert "keeps crashing" in said
     assert word in said
     assert "Traceback" not in said
     await works(rest)
-    for node in rest.local.place.nodes:
+    for node in rest.local.files.nodes:
         if node.id != stopped.id:
             await rest.local.ready(node, within_s=120)
 
 
 async def test_a_port_in_use_is_named(rest: Cluster, stopped: LocalNode, tmp_path: Path) -> None:
-    others = [node for node in rest.local.place.nodes if node.id != stopped.id]
+    others = [node for node in rest.local.files.nodes if node.id != stopped.id]
     taken = with_settings(stopped, tmp_path, http=others[0].http, data=str(stopped.data))
     said = await refused(rest, taken)
     assert others[0].http.rpartition(":")[2] in said

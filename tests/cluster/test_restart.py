@@ -1,4 +1,4 @@
-"""All nodes end, or one after the other; nothing that was accepted is forgotten."""
+"""Full and rolling restarts lose no accepted execution."""
 
 import asyncio
 

@@ -167,7 +167,7 @@ async def test_one_disk_of_three_is_left(tmp_path: Path) -> None:
 async def recover_from_one(cluster: Growing) -> None:
     """The story; n1 knows less than the two that are lost."""
     accepted = await pending(cluster)
-    copy = cluster.local.place.folder / "copy"
+    copy = cluster.local.files.folder / "copy"
     await kill_all(cluster)
     place = cluster.place("n1")
     # What n1 knows is of a moment ago: the others went on without it.

@@ -1,4 +1,4 @@
-"""Rows of a change table on real nodes: each runs once, whatever happens to who takes them."""
+"""Each row of a change table runs once, even if the polling node fails."""
 
 import sqlite3
 from contextlib import closing

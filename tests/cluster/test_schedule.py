@@ -1,4 +1,4 @@
-"""A schedule: every nominal time fires once, whoever leads and whoever dies."""
+"""Each scheduled time fires once, across leader changes and node failures."""
 
 import itertools
 from datetime import datetime

@@ -1,4 +1,4 @@
-"""Rounds of one `foreach` run on several nodes; a node dies, and only its rounds are moved."""
+"""A distributed `foreach` runs on several nodes, and only a dead node's iterations move."""
 
 import json
 from contextlib import ExitStack

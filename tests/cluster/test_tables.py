@@ -1,4 +1,4 @@
-"""Key tables on real nodes: what a process writes and what people write are one."""
+"""Processes and API clients read and write the same key tables."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""The first hour of the documentation: each command does what the page says."""
+"""Each command of the tutorial produces the output that the page shows."""
 
 import re
 from pathlib import Path
@@ -7,19 +7,19 @@ from tests.cluster import tutorial
 
 
 def _labels(text: str) -> set[str]:
-    """What begins a line, and names of facts; numbers and reasons differ between runs."""
+    """Return the row labels and field names. Values are ignored because they vary."""
     found = re.findall(r"^[a-z][a-z_ -]*?(?=  |$)|\b[a-z_]+(?==)", text, re.MULTILINE)
-    return set(found) - {"hint", "not_chosen"}  # told when there is something to tell
+    return set(found) - {"hint", "not_chosen"}  # printed only in some runs
 
 
 def test_who_follows_the_tutorial_sees_what_it_shows(tmp_path: Path) -> None:
     page = tutorial.PAGE.read_text("utf-8")
     missing, greeted = {}, ""
-    for block, script, said in tutorial.followed(page, tmp_path, is_patient=True):
-        if gone := _labels(block["output"] or "") - _labels(said):
-            missing[script] = (gone, said)
+    for block, script, output in tutorial.run_blocks(page, tmp_path, relaxed_timing=True):
+        if gone := _labels(block["output"] or "") - _labels(output):
+            missing[script] = (gone, output)
         if "cat greeted.txt" in script:
-            greeted = said
+            greeted = output
     assert not missing
     guests = greeted.splitlines()
     assert len(set(guests)) == 8

@@ -1,4 +1,4 @@
-"""What was done is taken back once, whoever dies; the delay of a `repeat` outlives all nodes."""
+"""Compensation runs once despite node failures, and a `repeat` delay survives a full restart."""
 
 import pytest
 

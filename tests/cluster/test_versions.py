@@ -1,4 +1,4 @@
-"""Versions on real nodes: promoted, rolled back, and kept by what began with them."""
+"""Promotion and rollback on real nodes. A running execution keeps its version."""
 
 from typing import Any
 

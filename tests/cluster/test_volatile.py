@@ -1,4 +1,4 @@
-"""Volatile executions: one answer for each caller, whatever dies, nothing of them in the log."""
+"""Volatile executions give each caller one response despite failures, without using the log."""
 
 import asyncio
 import time

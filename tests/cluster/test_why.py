@@ -1,4 +1,4 @@
-"""Nobody has to guess: the same answers at every node and after a restart of all."""
+"""`why` gives the same explanation on every node and after a full restart."""
 
 import asyncio
 from collections.abc import AsyncIterator, Mapping
@@ -150,20 +150,20 @@ async def test_why_and_post_mortem_are_the_same_everywhere_and_after_a_restart(
     moved = [each for each in told if each["question"] == "moved"]
     # Another node that was silent for too long may have had it meanwhile.
     moves = [each for each in moved if each["facts"]["node"] == before.node]
-    assert len(moves) == 1, (told, await shared.timeline(before.outbound[0], at=before.node))
+    assert len(moves) == 1, (told, await shared.timeline(before.there[0], at=before.node))
     assert moves[0]["index"] > 0
     loss = next(one for one in before.postmortems if one["id"] == moves[0]["facts"]["postmortem"])
     assert loss["node"] == before.node
     assert loss["index"] == moves[0]["index"]
     # Other tests may have left it something to do, too.
-    assert {one["execution"] for one in loss["executions"]} >= set(before.outbound)
+    assert {one["execution"] for one in loss["executions"]} >= set(before.there)
     assert loss["moved"] == len(loss["executions"])
     assert loss["led"]
     assert loss["without_leader_ms"] > 0
     assert all(answers == told for answers in before.told.values())
 
     for node in NODES:
-        assert await decided(shared, before.outbound[0], node) == told
+        assert await decided(shared, before.there[0], node) == told
         again = [one for one in await postmortems(shared, node) if one["id"] == loss["id"]]
         assert again == [loss]
 
@@ -178,7 +178,7 @@ async def test_what_holds_executions_up_is_told_with_its_decision_and_the_same_a
     breaker = [each for each in told["breaker"] if each["question"] == "waiting"]
     assert [each["facts"]["reason"] for each in breaker] == ["breaker", "breaker"]
     assert breaker[1]["index"] <= breaker[0]["index"]
-    assert "its breaker opened" in breaker[1]["text"]
+    assert "its circuit breaker opened" in breaker[1]["text"]
     (paused,) = [each for each in told["paused"] if each["question"] == "pending"]
     assert paused["index"] == index_of["paused"]
     assert paused["text"].endswith(": a look")
@@ -207,7 +207,7 @@ async def test_a_voter_without_a_majority_says_so(cluster: Cluster) -> None:
     said = await poll_until(look, what="the answer of one left alone", within_s=MOVED_WITHIN_S)
     old = await cluster.get(f"/api/v1/executions/{execution}", at=left)
     assert int(old.headers["molecule-age-ms"]) > 0
-    assert "without a majority nothing is accepted" in said
+    assert "Without a majority, nothing can be accepted" in said
 
     async def unready() -> list[str] | None:
         told = (await cluster.get("/readyz", at=left)).json()

@@ -1,16 +1,18 @@
-"""Does what docs/tutorial.md tells its readers to do, command by command, in a folder of its own.
+"""Run the commands of docs/tutorial.md, block by block, in a temporary folder.
 
-`python -m tests.cluster.tutorial --write` puts what the commands said into the page. A `sh` block
-is run; the `text` block behind it is its output. Ids and names of nodes differ between runs, as
-they do for readers: they are taken from what was said before.
+Each `sh` block is executed, and the `text` block after it is its output. Execution IDs and node
+names differ between runs, so they are taken from earlier output, as a reader would do.
+`python -m tests.cluster.tutorial --write` updates the page with the real output.
 """
 
 import os
 import re
+import signal
 import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
@@ -20,38 +22,37 @@ from tests.tidy.source import ROOT
 
 PAGE: Final = ROOT / "docs" / "tutorial.md"
 _PORT: Final = "8099"
-_SLOWLY: Final = ("time.sleep(2)", "time.sleep(4)")
-"""On a busy machine a command takes so long to begin that all guests would be greeted by then."""
+_SLOWER_SERVICE: Final = ("time.sleep(2)", "time.sleep(4)")
+"""On a busy machine, the execution would otherwise finish before the node is killed."""
 _BLOCKS: Final = re.compile(
     r"```sh\n(?P<script>.*?)```(?:\n\n```text\n(?P<output>.*?)```)?", re.DOTALL
 )
 _ID: Final = re.compile(r"\be[0-9a-z]{20}\b")
-_HOLDER: Final = re.compile(r" (?:ASSIGNED|RUNNING) +(n\d) ")
+_OWNER: Final = re.compile(r" (?:ASSIGNED|RUNNING) +(n\d) ")
 _VICTIM: Final = re.compile(r"(\.molecule/)n\d/")
 
 
 @dataclass
-class Reader:
-    """Somebody who follows the page, with a terminal in `folder`."""
+class Terminal:
+    """Runs the page's blocks in `folder` and remembers the IDs that they print."""
 
     folder: Path
     port: str
-    is_patient: bool = False
-    """Nothing of what they see depends on how busy the machine is."""
+    relaxed_timing: bool = False
+    """Use longer timeouts, so that the output does not depend on the load of the machine."""
     execution: str = ""
-    holder: str = ""
+    owner: str = ""
     _started: list[subprocess.Popen[str]] = field(default_factory=list)
 
-    def does(self, script: str) -> tuple[str, str]:
-        """Run a block of the page with the reader's own names; the block as run, and what it said.
+    def run(self, script: str) -> tuple[str, str]:
+        """Run a block with this run's IDs, and return the substituted script and its output.
 
-        RuntimeError when a command of it fails.
+        Raises `RuntimeError` if a command fails.
         """
         script = _ID.sub(self.execution, script) if self.execution else script
-        script = _VICTIM.sub(rf"\g<1>{self.holder}/", script) if self.holder else script
-        said = self.folder / "said.txt"
-        with said.open("w") as output:
-            # The script comes on standard input: on the command line `pkill -f` would find it, too.
+        script = _VICTIM.sub(rf"\g<1>{self.owner}/", script) if self.owner else script
+        output_file = self.folder / "output.txt"
+        with output_file.open("w") as output:
             shell = subprocess.Popen(
                 ["bash", "-e"],
                 cwd=self.folder,
@@ -64,57 +65,60 @@ class Reader:
             )
             self._started.append(shell)
             typed = script.replace(_PORT, self.port)
-            shell.communicate(typed.replace(*_SLOWLY) if self.is_patient else typed, timeout=300)
-        text = said.read_text("utf-8").replace(self.port, _PORT)
+            shell.communicate(
+                typed.replace(*_SLOWER_SERVICE) if self.relaxed_timing else typed, timeout=300
+            )
+        text = output_file.read_text("utf-8").replace(self.port, _PORT)
         if shell.returncode:
-            raise RuntimeError(f"{script}\nended with {shell.returncode}:\n{text}")
+            raise RuntimeError(f"{script}\nexited with {shell.returncode}:\n{text}")
         self.execution = next(iter(_ID.findall(text)), self.execution)
-        self.holder = next(iter(_HOLDER.findall(text)), self.holder)
+        self.owner = next(iter(_OWNER.findall(text)), self.owner)
         return script, text
 
     def _environment(self) -> Mapping[str, str]:
         path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
-        said = {"PATH": path, "COLUMNS": "100", "PYTHONPATH": str(ROOT)}
-        patience = {"MOLECULE_TIMING_PROFILE": "relaxed"} if self.is_patient else {}
-        return {**os.environ, **said, **patience}
+        variables = {"PATH": path, "COLUMNS": "100", "PYTHONPATH": str(ROOT)}
+        timing = {"MOLECULE_TIMING_PROFILE": "relaxed"} if self.relaxed_timing else {}
+        return {**os.environ, **variables, **timing}
 
-    def leaves(self) -> None:
-        """End what the blocks left running, the cluster first."""
+    def close(self) -> None:
+        """Stop the cluster and any background jobs that the blocks started."""
         try:
             if (self.folder / ".molecule").exists():
-                self.does("molecule down")
+                self.run("molecule down")
         finally:
             for shell in self._started:
-                subprocess.run(["pkill", "-9", "--session", str(shell.pid)], check=False)
+                with suppress(ProcessLookupError):
+                    os.killpg(shell.pid, signal.SIGKILL)
 
 
-def followed(
-    page: str, folder: Path, *, is_patient: bool = False
+def run_blocks(
+    page: str, folder: Path, *, relaxed_timing: bool = False
 ) -> Iterator[tuple[re.Match[str], str, str]]:
-    """Each block with its script as it was run and its output, in the order of the page."""
-    reader = Reader(folder, port=str(free_port()), is_patient=is_patient)
+    """Run the blocks in order, yielding each with its substituted script and its output."""
+    terminal = Terminal(folder, port=str(free_port()), relaxed_timing=relaxed_timing)
     try:
         for block in _BLOCKS.finditer(page):
-            yield (block, *reader.does(block["script"]))
+            yield (block, *terminal.run(block["script"]))
     finally:
-        reader.leaves()
+        terminal.close()
 
 
-def rewritten(page: str, folder: Path) -> str:
-    """The page with what its commands say today."""
+def with_current_output(page: str, folder: Path) -> str:
+    """Return the page with the output that its commands produce now."""
     parts, place = [], 0
-    for block, script, said in followed(page, folder):
-        lines = [line.rstrip() for line in said.replace(str(folder), "~/first-hour").splitlines()]
-        told = "\n".join(lines).strip("\n") + "\n"
-        output = "" if block["output"] is None else f"\n\n```text\n{told}```"
+    for block, script, printed in run_blocks(page, folder):
+        lines = [line.rstrip() for line in printed.replace(str(folder), "~/tutorial").splitlines()]
+        text = "\n".join(lines).strip("\n") + "\n"
+        output = "" if block["output"] is None else f"\n\n```text\n{text}```"
         parts += [page[place : block.start()], f"```sh\n{script}```{output}"]
         place = block.end()
     return "".join([*parts, page[place:]])
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as made:
-        fresh = rewritten(PAGE.read_text("utf-8"), Path(made).resolve())
+    with tempfile.TemporaryDirectory() as folder_name:
+        fresh = with_current_output(PAGE.read_text("utf-8"), Path(folder_name).resolve())
     if "--write" in sys.argv:
         PAGE.write_text(fresh, "utf-8")
     else:

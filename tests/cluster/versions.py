@@ -21,7 +21,7 @@ class Versions(LocalCluster):
 
     def start(self, node: LocalNode) -> ProcessIdentity:
         """Start a node. A release is started through its own CLI, which reads the configuration."""
-        running = self.mark(node)
+        running = self.running_supervisor(node)
         if node.id not in self.runs:
             return super().start(node)
         if running is not None:

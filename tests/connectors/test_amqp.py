@@ -139,13 +139,13 @@ async def test_a_message_arrives_with_its_properties(client: Amqp, server: Serve
 
 
 async def test_a_connection_is_tried_by_logging_in(client: Amqp, server: Server) -> None:
-    assert await client.test() == f"logged in at 127.0.0.1:{server.port}"
+    assert await client.test() == f"logged in to 127.0.0.1:{server.port}"
     url = f'"amqp://tester@127.0.0.1:{server.port}/none"'
     async with an_amqp(server, url=url) as elsewhere:
-        with pytest.raises(StepError, match="refused the virtual host"):
+        with pytest.raises(StepError, match="denied access to the virtual host"):
             await elsewhere.test()
     async with an_amqp(server, port=free_port()) as elsewhere:
-        with pytest.raises(StepError, match="nothing listens there"):
+        with pytest.raises(StepError, match="refused the connection"):
             await elsewhere.test()
 
 
@@ -203,7 +203,7 @@ async def test_a_refused_credential_is_told_without_it(server: Server) -> None:
         error = await refusal(client, publish("any"))
         assert (error.error_class, error.error_code) == (ErrorClass.PERMANENT, "credential")
         assert "a-wrong-word" not in error.message
-        with pytest.raises(StepError, match="refused the credential"):
+        with pytest.raises(StepError, match="rejected the credentials"):
             await dies(a_trigger("amqp", connection="b", queue="q"), client, Cluster(), dies_at=9)
 
 

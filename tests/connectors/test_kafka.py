@@ -65,7 +65,7 @@ async def test_messages_of_one_key_keep_their_order_and_others_may_name_a_partit
     for wanted in range(3):
         reply = await performed(client, there, {**ROW, "wanted": wanted})
         assert reply.values[0]["partition"] == wanted
-    with pytest.raises(StepError, match="none with the number 3") as raised:
+    with pytest.raises(StepError, match="has no partition 3") as raised:
         await performed(client, there, {**ROW, "wanted": 3})
     assert raised.value.error_class is ErrorClass.DATA
 
@@ -185,7 +185,7 @@ async def test_no_answer_in_time_is_unknown_and_nothing_is_sent_afterwards(
 async def test_a_test_of_the_connection_tells_who_answers_or_why_nobody_does(
     client: Kafka, cluster: Cluster
 ) -> None:
-    assert await client.test() == "answered; brokers: 1"
+    assert await client.test() == "connected; brokers: 1"
     nobody = await opened(f"127.0.0.1:{free_port()}")
     with pytest.raises(StepError) as raised:
         await nobody.test()

@@ -1,4 +1,4 @@
-"""`kafka` as a trigger, over the real protocol: each message once, whoever dies when."""
+"""The `kafka` trigger runs each message once, wherever the trigger crashes."""
 
 import asyncio
 from collections.abc import AsyncIterator, Iterator
@@ -128,7 +128,7 @@ async def test_the_place_is_kept_while_nothing_comes(
     accepted = Accepted()
     places = await client.partitions(["late"])
     async with (
-        client.reading(places, "molecule-dev-late") as predecessor,
+        client.open_consumer(places, "molecule-dev-late") as predecessor,
         living(a_trigger("kafka", **TAKE), client, accepted) as life,
     ):
         await life.taken(2)

@@ -1,4 +1,4 @@
-"""`mail` on real servers: a mail goes to all or nobody, and what arrives runs once."""
+"""`mail` on real servers: sending is all-or-nothing, and each received mail runs once."""
 
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
@@ -87,7 +87,7 @@ async def test_tls_from_the_first_byte_on(tmp_path: Path) -> None:
         url = f'"smtps://shop%40example.com@127.0.0.1:{post.port}"'
         async with a_mail(post.settings(smtp=url)) as client:
             await performed(client, SEND, ANN)
-            assert await client.test() == f"logged in at 127.0.0.1:{post.port}"
+            assert await client.test() == f"logged in to 127.0.0.1:{post.port}"
     assert len(post.taken) == 1
 
 
@@ -164,10 +164,10 @@ async def test_mails_are_read_and_nothing_changes(boxes: Boxes) -> None:
         with pytest.raises(StepError, match="Nowhere") as caught:
             await performed(client, config.replace("Asked", "Nowhere") + "}", {})
         assert caught.value.error_class is PERMANENT
-        assert await client.test() == f"logged in at 127.0.0.1:{boxes.program.port}"
+        assert await client.test() == f"logged in to 127.0.0.1:{boxes.program.port}"
     assert left(boxes, "Asked") == 3
     async with a_mail(boxes.settings(), "wrong-word") as client:
-        with pytest.raises(StepError, match="refused the credential"):
+        with pytest.raises(StepError, match="rejected the credentials"):
             await client.test()
 
 

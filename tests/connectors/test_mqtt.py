@@ -1,4 +1,4 @@
-"""`mqtt` on a real Mosquitto: what is published is answered for, what is taken runs once."""
+"""`mqtt` on a real Mosquitto: publishes are acknowledged, and each message runs once."""
 
 import asyncio
 import contextlib
@@ -67,7 +67,7 @@ def listening(topic: str, **fields: Any) -> Any:
 
 async def subscribed(client: Mqtt, topic: str) -> None:
     """The broker keeps what comes from now on."""
-    async with client.connected(keeps=topic) as session:
+    async with client.open_session(keeps=topic) as session:
         assert await session.subscribe_to([topic]) == []
 
 
@@ -101,9 +101,9 @@ async def test_a_message_arrives_with_what_is_known_of_it(
 
 
 async def test_a_connection_is_tried_by_logging_in(client: Mqtt, server: Server) -> None:
-    assert await client.test() == f"logged in at 127.0.0.1:{server.port}"
+    assert await client.test() == f"logged in to 127.0.0.1:{server.port}"
     async with an_mqtt(server, port=free_port()) as elsewhere:
-        with pytest.raises(StepError, match="nothing listens there"):
+        with pytest.raises(StepError, match="refused the connection"):
             await elsewhere.test()
 
 
@@ -111,7 +111,7 @@ async def test_what_the_broker_refuses_fails_for_good(client: Mqtt) -> None:
     for qos in ("1", "2"):
         error = await refusal(client, publish("closed/a", qos=f'"{qos}"'))
         assert error.error_class is ErrorClass.PERMANENT
-    with pytest.raises(StepError, match="no name of a topic"):
+    with pytest.raises(StepError, match="not a valid topic name"):
         await performed(client, publish("'open/${to}'"), {"to": "#"})
 
 
@@ -126,7 +126,7 @@ async def test_a_refused_credential_is_told_without_it(server: Server) -> None:
             error = await refusal(client, publish("open/any"))
             assert (error.error_class, error.error_code) == (ErrorClass.PERMANENT, "credential")
             assert "a-wrong-word" not in error.message
-            with pytest.raises(StepError, match="refused the credential"):
+            with pytest.raises(StepError, match="rejected the credentials"):
                 await dies(listening("open/any"), client, Cluster(), dies_at=9)
 
 
@@ -227,7 +227,7 @@ async def test_a_broker_that_dies_is_used_again_when_it_is_back(
         await server.kill()
         error = await refusal(client, publish(topic))
         assert error.error_class in (DEFINITE, UNKNOWN)
-        with pytest.raises(StepError, match="connection to the broker ended"):
+        with pytest.raises(StepError, match="connection to the broker was closed"):
             await life.task
     error = await refusal(client, publish(topic))
     assert (error.error_class, error.error_code) == (DEFINITE, "unreachable")

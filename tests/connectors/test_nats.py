@@ -147,7 +147,7 @@ async def test_a_lost_answer_is_unknown_and_the_stream_drops_the_repeat(
         found = await error_of(far, key="e1/tell/0")
         assert found == (ErrorClass.TRANSIENT_UNKNOWN, "unreachable")
         line.cuts_answers = False
-        assert "was there already" in (await performed(far, SEND, ROW, key="e1/tell/0")).detail
+        assert "already done" in (await performed(far, SEND, ROW, key="e1/tell/0")).detail
         await far.close()
     assert await count(server) == 2
 

@@ -1,4 +1,4 @@
-"""`nats` as a trigger, on a real server: each message once and in order, whoever dies when."""
+"""The `nats` trigger runs each message once and in order, wherever the trigger crashes."""
 
 import asyncio
 from collections.abc import AsyncIterator

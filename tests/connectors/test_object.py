@@ -87,14 +87,14 @@ async def test_a_later_object_of_the_same_name_is_not_deleted(client: ObjectClie
     await performed(client, PUT % ", content: another", ROW)
     reply = await performed(client, DELETE, found)
     assert reply.values == ({"deleted": False},)
-    assert reply.detail == "late/UA1.json: another file is there"
+    assert reply.detail == "late/UA1.json: not deleted, stamp differs"
 
 
 async def test_another_object_is_replaced_skipped_or_an_error(
     client: ObjectClient, server: Server
 ) -> None:
     await performed(client, NEW, ROW, key="first")
-    with pytest.raises(StepError, match="another object is there") as raised:
+    with pytest.raises(StepError, match="the object already exists") as raised:
         await performed(client, NEW, ROW, key="second")
     assert raised.value.error_class is ErrorClass.PERMANENT
     skip = PUT % ", if_exists: skip, content: another"
@@ -111,7 +111,7 @@ async def test_what_comes_between_the_look_and_the_write_is_not_replaced(
         def __call__(self) -> None:
             server.bucket().put("late/UA1.json", b"of another")
 
-    with pytest.raises(StepError, match="another object is there"):
+    with pytest.raises(StepError, match="the object already exists"):
         await performed(client, NEW, ROW, fence=Overtaken())
     assert await content(server, "late/UA1.json") == b"of another"
 
@@ -132,7 +132,7 @@ async def test_a_repeat_knows_what_it_had_written_when_the_answer_was_lost(
         assert line.lost.is_set()
         await behind.close()
     reply = await performed(client, NEW, ROW)
-    assert reply.detail == "late/UA1.json: was written already"
+    assert reply.detail == "late/UA1.json: already written"
 
 
 async def test_a_slow_answer_is_unknown_and_nothing_more_is_sent(
@@ -214,10 +214,10 @@ async def test_too_large_an_object_and_too_many_are_errors(
     small = await a_lake(server, file_bytes_max=3)
     await server.bucket().put_async("a", b"1234")
     await server.bucket().put_async("b", b"1")
-    with pytest.raises(StepError, match="larger than file_bytes_max, 3") as raised:
+    with pytest.raises(StepError, match=r"larger than 3 bytes \(file_bytes_max\)") as raised:
         await performed(small, GET % "", {"path": "a"})
     assert raised.value.error_class is ErrorClass.LIMIT
-    with pytest.raises(StepError, match="more than files_max, 1 files"):
+    with pytest.raises(StepError, match=r"more than 1 files match \(files_max\)"):
         await performed(client, LIST % ", files_max: 1", {"path": ""})
 
 
@@ -227,7 +227,7 @@ async def test_what_is_not_there_or_not_allowed_is_permanent(
     stranger = await a_lake(server, credential="env:WRONG")
     reader = await a_lake(server, access_key=READER)
     for asked, config, told in (
-        (client, GET % "", "there is no such object"),
+        (client, GET % "", "no such object"),
         (stranger, GET % "", "not allowed: SignatureDoesNotMatch"),
         (reader, PUT % "", "not allowed: AccessDenied"),
     ):
@@ -238,7 +238,7 @@ async def test_what_is_not_there_or_not_allowed_is_permanent(
 
 
 async def test_a_connection_tests_its_bucket(client: ObjectClient, server: Server) -> None:
-    assert await client.test() == "lake answered; there are no objects below in/"
+    assert await client.test() == "lake responded; there are no objects under in/"
     stranger = await a_lake(server, credential="env:WRONG")
     with pytest.raises(StepError, match="SignatureDoesNotMatch"):
         await stranger.test()
@@ -337,7 +337,9 @@ async def test_an_object_that_is_too_large_for_a_copy_goes_to_failed(
     await server.bucket().put_async("flights-1.csv", b"a\nx\ny\n")
     cluster = Cluster(finished=True)
     await live(small, cluster)
-    assert cluster.bad == [("flights-1.csv", "6 bytes are more than copy_bytes_max, 4")]
+    assert cluster.bad == [
+        ("flights-1.csv", "the object has 6 bytes, which exceeds copy_bytes_max (4)")
+    ]
     assert names(server) == ["failed/flights-1.csv"]
 
 
@@ -382,10 +384,13 @@ async def test_backups_lie_in_a_bucket_whole_or_not_at_all(
 
     with pytest.raises(Exception, match="broke"):
         await place.write("one.backup", pieces(breaks=True))
-    assert await place.names() == []
+    assert await place.list_names() == []
     size = await place.write("two.backup", pieces(breaks=False))
     await place.write("two.log", pieces(breaks=False))
-    assert (await place.names(), await place.names(".log")) == (["two.backup"], ["two.log"])
+    assert (await place.list_names(), await place.list_names(".log")) == (
+        ["two.backup"],
+        ["two.log"],
+    )
     fetched = await place.fetch("two.backup", tmp_path)
     assert fetched.stat().st_size == size == 6 * 1024 * 1024
     read: list[int] = []
@@ -400,4 +405,4 @@ async def test_backups_lie_in_a_bucket_whole_or_not_at_all(
     with pytest.raises(MoleculeError):
         await place.read("none.backup", through)
     await place.remove("two.backup")
-    assert await place.names() == []
+    assert await place.list_names() == []

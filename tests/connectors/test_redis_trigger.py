@@ -1,4 +1,4 @@
-"""`redis` as a trigger, on a real server: each entry once, whoever dies when."""
+"""The `redis` trigger runs each stream entry once, wherever the trigger crashes."""
 
 import asyncio
 from collections.abc import AsyncIterator

@@ -140,7 +140,7 @@ async def test_a_file_is_moved_once_and_over_no_other(
     server: FileServer, client: RemoteFiles
 ) -> None:
     server.put("in/a", "1")
-    for told in ("moved", "was moved already"):
+    for told in ("moved", "already moved"):
         reply = await do(client, "move", "path: in/a, to: done/now/")
         assert (reply.values, reply.detail) == (({"path": "done/now/a"},), f"in/a: {told}")
     server.put("in/a", "2")
@@ -158,7 +158,7 @@ async def test_the_file_that_was_meant_is_deleted(server: FileServer, client: Re
     stamped = f"path: in/a, stamp: {listed['stamp']}"
     assert (await do(client, "delete", stamped)).values == ({"deleted": False},)
     assert (await do(client, "delete", "path: in/a")).values == ({"deleted": True},)
-    assert (await do(client, "delete", "path: in/a")).detail == "in/a: was not there"
+    assert (await do(client, "delete", "path: in/a")).detail == "in/a: did not exist"
     assert (await error_of(client, "delete", "path: in")).error_code == "not_allowed"
     assert server.names() == []
 
@@ -249,5 +249,5 @@ async def _true(found: bool) -> bool | None:
 async def test_a_connection_is_tested(server: FileServer, client: RemoteFiles) -> None:
     assert "logged in" in await client.test()
     elsewhere = await opened(server, root="none")
-    with pytest.raises(StepError, match="has no folder none"):
+    with pytest.raises(StepError, match="root none does not exist"):
         await elsewhere.test()

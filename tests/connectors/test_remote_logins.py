@@ -1,4 +1,4 @@
-"""Whom `sftp` and `ftp` trust, and who may log in."""
+"""Server verification and authentication of `sftp` and `ftp` connections."""
 
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -62,7 +62,7 @@ async def test_a_server_with_another_key_is_refused(ssh: FileServer) -> None:
 async def test_without_keys_of_the_server_there_is_no_connection(ssh: FileServer) -> None:
     with pytest.raises(AssertionError, match="known_hosts"):
         ssh.client(known_hosts=None)
-    with pytest.raises(InvalidConfig, match="known_hosts: is empty"):
+    with pytest.raises(InvalidConfig, match="known_hosts: must not be empty"):
         ssh.client(known_hosts=" ")
     for lines in ("files.example.com", "/no/such/file"):
         with pytest.raises(InvalidConfig, match="known_hosts: "):
@@ -71,9 +71,9 @@ async def test_without_keys_of_the_server_there_is_no_connection(ssh: FileServer
 
 async def test_a_private_key_or_a_password_is_needed(ssh: FileServer) -> None:
     for more in ({"key": None}, {"password": "env:WORD"}):
-        with pytest.raises(InvalidConfig, match="either password or key"):
+        with pytest.raises(InvalidConfig, match="exactly one of password and key"):
             ssh.client(**more)
-    with pytest.raises(InvalidConfig, match="key: is no private key") as raised:
+    with pytest.raises(InvalidConfig, match="key: must be a private key") as raised:
         await ssh.client(key="env:WORD").open()
     assert WORD not in raised.value.message
 
@@ -84,7 +84,7 @@ async def test_a_credential_that_is_rejected_is_said_to_be(
     for client in (ssh.client(key=None, password="env:WORD"), ftp.client(password="env:OTHER")):
         error_class, code, told = await refusal(client)
         assert (error_class, code) == (ErrorClass.PERMANENT, "credential")
-        assert "rejects the credential of" in told
+        assert "rejected the credentials of" in told
 
 
 async def test_a_server_that_allows_one_try_has_refused_the_credential() -> None:
@@ -139,7 +139,7 @@ async def test_a_server_that_tells_all_of_its_files_at_once(tmp_path: Path) -> N
     try:
         secrets = {"env:WORD": WORD}
         _, code, told = await refusal(a_client("ftp", f"{{{settings}}}", secrets))
-        assert (code, "has no TLS" in told) == ("certificate", True)
+        assert (code, "does not support TLS" in told) == ("certificate", True)
         client = a_client("ftp", f"{{{settings}, tls: off}}", secrets)
         await client.open()
         (listed,) = (await performed(client, "{type: ftp.list, connection: i}", {})).values

@@ -183,7 +183,7 @@ async def test_a_file_that_is_too_large_to_copy_goes_to_failed_and_holds_up_noth
     assert cluster.values() == [{"a": "x"}]
     assert server.names() == ["done/flights-2.csv", "failed/flights-1.csv"]
     ((place, reason),) = cluster.bad
-    assert (place, "more than copy_bytes_max, 100" in reason) == ("flights-1.csv", True)
+    assert (place, "exceeds copy_bytes_max (100)" in reason) == ("flights-1.csv", True)
     assert (cluster.groups, notes(server)) == ({}, [])
 
 
@@ -204,7 +204,7 @@ async def test_a_file_that_may_not_be_read_holds_up_nothing(
 async def test_without_the_server_or_its_folder_the_trigger_fails_and_says_why(
     server: FileServer, client: RemoteFiles
 ) -> None:
-    with pytest.raises(StepError, match="has no folder none"):
+    with pytest.raises(StepError, match="root none does not exist"):
         await other_life(server, Cluster(), root="none")
     await server.program.kill()
     with pytest.raises(Unavailable, match=r"folder cannot be reached: 127\.0\.0\.1"):
@@ -214,5 +214,5 @@ async def test_without_the_server_or_its_folder_the_trigger_fails_and_says_why(
 
 
 async def test_a_file_rests_for_a_second_at_least(server: FileServer) -> None:
-    with pytest.raises(AssertionError, match="stable_for: at least 1s"):
+    with pytest.raises(AssertionError, match="stable_for: must be at least 1s"):
         a_trigger(server.connector, stable_for="500ms")

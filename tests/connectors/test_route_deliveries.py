@@ -1,4 +1,4 @@
-"""Messages by each way, taken by real receivers: what they get, and what a failure tells."""
+"""Notification delivery to real receivers over each channel: payloads and error messages."""
 
 import json
 from collections.abc import AsyncIterator
@@ -148,7 +148,7 @@ async def test_pagerduty_gets_an_incident_and_its_end_as_documented(receiver: Re
     (path, _, event), (_, _, end) = receiver.asked
     assert path == "/v2/enqueue"
     for told in (event, end):
-        assert Schema(EVENTS_V2).faults(told) == []
+        assert Schema(EVENTS_V2).validation_errors(told) == []
     assert (event["event_action"], end["event_action"]) == ("trigger", "resolve")
     assert event["dedup_key"] == end["dedup_key"] == "dev/pager/NoLeader"
     assert (event["routing_key"], event["payload"]["severity"]) == (SECRET, "critical")

@@ -48,7 +48,7 @@ async def test_the_same_key_changes_nothing_and_capital_letters_make_another(
     await performed(client, UPSERT, ROW, key="e1")
     await performed(client, UPSERT, {**ROW, "minutes": 50}, key="E1")
     reply = await performed(client, UPSERT, ROW, key="e1")
-    assert "was there already" in reply.detail
+    assert "already done" in reply.detail
     assert await rows(server) == [("UA1", 50)]
 
 
@@ -100,8 +100,8 @@ async def test_values_arrive_as_documents_hold_them_and_come_back_so(
 @pytest.mark.parametrize(
     ("change", "told"),
     [
-        ({"minutes": "NA"}, "'NA' is no number, the column is int"),
-        ({"minutes": "1.5"}, "minutes: 1.5 is no whole number"),
+        ({"minutes": "NA"}, "'NA' is not a number, but the column type is int"),
+        ({"minutes": "1.5"}, "minutes: 1.5 is not an integer"),
         ({"minutes": [1]}, "minutes: a list cannot be stored"),
         ({"flight": "a name that is longer"}, "too long"),
         ({"at": "yesterday-ish"}, "yesterday-ish"),
@@ -137,7 +137,7 @@ async def test_constraints_are_data_errors_and_a_missing_table_is_permanent(
     with pytest.raises(StepError, match="Duplicate") as raised:
         await performed(client, UPSERT, {"flight": "UA2", "big": 1}, key="e2")
     assert of(raised) == (ErrorClass.DATA, "integrity")
-    with pytest.raises(StepError, match="there is no table nowhere") as raised:
+    with pytest.raises(StepError, match="table nowhere does not exist") as raised:
         await performed(client, UPSERT.replace("table: late", "table: nowhere"), ROW, key="e3")
     assert raised.value.error_class is ErrorClass.PERMANENT
 
@@ -197,7 +197,7 @@ async def test_a_statement_that_would_not_be_taken_back_is_refused(
 ) -> None:
     await performed(client, UPSERT, ROW)
     execute = f'{{type: sql.execute, connection: w, statement: "{statement}"}}'
-    with pytest.raises(StepError, match="commits such a statement by itself") as raised:
+    with pytest.raises(StepError, match="would commit this statement implicitly") as raised:
         await performed(client, execute, {})
     assert raised.value.error_class is ErrorClass.PERMANENT
     assert await rows(server) == [("UA1", 42)]
@@ -240,8 +240,8 @@ async def test_functions_and_procedures_are_called_by_the_names_of_their_paramet
     for routine, parameters, told in (
         ("doubled", "", "n: doubled needs a value"),
         ("doubled", "{m: 1}", "m: doubled has no such parameter"),
-        ("nothing", "", "there is no function or procedure nothing"),
-        ("hasty", "", "hasty has committed by itself"),
+        ("nothing", "", "function or procedure nothing does not exist"),
+        ("hasty", "", "hasty committed the transaction"),
     ):
         with pytest.raises(StepError, match=told):
             await call(routine, {}, parameters, key=f"of {routine} {parameters}")

@@ -1,4 +1,4 @@
-"""`sql.*` on a MariaDB server that is locked, strange, slow or dead: each error in its class."""
+"""Error classes of `sql.*` on a MariaDB server that is locked, misconfigured, slow or dead."""
 
 import asyncio
 import struct
@@ -105,7 +105,7 @@ async def test_the_certificate_is_checked_unless_the_connection_says_otherwise(
     for tls in ("verify", "require", "prefer", "off"):
         sql = a_sql(server, tls=tls)
         await sql.open()
-        async with sql.reading(a_call()) as connection:
+        async with sql.read_only(a_call()) as connection:
             found = await connection.exec_driver_sql("SHOW STATUS LIKE 'Ssl_cipher'")
             ciphers[tls] = bool(found.one()._mapping["Value"])
         await sql.close()
@@ -132,7 +132,7 @@ async def test_nothing_is_told_to_a_server_that_offers_no_encryption(server: Pro
     async with serving(greet) as port:
         sql = a_sql(server, url=f'"mariadb://tester@127.0.0.1:{port}/shop"')
         await sql.open()
-        with pytest.raises(StepError, match="the server offers no TLS") as raised:
+        with pytest.raises(StepError, match="the server does not support TLS") as raised:
             await performed(sql, UPSERT, ROW)
         await sql.close()
         assert await heard == b""
@@ -165,7 +165,7 @@ async def test_a_server_that_dies_in_the_middle_is_definite_before_the_commit(
     client: Sql, server: Program
 ) -> None:
     await performed(client, UPSERT, ROW)
-    assert await client.test() == "answered SELECT 1"
+    assert await client.test() == "SELECT 1 succeeded"
     await server.kill()
     with pytest.raises(StepError) as raised:
         await performed(client, UPSERT, {**ROW, "minutes": 2}, key="e2")

@@ -1,4 +1,4 @@
-"""`sql.watch` on real databases: each change once, whoever dies when, and no echo."""
+"""`sql.watch` on real databases runs each change once despite crashes, and avoids echoes."""
 
 import sqlite3
 from collections.abc import AsyncIterator, Callable, Coroutine
@@ -262,7 +262,7 @@ async def test_rows_that_are_refused_are_dead_letters_and_hold_nothing_up(
 @pytest.mark.parametrize(
     ("fields", "told"),
     [
-        ({"table": "nowhere"}, "there is no table nowhere"),
+        ({"table": "nowhere"}, "table nowhere does not exist"),
         ({"key": "serial"}, "changes has no column serial"),
     ],
 )

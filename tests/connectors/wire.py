@@ -68,8 +68,8 @@ class Wire:
             ends.add(far_writer)
             self.writers.add(far_writer)
             async with asyncio.TaskGroup() as both:
-                both.create_task(self._append_unfiltered(reader, far_writer, answers=False))
-                both.create_task(self._append_unfiltered(far_reader, writer, answers=True))
+                both.create_task(self._pass_on(reader, far_writer, answers=False))
+                both.create_task(self._pass_on(far_reader, writer, answers=True))
         except OSError:
             writer.transport.abort()
         finally:
@@ -108,7 +108,7 @@ class Wire:
 async def between(to_port: int, tls: ssl.SSLContext | None = None) -> AsyncIterator[Wire]:
     """Run a proxy to the server at this port. With `tls`, clients must use TLS."""
     wire = Wire(to_port)
-    server = await asyncio.start_server(wire.run, "127.0.0.1", 0, ssl=tls)
+    server = await asyncio.start_server(wire.carry, "127.0.0.1", 0, ssl=tls)
     wire.port = server.sockets[0].getsockname()[1]
     try:
         yield wire

@@ -229,5 +229,5 @@ class Pod:
 
 
 def decoded(secret: Manifest) -> dict[str, bytes]:
-    """The content of a secret as the API server gives it."""
+    """Decode the data of a secret returned by the API server."""
     return {key: base64.b64decode(value) for key, value in secret["data"].items()}

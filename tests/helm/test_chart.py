@@ -1,4 +1,4 @@
-"""What the chart renders: valid for each Kubernetes, restricted; and what it refuses."""
+"""The chart renders valid, restricted manifests and rejects invalid values."""
 
 import functools
 import json

@@ -1,4 +1,4 @@
-"""Image, compose file and systemd unit: judged by their own tools, or run as plain commands."""
+"""The Dockerfile, Compose file and systemd unit, checked by their tools or run as commands."""
 
 import importlib.metadata
 import os

@@ -173,7 +173,7 @@ async def test_a_stopped_pod_is_empty_before_it_ends_and_nothing_is_lost(folder:
 
             said = await asyncio.to_thread(victim.pre_stop)
 
-            assert f"{victim.name} holds no work any more" in said
+            assert f"{victim.name} is drained" in said
             assert not await victim.probe("readinessProbe", client)
             # Until a service has taken it out, callers still come.
             answer = await client.get("/api/v1/cluster")

@@ -1,4 +1,4 @@
-"""The table of values in the chart's README: nothing without a meaning."""
+"""Every value in the chart's README table has a description."""
 
 import pytest
 

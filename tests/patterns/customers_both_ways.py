@@ -46,7 +46,7 @@ class CustomerSystems:
     @asynccontextmanager
     async def webhooks(self, cluster: Cluster, environment: str = "dev") -> AsyncIterator[None]:
         """Send the CRM's webhooks to any node that responds."""
-        urls = [f"{node.url}/in/{environment}/customers" for node in cluster.local.place.nodes]
+        urls = [f"{node.url}/in/{environment}/customers" for node in cluster.local.files.nodes]
         async with cluster.local.client(timeout_s=30) as client:
             del client.headers["authorization"]  # webhooks authenticate by signature only
             sender = asyncio.create_task(self.crm.send_webhooks(client, urls))

@@ -165,6 +165,6 @@ async def run_scenario(
     totals, invalid_rows = expected()
     assert await systems.totals() == totals, "the totals do not match the flight data"
     assert systems.invalid_rows() == invalid_rows, "the reports must list each invalid row once"
-    for name in await systems.json_types():
+    for name in await systems.objects():
         log(f"in the bucket: {name}")
     log(f"totals cover {sum(totals.values()):,} flights; reports list {len(invalid_rows)} bad rows")

@@ -1,4 +1,4 @@
-"""A run in which a leader changed or a process died has no figures when nobody broke anything."""
+"""An unexpected leader change or process exit invalidates a benchmark run."""
 
 from collections.abc import Mapping
 from typing import cast
@@ -47,12 +47,12 @@ async def test_the_same_leader_and_processes_are_no_disturbance() -> None:
 
 @pytest.mark.parametrize("name", ["W1", "W2", "W4", "W5"])
 async def test_another_leader_fails_the_run(name: str) -> None:
-    with pytest.raises(Disturbed, match="another node leads"):
+    with pytest.raises(Disturbed, match="the leader changed"):
         await measured(Seen(epochs=[3, 4]), name)
 
 
 @pytest.mark.parametrize("name", ["W1", "W2", "W5"])
 async def test_a_process_that_died_fails_the_run(name: str) -> None:
     after = {11: "n1 node", 20: "n1 worker"}
-    with pytest.raises(Disturbed, match="died without a fault: n1 worker"):
+    with pytest.raises(Disturbed, match="exited although no fault was injected: n1 worker"):
         await measured(Seen(epochs=[3, 3], after=after), name)

@@ -1,4 +1,4 @@
-"""The bench's own HTTP: an answer is taken by its length, a request says who asks."""
+"""Request encoding and response parsing of the benchmark's HTTP client."""
 
 import asyncio
 
