@@ -8,7 +8,7 @@ copyright: Apache-2.0
 
 theme:
   name: material
-  font: false  # the reader's own; nothing comes from other sites
+  font: false  # use system fonts, so that the site loads nothing from other hosts
   features:
     - content.code.copy
     - navigation.footer
@@ -46,23 +46,25 @@ validation:
 
 nav:
   - Home: README.md
-  - Tutorial:
-      - The first hour: tutorial.md
-  - How-to:
-      - Install:
-          - On a laptop: start.md
-          - On three servers: operations/servers.md
-          - On Kubernetes: operations/kubernetes.md
-          - Values of the chart: operations/chart.md
-          - Behind firewalls: operations/firewalls.md
-          - Sizing: operations/sizing.md
-      - Write processes:
-          - A process of your own: processes.md
-          - Testing: reference/testing.md
-          - Connectors of your own: connectors.md
-          - Complete jobs: patterns/*
-          - Examples: examples/*
-      - Operate:
+  - Getting started:
+      - install.md
+      - tutorial.md
+      - comparison.md
+      - limitations.md
+  - Building:
+      - processes.md
+      - reference/testing.md
+      - connectors.md
+      - Complete examples: patterns/*
+      - Example files: examples/*
+  - Operating:
+      - Deployment:
+          - operations/servers.md
+          - operations/kubernetes.md
+          - Helm values: operations/chart.md
+          - operations/firewalls.md
+          - operations/sizing.md
+      - Operations:
           - operations/*
           - chaos.md
       - Runbooks: runbooks/*
@@ -70,11 +72,11 @@ nav:
       - architecture.md
       - execution-contract.md
       - reliability.md
-      - comparison.md
+      - consensus.md
+      - design-decisions.md
       - glossary.md
-      - Decisions: decisions/*
   - Reference:
       - reference/*
   - Project:
-      - changes/*
+      - changelog.md
       - "*"

@@ -25,10 +25,11 @@ class Layer:
 
 @dataclass(frozen=True)
 class Rules:
-    """The layers, and the libraries that only certain packages may import."""
+    """The layers, the order of sub-packages, and who may import each library."""
 
     layers: tuple[Layer, ...]
     libraries: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    sub_packages: dict[str, tuple[str, ...]] = field(default_factory=dict)
 
     def place(self, module: str) -> tuple[Layer, str] | None:
         """Return a module's layer and the longest package name that matches it."""
@@ -45,7 +46,7 @@ class Rules:
 def read(page: str) -> Rules:
     """Parse the tables. Raise ValueError if one is missing or ambiguous."""
     layers = []
-    for row in _table(page, "layer"):
+    for row in _table(page, "layer", 5):
         number, packages, sideways, never = row[0], row[2], row[3], row[4]
         layers.append(
             Layer(
@@ -60,14 +61,15 @@ def read(page: str) -> Rules:
         raise ValueError(f"{PAGE} lists a layer twice: {numbers}")
     libraries = {
         library: tuple(_names(row[1]))
-        for row in _table(page, "library")
+        for row in _table(page, "library", 2)
         for library in _names(row[0])
     }
-    return Rules(tuple(layers), libraries)
+    sub_packages = {_names(row[0])[0]: tuple(_names(row[1])) for row in _table(page, "package", 2)}
+    return Rules(tuple(layers), libraries, sub_packages)
 
 
-def _table(page: str, first_heading: str) -> list[list[str]]:
-    pattern = rf"^\| {first_heading} \|.*\n\|[-| ]+\|\n((?:\|.*\n)+)"
+def _table(page: str, first_heading: str, columns: int) -> list[list[str]]:
+    pattern = rf"^\| {first_heading} \|.*\n\|(?:-+\|){{{columns}}}\n((?:\|.*\n)+)"
     table = re.search(pattern, page, re.MULTILINE | re.IGNORECASE)
     if table is None:
         raise ValueError(f"{PAGE} has no table whose first column is {first_heading!r}")
@@ -87,11 +89,30 @@ def violations(rules: Rules, files: Iterable[Source]) -> list[str]:
             if source.module != "molecule":
                 found.append(f"{source.path}: not in any layer of {PAGE}")
             continue
+        package, folder = _sub_package(source.path.split("/")[:-1])
+        if folder and folder not in rules.sub_packages.get(package, ()):
+            found.append(f"{source.path}: {package}.{folder} is not a sub-package in {PAGE}")
+            continue
         for item in imports(source):
             reason = _import_violation(rules, location, source.module, item.candidates)
+            reason = reason or _order_violation(rules, package, folder, item.name)
             if reason:
                 found.append(f"{source.path}:{item.line}: {item.name}: {reason}")
     return found
+
+
+def _sub_package(parts: list[str]) -> tuple[str, str]:
+    """Return the second and third part of a path that starts with `molecule`; missing ones empty."""
+    root, package, folder, *_ = (*parts, "", "")
+    return (package, folder) if root == "molecule" else ("", "")
+
+
+def _order_violation(rules: Rules, package: str, folder: str, imported: str) -> str | None:
+    other_package, other_folder = _sub_package(imported.split("."))
+    order = rules.sub_packages.get(package, ())
+    if folder and other_package == package and other_folder in order[order.index(folder) + 1 :]:
+        return f"{package}.{folder} is below {package}.{other_folder}"
+    return None
 
 
 def _import_violation(

@@ -74,7 +74,7 @@ def test_documented_commands_parse() -> None:
     # Commands in runbooks and alerts must be complete, so that an operator can paste them.
     on_call = {(path, entry) for path, entry in named if path.startswith("docs/runbooks/")}
     on_call |= {
-        (name, entry) for name, alert in ALERTS.items() for entry in inline_commands(alert.first)
+        (name, entry) for name, alert in ALERTS.items() for entry in inline_commands(alert.first_action)
     }
     assert min(len(typed), len(named - on_call), len(on_call)) > 50
     found = [
@@ -89,7 +89,7 @@ def test_documented_commands_parse() -> None:
 def test_runbook_commands_name_their_environment() -> None:
     """Many commands default to `dev`, which an operator can easily miss during an incident."""
     texts = [(ROOT / entry.runbook).read_text("utf-8") for entry in ALERTS.values()]
-    texts += [entry.first for entry in ALERTS.values()]
+    texts += [entry.first_action for entry in ALERTS.values()]
     commands = {
         entry for text in texts for entry in (*block_commands(text), *inline_commands(text))
     }

@@ -63,7 +63,7 @@ def violations(process: str) -> list[str]:
     return [
         str(finding)
         for finding in parsed
-        if not re.search("there is no (connection|table)", str(finding))
+        if not re.search("unknown (connection|table)", str(finding))
     ]
 
 

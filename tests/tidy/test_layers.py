@@ -14,11 +14,18 @@ PAGE = """
 | 3 | components | `steps` | | `cluster` |
 | 4 | adapters | `raft` `storage` | | |
 | 5 | node | `node` | | |
-| 7 | command line | `cli` | `cli.local` → `raft` | `node` `raft` |
+| 7 | command line | `cli` | `cli.local.local_cluster` → `raft` | `node` `raft` |
+
+| package | sub-packages |
+|---|---|
+| `raft` | `core` `protocol` `runtime` |
+| `steps` | `transform` |
+| `node` | `leader` |
+| `cli` | `local` |
 
 | library | only in |
 |---|---|
-| `pysyncobj` | `raft.library` |
+| `pysyncobj` | `raft.core.pysyncobj_adapter` |
 """
 
 
@@ -55,6 +62,8 @@ def test_the_page_places_every_package_that_exists() -> None:
         ("molecule/raft/runtime/driver.py", "import pysyncobj"),
         ("molecule/raft/runtime/driver.py", "from pysyncobj.syncobj import SyncObj"),
         ("molecule/elsewhere/thing.py", "x = 1"),
+        ("molecule/raft/unlisted/thing.py", "x = 1"),
+        ("molecule/raft/protocol/replica.py", "from molecule.raft.runtime import driver"),
     ],
 )
 def test_the_rule_finds_a_planted_import(path: str, text: str) -> None:
@@ -73,6 +82,7 @@ def test_the_rule_finds_a_planted_import(path: str, text: str) -> None:
         ("molecule/raft/core/pysyncobj_adapter.py", "import pysyncobj"),
         ("molecule/cli/local/local_cluster.py", "from molecule.raft import files"),
         ("molecule/node/leader/service.py", "from molecule.scheduler import plan"),
+        ("molecule/raft/runtime/driver.py", "from molecule.raft.protocol import replica"),
     ],
 )
 def test_the_rule_lets_allowed_imports_pass(path: str, text: str) -> None:
