@@ -61,8 +61,8 @@ def _constants(tree: ast.Module) -> Iterator[tuple[str, ast.expr]]:
 
 def _error_factories(tree: ast.Module) -> Iterator[tuple[str, int]]:
     """Yield the functions that build an error from a code, with that argument's position."""
-    yield "error", 1  # defined by the SQL dialects
-    yield "_give_up", 0  # defined by the worker's execution runner
+    yield "transient_error", 1  # defined by the SQL dialects
+    yield "_abort", 0  # defined by the worker's execution runner
     for node in ast.walk(tree):
         if isinstance(node, ast.FunctionDef) and _makes_error(node):
             names = [argument.arg for argument in node.args.args]

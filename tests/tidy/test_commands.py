@@ -74,7 +74,9 @@ def test_documented_commands_parse() -> None:
     # Commands in runbooks and alerts must be complete, so that an operator can paste them.
     on_call = {(path, entry) for path, entry in named if path.startswith("docs/runbooks/")}
     on_call |= {
-        (name, entry) for name, alert in ALERTS.items() for entry in inline_commands(alert.first_action)
+        (name, entry)
+        for name, alert in ALERTS.items()
+        for entry in inline_commands(alert.first_action)
     }
     assert min(len(typed), len(named - on_call), len(on_call)) > 50
     found = [
