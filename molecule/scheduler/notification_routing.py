@@ -13,6 +13,7 @@ from typing import Final, NamedTuple
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.notification import PendingNotification
+from molecule.cluster.views import display_text
 from molecule.model.alerting.notification_routes import Route
 from molecule.model.alerting.notifications import Notification
 from molecule.model.naming import approval_ids
@@ -248,7 +249,7 @@ def _build_messages(
             planned.silent.extend((stored.notice, route) for stored in resolved)
             batch = [stored for stored in batch if stored.notice.state == "firing"]
         if batch:
-            notices = tuple(stored.notice for stored in batch)
+            notices = tuple(display_text.notification(stored.notice) for stored in batch)
             planned.messages.append(Message(route, part, _deduplication_key(route, batch), notices))
 
 
@@ -266,7 +267,8 @@ def _delivery_group(route: Route, stored: PendingNotification) -> str:
 
 def _deduplication_key(route: Route, batch: Iterable[PendingNotification]) -> str:
     lines = sorted(
-        f"{stored.notice.id} {stored.notice.state} {stored.notice.at_ms} {_last_delivery(stored.told, route)}"
+        f"{stored.notice.id} {stored.notice.state} {stored.notice.at_ms} "
+        f"{_last_delivery(stored.told, route)}"
         for stored in batch
     )
     return hashlib.sha256("\n".join([route.key, *lines]).encode()).hexdigest()[:_KEY_LENGTH]

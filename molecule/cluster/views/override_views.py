@@ -9,6 +9,7 @@ from molecule.cluster.state import operator_controls
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.connection import Override
 from molecule.cluster.state.operator_controls import BulkAction
+from molecule.cluster.views import display_text
 from molecule.model.naming.ids import ProcessName
 from molecule.model.runtime import bulk_actions as actions
 
@@ -121,7 +122,7 @@ def _item_view(name: str, outcome: str) -> View:
         "item": name,
         "outcome": kind or "open",
         "execution": detail if is_done else "",
-        "detail": "" if is_done else detail,
+        "detail": "" if is_done else display_text.bulk_detail(detail),
     }
 
 
@@ -145,7 +146,7 @@ def list_changes(state: ClusterState, *, filters: Mapping[str, str], limit: int)
             "times": entry.times,
             "kind": entry.kind,
             "subject": entry.subject,
-            "text": entry.text,
+            "text": display_text.change(entry.kind, entry.text),
             "actor": entry.actor,
             "reason": entry.reason,
         }
