@@ -117,7 +117,7 @@ class StateMachine:
     def _apply(self, command: wire.Command, changes: Changes) -> Outcome:
         if self.state.rules_version < RULES_VERSION:
             feature_gates.clear_newer_fields(command, rules=self.state.rules_version)
-        history_entry = change_history.describe(self.state, command)
+        history_entry = commands.history_entry(self.state, command)
         outcome = commands.apply_command(self.state, command, changes)
         change_history.add(self.state, history_entry, outcome, changes)
         return outcome

@@ -1,16 +1,20 @@
-"""Dispatch each command to its handler.
+"""The table of replicated commands, and the functions that dispatch through it.
 
-The handler defines what a command does, and `commands.proto` documents its fields.
+A row gives a command's handler, who may send it, the rules version that introduced it and its
+change history entry. `commands.proto` documents the fields.
 
-Invariant: every command kind in the proto file has an entry in `APPLY`.
+Invariant: every command kind in the proto file has a row in `COMMANDS`.
 """
 
-from collections.abc import Callable, Mapping
-from typing import Any, Final
+from collections.abc import Mapping
+from typing import Final
 
+from molecule.cluster.command_spec import CommandSpec, Sender, define
 from molecule.cluster.handlers import (
     alert_commands,
     bulk_commands,
+    change_history,
+    change_text,
     child_commands,
     collect_commands,
     connection_overrides,
@@ -45,6 +49,7 @@ from molecule.cluster.node_handlers import (
 from molecule.cluster.rules import baselines, notification_outbox, stragglers
 from molecule.cluster.state.changes import Alarm, Changes
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
+from molecule.cluster.state.operator_controls import ChangeRecord
 from molecule.cluster.state.outcome import Outcome, Rejected, StopNode
 from molecule.wire.v1 import commands_pb2 as wire
 
@@ -67,6 +72,26 @@ def check_known(command: wire.Command) -> None:
                 f"the leader uses the unsupported rules version {rules}; install the same "
                 "version of Molecule as on the other nodes"
             )
+
+
+def required_rules(command: wire.Command) -> int:
+    """Return the rules version that must be active before this command may enter the log."""
+    spec = COMMANDS.get(command.WhichOneof("kind") or "")
+    return spec.since if spec is not None else 0
+
+
+def kinds_newer_than(rules: int) -> set[str]:
+    """Return the command kinds that were introduced after this rules version."""
+    return {kind for kind, spec in COMMANDS.items() if spec.since > rules}
+
+
+def history_entry(state: ClusterState, command: wire.Command) -> ChangeRecord | None:
+    """Return the change history entry for a command that is about to be applied, if it gets one."""
+    kind = command.WhichOneof("kind") or ""
+    spec = COMMANDS.get(kind)
+    if spec is None or spec.history is None:
+        return None
+    return change_history.build_entry(state, getattr(command, kind), spec.history)
 
 
 def apply_command(state: ClusterState, command: wire.Command, changes: Changes) -> Outcome:
@@ -92,94 +117,305 @@ def dispatch(state: ClusterState, command: wire.Command, changes: Changes) -> Ou
     kind = command.WhichOneof("kind")
     if kind is None:
         raise StopNode("the command has no kind")
-    return APPLY[kind](state, getattr(command, kind), changes)
+    return COMMANDS[kind].handler(state, getattr(command, kind), changes)
 
 
 def _work_bulk(state: ClusterState, command: wire.WorkBulk, changes: Changes) -> Outcome:
     return bulk_commands.work_bulk(state, command, changes, apply_command)
 
 
-APPLY: Final[Mapping[str, Callable[[ClusterState, Any, Changes], Outcome]]] = {
-    "claim_leadership": node_commands.claim_leadership,
-    "register_node": node_commands.register_node,
-    "report_node_death": node_commands.report_node_death,
-    "expire_node": node_commands.expire_node,
-    "report_worker_death": node_commands.report_worker_death,
-    "drain_node": drain_commands.drain_node,
-    "undrain_node": drain_commands.undrain_node,
-    "create_join_token": membership_commands.create_join_token,
-    "admit_node": membership_commands.admit_node,
-    "forget_node": membership_commands.forget_node,
-    "put_version": deployment_commands.put_version,
-    "put_environment": deployment_commands.put_environment,
-    "activate_version": deployment_commands.activate_version,
-    "pause_process": override_commands.override_process,
-    "settle_key": deployment_commands.settle_key,
-    "submit_execution": submission_commands.submit_external,
-    "assign_execution": execution_commands.assign_execution,
-    "record_checkpoint": execution_commands.record_checkpoint,
-    "record_intents": effect_commands.record_intents,
-    "confirm_effects": effect_commands.confirm_effects,
-    "end_attempt": execution_commands.end_attempt,
-    "cancel_execution": execution_commands.cancel_execution,
-    "resolve_effects": effect_commands.resolve_effects,
-    "release_execution": execution_commands.release_execution,
-    "fail_execution": timeout_commands.fail_execution,
-    "release_parked": parked_commands.release_parked,
-    "fail_parked": parked_commands.fail_parked,
-    "end_hold": parked_commands.end_hold,
-    "signal_execution": signal_commands.signal_execution,
-    "release_key": stragglers.release_key,
-    "assign_trigger": trigger_commands.assign_trigger,
-    "record_group": trigger_commands.record_group,
-    "settle_group": trigger_commands.settle_group,
-    "use_table": table_commands.use_table,
-    "claim_key": table_commands.claim_key,
-    "edit_table": table_commands.edit_table,
-    "purge_ended": retention_commands.purge_ended,
-    "record_calls": gate_commands.record_calls,
-    "take_permits": gate_commands.take_permits,
-    "take_place": connection_slots.take_place,
-    "give_place": connection_slots.give_place,
-    "steer_connection": connection_overrides.steer_connection,
-    "record_volatile": volatile_commands.record_volatile,
-    "discard_letter": dead_letter_commands.discard_letter,
-    "decide_approval": signal_commands.decide_approval,
-    "dispatch_execution": dispatch_commands.dispatch_execution,
-    "begin_part": child_commands.begin_part,
-    "put_item": queue_commands.put_item,
-    "take_items": queue_commands.take_items,
-    "set_item_aside": queue_commands.set_item_aside,
-    "collect_document": collect_commands.collect_document,
-    "end_collection": collect_commands.end_collection,
-    "compare_set": baselines.compare_set,
-    "set_credential": credential_commands.set_credential,
-    "wrap_credential": credential_commands.wrap_credential,
-    "delete_credential": credential_commands.delete_credential,
-    "judge_deadline": deadline_breaches.judge_deadline,
-    "record_alerts": alert_commands.record_alerts,
-    "acknowledge_alert": alert_commands.acknowledge_alert,
-    "silence_alerts": alert_commands.silence_alerts,
-    "end_silence": alert_commands.end_silence,
-    "test_alert": alert_commands.test_alert,
-    "pause_trigger": override_commands.pause_trigger,
-    "order_trigger": override_commands.order_trigger,
-    "pause_queue": override_commands.pause_queue,
-    "purge_queue": override_commands.purge_queue,
-    "begin_bulk": bulk_commands.begin_bulk,
-    "work_bulk": _work_bulk,
-    "stop_bulk": bulk_commands.stop_bulk,
-    "set_maintenance": override_commands.set_maintenance,
-    "end_maintenance": override_commands.end_maintenance,
-    "begin_generation": restore_commands.begin_generation,
-    "release_process": restore_commands.release_process,
-    "record_backup": restore_commands.record_backup,
-    "record_archived": restore_commands.record_archived,
-    "finalize_upgrade": upgrade_commands.finalize_upgrade,
-    "set_log_level": log_level_commands.set_log_level,
-    "note_watchdog": node_commands.note_watchdog,
-    "tell_notices": notification_outbox.tell_notices,
-    "record_notices": notification_outbox.record_notices,
-    "send_notice": notification_outbox.send_notice,
+def _drain_senders(command: wire.DrainNode) -> Sender:
+    # Only a node itself may drain one specific incarnation. Operators drain a node by name.
+    return Sender.SUBJECT if command.life else Sender.MEMBER
+
+
+def _submission_senders(command: wire.SubmitExecution) -> Sender:
+    # A redrive resolves a dead letter, so it is an operator action whatever the actor is.
+    is_from_api = command.actor.kind == "token" or command.HasField("redrive")
+    return Sender.MEMBER if is_from_api else Sender.ANY_NODE
+
+
+def _dispatch_senders(command: wire.DispatchExecution) -> Sender:
+    return _submission_senders(command.submission)
+
+
+COMMANDS: Final[Mapping[str, CommandSpec]] = {
+    "claim_leadership": define(
+        wire.ClaimLeadership,
+        node_commands.claim_leadership,
+        Sender.LEADER,
+        history=change_text.leader_change,
+    ),
+    "register_node": define(
+        wire.RegisterNode,
+        node_commands.register_node,
+        Sender.SUBJECT,
+        history=change_text.registration,
+    ),
+    "report_node_death": define(
+        wire.ReportNodeDeath,
+        node_commands.report_node_death,
+        Sender.SUBJECT,
+        history=change_text.node_death,
+    ),
+    "expire_node": define(
+        wire.ExpireNode, node_commands.expire_node, Sender.LEADER, history=change_text.node_expiry
+    ),
+    "report_worker_death": define(
+        wire.ReportWorkerDeath, node_commands.report_worker_death, Sender.SUBJECT
+    ),
+    "drain_node": define(
+        wire.DrainNode, drain_commands.drain_node, _drain_senders, history=change_text.drain
+    ),
+    "undrain_node": define(
+        wire.UndrainNode, drain_commands.undrain_node, Sender.MEMBER, history=change_text.undrain
+    ),
+    "create_join_token": define(
+        wire.CreateJoinToken,
+        membership_commands.create_join_token,
+        Sender.MEMBER,
+        history=change_text.join_token,
+    ),
+    "admit_node": define(
+        wire.AdmitNode, membership_commands.admit_node, Sender.MEMBER, history=change_text.admission
+    ),
+    # A node that was asked to leave through its own API is no longer a member.
+    "forget_node": define(
+        wire.ForgetNode,
+        membership_commands.forget_node,
+        Sender.MEMBER | Sender.SUBJECT,
+        history=change_text.removal,
+    ),
+    "put_version": define(wire.PutVersion, deployment_commands.put_version, Sender.MEMBER),
+    "put_environment": define(
+        wire.PutEnvironment,
+        deployment_commands.put_environment,
+        Sender.MEMBER,
+        history=change_text.environment,
+    ),
+    "activate_version": define(
+        wire.ActivateVersion,
+        deployment_commands.activate_version,
+        Sender.MEMBER,
+        history=change_text.activation,
+    ),
+    "pause_process": define(
+        wire.PauseProcess,
+        override_commands.override_process,
+        Sender.MEMBER,
+        history=change_text.process_pause,
+    ),
+    "settle_key": define(
+        wire.SettleKey,
+        deployment_commands.settle_key,
+        Sender.MEMBER,
+        history=change_text.key_release,
+    ),
+    "submit_execution": define(
+        wire.SubmitExecution, submission_commands.submit_external, _submission_senders
+    ),
+    "assign_execution": define(
+        wire.AssignExecution, execution_commands.assign_execution, Sender.LEADER
+    ),
+    "record_checkpoint": define(
+        wire.RecordCheckpoint, execution_commands.record_checkpoint, Sender.ANY_NODE
+    ),
+    "record_intents": define(wire.RecordIntents, effect_commands.record_intents, Sender.ANY_NODE),
+    "confirm_effects": define(
+        wire.ConfirmEffects, effect_commands.confirm_effects, Sender.ANY_NODE
+    ),
+    "end_attempt": define(wire.EndAttempt, execution_commands.end_attempt, Sender.ANY_NODE),
+    "cancel_execution": define(
+        wire.CancelExecution, execution_commands.cancel_execution, Sender.MEMBER
+    ),
+    "resolve_effects": define(wire.ResolveEffects, effect_commands.resolve_effects, Sender.MEMBER),
+    "release_execution": define(
+        wire.ReleaseExecution, execution_commands.release_execution, Sender.LEADER
+    ),
+    "fail_execution": define(wire.FailExecution, timeout_commands.fail_execution, Sender.LEADER),
+    "release_parked": define(wire.ReleaseParked, parked_commands.release_parked, Sender.MEMBER),
+    "fail_parked": define(wire.FailParked, parked_commands.fail_parked, Sender.MEMBER),
+    "end_hold": define(wire.EndHold, parked_commands.end_hold, Sender.LEADER),
+    "signal_execution": define(
+        wire.SignalExecution, signal_commands.signal_execution, Sender.MEMBER
+    ),
+    "release_key": define(wire.ReleaseKey, stragglers.release_key, Sender.LEADER),
+    "assign_trigger": define(wire.AssignTrigger, trigger_commands.assign_trigger, Sender.LEADER),
+    "record_group": define(wire.RecordGroup, trigger_commands.record_group, Sender.ANY_NODE),
+    "settle_group": define(wire.SettleGroup, trigger_commands.settle_group, Sender.ANY_NODE),
+    "use_table": define(wire.UseTable, table_commands.use_table, Sender.ANY_NODE),
+    "claim_key": define(wire.ClaimKey, table_commands.claim_key, Sender.ANY_NODE),
+    "edit_table": define(
+        wire.EditTable, table_commands.edit_table, Sender.MEMBER, history=change_text.table_edit
+    ),
+    "purge_ended": define(
+        wire.PurgeEnded,
+        retention_commands.purge_ended,
+        Sender.MEMBER,
+        history=change_text.retention_purge,
+    ),
+    "record_calls": define(wire.RecordCalls, gate_commands.record_calls, Sender.ANY_NODE),
+    "take_permits": define(wire.TakePermits, gate_commands.take_permits, Sender.ANY_NODE),
+    "take_place": define(wire.TakePlace, connection_slots.take_place, Sender.ANY_NODE),
+    "give_place": define(wire.GivePlace, connection_slots.give_place, Sender.ANY_NODE),
+    "steer_connection": define(
+        wire.SteerConnection,
+        connection_overrides.steer_connection,
+        Sender.MEMBER,
+        history=change_text.connection_override,
+    ),
+    "record_volatile": define(
+        wire.RecordVolatile, volatile_commands.record_volatile, Sender.MEMBER
+    ),
+    "discard_letter": define(
+        wire.DiscardLetter, dead_letter_commands.discard_letter, Sender.MEMBER
+    ),
+    "decide_approval": define(wire.DecideApproval, signal_commands.decide_approval, Sender.MEMBER),
+    "dispatch_execution": define(
+        wire.DispatchExecution, dispatch_commands.dispatch_execution, _dispatch_senders
+    ),
+    "begin_part": define(wire.BeginPart, child_commands.begin_part, Sender.ANY_NODE),
+    "put_item": define(wire.PutItem, queue_commands.put_item, Sender.ANY_NODE),
+    "take_items": define(wire.TakeItems, queue_commands.take_items, Sender.ANY_NODE),
+    "set_item_aside": define(wire.SetItemAside, queue_commands.set_item_aside, Sender.ANY_NODE),
+    "collect_document": define(
+        wire.CollectDocument, collect_commands.collect_document, Sender.ANY_NODE
+    ),
+    "end_collection": define(wire.EndCollection, collect_commands.end_collection, Sender.LEADER),
+    "compare_set": define(wire.CompareSet, baselines.compare_set, Sender.ANY_NODE),
+    "set_credential": define(
+        wire.SetCredential,
+        credential_commands.set_credential,
+        Sender.MEMBER,
+        history=change_text.credential_set,
+    ),
+    "wrap_credential": define(
+        wire.WrapCredential, credential_commands.wrap_credential, Sender.MEMBER
+    ),
+    "delete_credential": define(
+        wire.DeleteCredential,
+        credential_commands.delete_credential,
+        Sender.MEMBER,
+        history=change_text.credential_deletion,
+    ),
+    "judge_deadline": define(wire.JudgeDeadline, deadline_breaches.judge_deadline, Sender.LEADER),
+    "record_alerts": define(
+        wire.RecordAlerts, alert_commands.record_alerts, Sender.LEADER, since=6
+    ),
+    "acknowledge_alert": define(
+        wire.AcknowledgeAlert, alert_commands.acknowledge_alert, Sender.MEMBER, since=6
+    ),
+    "silence_alerts": define(
+        wire.SilenceAlerts, alert_commands.silence_alerts, Sender.MEMBER, since=6
+    ),
+    "end_silence": define(wire.EndSilence, alert_commands.end_silence, Sender.MEMBER, since=6),
+    "test_alert": define(wire.TestAlert, alert_commands.test_alert, Sender.MEMBER, since=6),
+    "pause_trigger": define(
+        wire.PauseTrigger,
+        override_commands.pause_trigger,
+        Sender.MEMBER,
+        since=6,
+        history=change_text.trigger_pause,
+    ),
+    "order_trigger": define(
+        wire.OrderTrigger,
+        override_commands.order_trigger,
+        Sender.MEMBER,
+        since=6,
+        history=change_text.trigger_order,
+    ),
+    "pause_queue": define(
+        wire.PauseQueue,
+        override_commands.pause_queue,
+        Sender.MEMBER,
+        since=6,
+        history=change_text.queue_pause,
+    ),
+    "purge_queue": define(
+        wire.PurgeQueue,
+        override_commands.purge_queue,
+        Sender.MEMBER,
+        since=6,
+        history=change_text.queue_purge,
+    ),
+    "begin_bulk": define(
+        wire.BeginBulk,
+        bulk_commands.begin_bulk,
+        Sender.MEMBER,
+        since=6,
+        history=change_text.bulk_start,
+    ),
+    "work_bulk": define(wire.WorkBulk, _work_bulk, Sender.LEADER, since=6),
+    "stop_bulk": define(
+        wire.StopBulk,
+        bulk_commands.stop_bulk,
+        Sender.MEMBER,
+        since=6,
+        history=change_text.bulk_stop,
+    ),
+    "set_maintenance": define(
+        wire.SetMaintenance,
+        override_commands.set_maintenance,
+        Sender.MEMBER,
+        since=6,
+        history=change_text.maintenance,
+    ),
+    "end_maintenance": define(
+        wire.EndMaintenance,
+        override_commands.end_maintenance,
+        Sender.LEADER,
+        since=6,
+        history=change_text.maintenance_end,
+    ),
+    "begin_generation": define(
+        wire.BeginGeneration,
+        restore_commands.begin_generation,
+        Sender.MEMBER,
+        since=6,
+        history=change_text.restore,
+    ),
+    "release_process": define(
+        wire.ReleaseProcess,
+        restore_commands.release_process,
+        Sender.MEMBER,
+        since=6,
+        history=change_text.process_release,
+    ),
+    "record_backup": define(
+        wire.RecordBackup, restore_commands.record_backup, Sender.MEMBER, since=6
+    ),
+    "record_archived": define(
+        wire.RecordArchived, restore_commands.record_archived, Sender.MEMBER, since=6
+    ),
+    "finalize_upgrade": define(
+        wire.FinalizeUpgrade,
+        upgrade_commands.finalize_upgrade,
+        Sender.MEMBER,
+        since=6,
+        history=change_text.finalization,
+    ),
+    "set_log_level": define(
+        wire.SetLogLevel,
+        log_level_commands.set_log_level,
+        Sender.MEMBER,
+        since=6,
+        history=change_text.log_level,
+    ),
+    "note_watchdog": define(
+        wire.NoteWatchdog,
+        node_commands.note_watchdog,
+        Sender.LEADER,
+        since=6,
+        history=change_text.watchdog,
+    ),
+    "tell_notices": define(
+        wire.TellNotices, notification_outbox.tell_notices, Sender.LEADER, since=6
+    ),
+    "record_notices": define(
+        wire.RecordNotices, notification_outbox.record_notices, Sender.LEADER, since=6
+    ),
+    "send_notice": define(
+        wire.SendNotice, notification_outbox.send_notice, Sender.ANY_NODE, since=6
+    ),
 }
-"""Handlers by command kind. A test detects a missing or mismatched entry."""
+"""Every replicated command, by the name of its field in `wire.Command`."""

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.commands import required_rules
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.model.naming.ids import ExecutionId, NodeId, ProcessName
 from molecule.wire.v1 import commands_pb2 as wire
@@ -48,9 +48,7 @@ def seeded(seed: int, length: int, *, rules: int = RULES_VERSION) -> list[bytes]
     for index in range(2, length + 2):
         at_ms += chance.choice((0, 10, 1_000, 5_000))
         said = [command(machine.state, chosen(chance)) for _ in range(chance.randint(1, 3))]
-        log.append(
-            entry(at_ms, *(each for each in said if feature_gates.required_rules(each) <= rules))
-        )
+        log.append(entry(at_ms, *(each for each in said if required_rules(each) <= rules)))
         machine.apply_entry(index, 1, log[-1])
     return log
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from molecule.cluster.commands import kinds_newer_than
 from molecule.cluster.rules import feature_gates
 from tests.upgrade import fixtures, releases
 from tests.upgrade.scripts.log_fields import fields
@@ -28,9 +29,7 @@ def test_fields_added_after_a_release_need_a_newer_rules_version(release: str) -
     added = {name for name in current - released if name.partition(".")[0] in messages}
     added_commands = {name for name in added if name.startswith("Command.")}
 
-    newer_commands = {
-        f"Command.{kind}" for kind, first in feature_gates.COMMANDS.items() if first > rules
-    }
+    newer_commands = {f"Command.{kind}" for kind in kinds_newer_than(rules)}
     assert added_commands == newer_commands, (
         f"declare each new command with a rules version above {rules}"
     )

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.commands import kinds_newer_than
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties import logs
@@ -84,7 +84,7 @@ def mixed_cluster_log(release: str, seed: int, length: int) -> list[str]:
     """Return a log such as old and new nodes write together, under the release's rules version."""
     rules = releases.listed()[release]["rules"]
     log = [entry.hex() for entry in logs.seeded(seed, length, rules=rules)]
-    newer = {kind for kind, first in feature_gates.COMMANDS.items() if first > rules}
+    newer = kinds_newer_than(rules)
     assert not command_types(log) & newer
     return log
 

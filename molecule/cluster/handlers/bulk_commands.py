@@ -73,7 +73,7 @@ def begin_bulk(state: ClusterState, command: wire.BeginBulk, changes: Changes) -
         outcomes=[""] * len(names),
         serial=state.serial_last,
     )
-    bulk.numbers = {name: number for number, name in enumerate(names)}
+    bulk.item_indexes = {name: number for number, name in enumerate(names)}
     changes.dirty.mark("bulks", bulk.id)
     for page in range(0, len(names), ITEMS_PER_ROW):
         _mark_page(changes, bulk, page)
@@ -101,7 +101,7 @@ def work_bulk(
     changes.dirty.mark("bulks", bulk.id)
     done = 0
     for step in command.steps:
-        number = bulk.numbers.get(step.item)
+        number = bulk.item_indexes.get(step.item)
         if number is None or bulk.outcomes[number]:
             continue
         item_outcome = _process_item(state, step, changes, dispatch)
@@ -110,9 +110,9 @@ def work_bulk(
         _mark_page(changes, bulk, number)
         bulk.outcomes[number] = step_records.truncate(state, item_outcome)
         done += 1
-    while bulk.place < len(bulk.items) and bulk.outcomes[bulk.place]:
-        bulk.place += 1
-    if bulk.place == len(bulk.items):
+    while bulk.next_index < len(bulk.items) and bulk.outcomes[bulk.next_index]:
+        bulk.next_index += 1
+    if bulk.next_index == len(bulk.items):
         bulk.ended_at_ms = state.time_ms
     return Applied(done)
 
@@ -151,7 +151,7 @@ def open_items(bulk: BulkAction, count: int) -> list[str]:
 
 
 def _unprocessed(bulk: BulkAction) -> Iterator[str]:
-    for number in range(bulk.place, len(bulk.items)):
+    for number in range(bulk.next_index, len(bulk.items)):
         if not bulk.outcomes[number]:
             yield bulk.items[number]
 

@@ -6,9 +6,9 @@ unfinished parts may always start one, however full the cluster is.
 
 from typing import Final
 
-from molecule.cluster.handlers import submission_commands, table_commands
+from molecule.cluster.handlers import submission_commands
 from molecule.cluster.lifecycle import transitions, unrecorded_requests, waiting_callers
-from molecule.cluster.rules import child_executions, document_refs, fencing
+from molecule.cluster.rules import cached_results, child_executions, document_refs, fencing
 from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import (
@@ -33,8 +33,10 @@ def begin_part(state: ClusterState, command: wire.BeginPart, changes: Changes) -
     """Accept a part for an effect of its parent, unless that effect has already started one."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_begin_parts(execution, command.token):
-        return fencing.reject_stale(state, command.execution, command.token, changes, word="part")
-    early_outcome = table_commands.check_repeat(
+        return fencing.reject_stale(
+            state, command.execution, command.token, changes, command_name="part"
+        )
+    early_outcome = cached_results.check_repeat(
         state, execution, command.effect_key, command.sequence
     )
     if early_outcome is not None:
@@ -68,7 +70,7 @@ def begin_part(state: ClusterState, command: wire.BeginPart, changes: Changes) -
     transitions.accept(state, part, changes)
     changes.add_event(state, part, "accepted", {"actor": part.actor, "hint": "no_hint"})
     waiting_callers.wait_for(state, execution, part.id, changes)
-    return table_commands.cache_result(
+    return cached_results.cache_result(
         execution, command.effect_key, CachedResult(STARTED, part.id), changes
     )
 

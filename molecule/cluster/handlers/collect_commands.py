@@ -6,8 +6,14 @@ that list, and it moves within one log entry. A repeated command does not add it
 
 from typing import Final
 
-from molecule.cluster.handlers import submission_commands, table_commands
-from molecule.cluster.rules import data_loss_window, fencing, item_queues, step_records
+from molecule.cluster.handlers import submission_commands
+from molecule.cluster.rules import (
+    cached_results,
+    data_loss_window,
+    fencing,
+    item_queues,
+    step_records,
+)
 from molecule.cluster.state import collection_timers
 from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
@@ -34,9 +40,9 @@ def collect_document(
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_collect(execution, command.token):
         return fencing.reject_stale(
-            state, command.execution, command.token, changes, word="collect"
+            state, command.execution, command.token, changes, command_name="collect"
         )
-    early_outcome = table_commands.check_repeat(
+    early_outcome = cached_results.check_repeat(
         state, execution, command.effect_key, command.sequence
     )
     if early_outcome is not None:
@@ -49,7 +55,7 @@ def collect_document(
     queue = state.item_queues.get(name)
     if queue is not None and effect in queue.by_key:
         # With `failover: restart`, the execution starts over and submits its documents again.
-        return table_commands.cache_result(
+        return cached_results.cache_result(
             execution, command.effect_key, CachedResult(COLLECTED), changes
         )
     count = 1 + (len(queue.items) if queue is not None else 0)
@@ -72,7 +78,7 @@ def collect_document(
             state, name, changes, value=command.document, key=effect, put_at_ms=put_at_ms
         )
         answer = CachedResult(COLLECTED)
-    return table_commands.cache_result(execution, command.effect_key, answer, changes)
+    return cached_results.cache_result(execution, command.effect_key, answer, changes)
 
 
 def end_collection(state: ClusterState, command: wire.EndCollection, changes: Changes) -> Outcome:

@@ -25,7 +25,9 @@ def take_place(state: ClusterState, command: wire.TakePlace, changes: Changes) -
     """
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_take_slot(execution, command.token):
-        return fencing.reject_stale(state, command.execution, command.token, changes, word="place")
+        return fencing.reject_stale(
+            state, command.execution, command.token, changes, command_name="place"
+        )
     connection = state.connections.get((command.environment, command.connection))
     if connection is None or not connection.policy.at_once:
         return Applied()

@@ -8,9 +8,9 @@ Dispatch chains are limited in depth, and no execution waits for one that can on
 
 from typing import Final
 
-from molecule.cluster.handlers import submission_commands, table_commands
+from molecule.cluster.handlers import submission_commands
 from molecule.cluster.lifecycle import waiting_callers
-from molecule.cluster.rules import fencing, overlap, run_queues
+from molecule.cluster.rules import cached_results, fencing, overlap, run_queues
 from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.concurrency_key import KeyName
@@ -32,9 +32,9 @@ def dispatch_execution(
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_dispatch(execution, command.token):
         return fencing.reject_stale(
-            state, command.execution, command.token, changes, word="dispatch"
+            state, command.execution, command.token, changes, command_name="dispatch"
         )
-    early_outcome = table_commands.check_repeat(
+    early_outcome = cached_results.check_repeat(
         state, execution, command.effect_key, command.sequence
     )
     if early_outcome is not None:
@@ -62,7 +62,7 @@ def dispatch_execution(
         return Applied(0, {"answer": STARTED, "value": started})
     if command.wait:
         waiting_callers.wait_for(state, execution, started, changes)
-    return table_commands.cache_result(
+    return cached_results.cache_result(
         execution, command.effect_key, CachedResult(STARTED, started), changes
     )
 

@@ -10,10 +10,10 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Final
 
-from molecule.cluster.handlers import table_commands
 from molecule.cluster.handlers.deployment_commands import actor_text
 from molecule.cluster.lifecycle import failover, transitions
 from molecule.cluster.rules import (
+    cached_results,
     child_executions,
     document_refs,
     fencing,
@@ -46,7 +46,9 @@ def record_intents(state: ClusterState, command: wire.RecordIntents, changes: Ch
     """Record effects that are about to be sent; the batch is applied atomically."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_intend(execution, command.token):
-        return fencing.reject_stale(state, command.execution, command.token, changes, word="intent")
+        return fencing.reject_stale(
+            state, command.execution, command.token, changes, command_name="intent"
+        )
     if command.sequence and command.sequence != execution.sequence:
         # This is a delayed duplicate. Its effects are finished and must not become in doubt again.
         return Rejected("stale_sequence", {"current": execution.sequence})
@@ -133,7 +135,7 @@ def confirm_effects(state: ClusterState, command: wire.ConfirmEffects, changes: 
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_confirm(execution, command.token):
         return fencing.reject_stale(
-            state, command.execution, command.token, changes, word="confirm"
+            state, command.execution, command.token, changes, command_name="confirm"
         )
     if 0 < command.sequence <= execution.sequence:
         # This is a delayed duplicate. The same effect may have been started again since.
@@ -158,7 +160,7 @@ def confirm_effects(state: ClusterState, command: wire.ConfirmEffects, changes: 
         intents[key] = replace(intents[key], resolution=_CONFIRMED[how])
         changes.add_event(state, execution, "confirmed", {"effect": key, "how": how})
     for confirmation in command.confirmations:
-        table_commands.confirm_result(execution, EffectKey(confirmation.effect_key))
+        cached_results.confirm_result(execution, EffectKey(confirmation.effect_key))
     return Applied(0, {"confirmed": len(confirmed)})
 
 

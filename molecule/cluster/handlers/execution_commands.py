@@ -12,7 +12,6 @@ from molecule.cluster.handlers import (
     child_commands,
     parked_commands,
     signal_commands,
-    table_commands,
 )
 from molecule.cluster.handlers.deployment_commands import actor_text
 from molecule.cluster.lifecycle import (
@@ -23,6 +22,7 @@ from molecule.cluster.lifecycle import (
     unrecorded_requests,
 )
 from molecule.cluster.rules import (
+    cached_results,
     child_executions,
     connection_gates,
     document_refs,
@@ -106,7 +106,7 @@ def record_checkpoint(
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_checkpoint(execution, command.token):
         return fencing.reject_stale(
-            state, command.execution, command.token, changes, word="checkpoint"
+            state, command.execution, command.token, changes, command_name="checkpoint"
         )
     if 0 < command.sequence <= execution.sequence:
         return Applied(execution.sequence, {"repeated": True})
@@ -125,12 +125,12 @@ def record_checkpoint(
         execution.id,
         slot="position",
         payload=command.position,
-        of=progress.position,
+        previous=progress.position,
     )
     progress.sequence += 1
     compensation.record_status(state, execution, command.undo)
     _drop_checkpointed_intents(state, execution, command, changes)
-    table_commands.drop_confirmed_results(execution)
+    cached_results.drop_confirmed_results(execution)
     signal_commands.consume(state, execution, command.consumed, changes)
     http_responses.store(state, execution, command, changes)
     step_records.record_steps(state, execution, command.steps, changes)
@@ -167,7 +167,7 @@ def end_attempt(state: ClusterState, command: wire.EndAttempt, changes: Changes)
             return Applied(command.token, {"stopped": True})
         command_name = f"end:{command.state}"
         return fencing.reject_stale(
-            state, command.execution, command.token, changes, word=command_name
+            state, command.execution, command.token, changes, command_name=command_name
         )
     in_doubt = [key for key, intent in execution.intents.items() if intent.is_in_doubt]
     is_compensation_failed = command.state == _S.COMPENSATION_FAILED and compensation.may_park(

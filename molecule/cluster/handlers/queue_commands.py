@@ -9,8 +9,7 @@ its execution has finished.
 from collections.abc import Iterable
 from typing import Final
 
-from molecule.cluster.handlers import table_commands
-from molecule.cluster.rules import data_loss_window, fencing, item_queues
+from molecule.cluster.rules import cached_results, data_loss_window, fencing, item_queues
 from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import CachedResult, Execution, ensure_progress
@@ -32,8 +31,10 @@ def put_item(state: ClusterState, command: wire.PutItem, changes: Changes) -> Ou
     """Add a value to a queue for an effect, unless that effect has already added it."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_use_queues(execution, command.token):
-        return fencing.reject_stale(state, command.execution, command.token, changes, word="queue")
-    early_outcome = table_commands.check_repeat(
+        return fencing.reject_stale(
+            state, command.execution, command.token, changes, command_name="queue"
+        )
+    early_outcome = cached_results.check_repeat(
         state, execution, command.effect_key, command.sequence
     )
     if early_outcome is not None:
@@ -63,16 +64,18 @@ def put_item(state: ClusterState, command: wire.PutItem, changes: Changes) -> Ou
         put_at_ms=data_loss_window.put_at_ms(state, execution),
     )
     answer = CachedResult(PUT, str(item.serial))
-    return table_commands.cache_result(execution, command.effect_key, answer, changes)
+    return cached_results.cache_result(execution, command.effect_key, answer, changes)
 
 
 def take_items(state: ClusterState, command: wire.TakeItems, changes: Changes) -> Outcome:
     """Give the next items of a queue to an effect, or return the items it took before."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_use_queues(execution, command.token):
-        return fencing.reject_stale(state, command.execution, command.token, changes, word="queue")
+        return fencing.reject_stale(
+            state, command.execution, command.token, changes, command_name="queue"
+        )
     name, effect = QueueName(execution.environment, command.queue), fingerprint(command.effect_key)
-    early_outcome = table_commands.check_repeat(
+    early_outcome = cached_results.check_repeat(
         state, execution, command.effect_key, command.sequence
     )
     if isinstance(early_outcome, Rejected):
@@ -93,7 +96,7 @@ def take_items(state: ClusterState, command: wire.TakeItems, changes: Changes) -
                 state, execution, name, item, changes, effect=effect, tries_max=tries_max
             )
         data_loss_window.flag_item_consumer(state, execution, taken)
-    table_commands.cache_result(
+    cached_results.cache_result(
         execution, command.effect_key, CachedResult(queue_names.TAKEN), changes
     )
     return _taken_outcome(execution, taken)

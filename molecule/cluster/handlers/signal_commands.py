@@ -140,7 +140,7 @@ def consume(
                 changes,
                 execution.id,
                 slot=document_refs.signal_slot(signal_id),
-                mark=signal.payload,
+                summary=signal.payload,
             )
         if not retains_payload and dispatch_signals.completed_execution(signal.awaited.name):
             # Completion signals are never repeated and can be numerous, so drop the id as well.

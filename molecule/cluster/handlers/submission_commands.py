@@ -101,7 +101,7 @@ def submit_execution(
         if is_redrive or ignore_overlap
         else overlap.executions_to_replace(state, version, command)
     ):
-        _cancel_replaced(state, older, changes, to=command.execution)
+        _cancel_replaced(state, older, changes, replaced_by=command.execution)
     node = None
     hint_refused = "no_hint"
     if command.HasField("hint"):
@@ -133,12 +133,14 @@ def submit_execution(
     return Applied(execution.token, outcome_facts)
 
 
-def _cancel_replaced(state: ClusterState, older: Execution, changes: Changes, *, to: str) -> None:
+def _cancel_replaced(
+    state: ClusterState, older: Execution, changes: Changes, *, replaced_by: str
+) -> None:
     """Cancel a replaced execution, after compensation if its version registered any."""
     needs_compensation = bool(older.undo) and state.rules_version >= _UNDO_RULES
     if needs_compensation and older.is_cancelled:
         return
-    changes.add_event(state, older, "replaced", {"by": to})
+    changes.add_event(state, older, "replaced", {"by": replaced_by})
     if needs_compensation:
         compensation.cancel(state, older, changes, reason="replaced")
     for execution in child_executions.unfinished(state, older) if needs_compensation else (older,):

@@ -1,15 +1,12 @@
 """Handle key table and key claim commands from the owner of an execution or an operator.
 
-`table_changes.py` and `key_claims.py` make the changes.
-
-Invariant: a command that the owner repeats is applied once and gets the same result, until the
-owner has confirmed that result and a checkpoint includes it.
+`table_changes.py` and `key_claims.py` make the changes, and `cached_results.py` makes a repeated
+command idempotent.
 """
 
-from dataclasses import replace
 from typing import Final
 
-from molecule.cluster.rules import fencing, key_claims, table_changes
+from molecule.cluster.rules import cached_results, fencing, key_claims, table_changes
 from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import CachedResult, Execution, ensure_progress
@@ -17,7 +14,7 @@ from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.key_table import TableName
 from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.replicated_limits import clamp_duration
-from molecule.model.naming.ids import EffectKey, ExecutionId
+from molecule.model.naming.ids import ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire
 
 _OWN_RULES: Final = 6
@@ -28,13 +25,17 @@ def use_table(state: ClusterState, command: wire.UseTable, changes: Changes) -> 
     """Read or change a table row on behalf of an execution."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_use_tables(execution, command.token):
-        return fencing.reject_stale(state, command.execution, command.token, changes, word="table")
+        return fencing.reject_stale(
+            state, command.execution, command.token, changes, command_name="table"
+        )
     name, change = TableName(execution.environment, command.change.table), command.change
     if change.action == "get":
         refusal = table_changes.validate(state, name, change, may_read=True)
         row = table_changes.lookup(state, name, change)
         return refusal or Applied(0, table_changes.lookup_facts(row))
-    early_outcome = check_repeat(state, execution, command.effect_key, command.sequence)
+    early_outcome = cached_results.check_repeat(
+        state, execution, command.effect_key, command.sequence
+    )
     early_outcome = early_outcome or table_changes.validate(state, name, change, may_read=False)
     if early_outcome is not None:
         return early_outcome
@@ -42,7 +43,9 @@ def use_table(state: ClusterState, command: wire.UseTable, changes: Changes) -> 
     answer, detail = table_changes.evaluate(state, name, change)
     if answer == table_changes.DONE:
         table_changes.apply_change(state, name, change, changes)
-    return cache_result(execution, command.effect_key, CachedResult(answer, detail), changes)
+    return cached_results.cache_result(
+        execution, command.effect_key, CachedResult(answer, detail), changes
+    )
 
 
 def edit_table(state: ClusterState, command: wire.EditTable, changes: Changes) -> Outcome:
@@ -65,8 +68,12 @@ def claim_key(state: ClusterState, command: wire.ClaimKey, changes: Changes) -> 
     """Claim a key for an effect, unless another effect holds it."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_use_tables(execution, command.token):
-        return fencing.reject_stale(state, command.execution, command.token, changes, word="claim")
-    early_outcome = check_repeat(state, execution, command.effect_key, command.sequence)
+        return fencing.reject_stale(
+            state, command.execution, command.token, changes, command_name="claim"
+        )
+    early_outcome = cached_results.check_repeat(
+        state, execution, command.effect_key, command.sequence
+    )
     if early_outcome is not None:
         return early_outcome
     if not command.key:
@@ -83,7 +90,7 @@ def claim_key(state: ClusterState, command: wire.ClaimKey, changes: Changes) -> 
         if command.wait and not current_claim.until_ms and not _has_claimed(state, execution, name):
             return Rejected("under_way", {"by": current_claim.execution})
         answer = CachedResult(key_claims.DUPLICATE, current_claim.execution)
-        return cache_result(execution, command.effect_key, answer, changes)
+        return cached_results.cache_result(execution, command.effect_key, answer, changes)
 
     ensure_progress(execution)
     window_ms = clamp_duration(command.window_ms)
@@ -91,52 +98,12 @@ def claim_key(state: ClusterState, command: wire.ClaimKey, changes: Changes) -> 
         key_claims.take(state, execution, changes, name=name, effect=effect, window_ms=window_ms)
     else:
         key_claims.share(state, execution, changes, name=name, window_ms=window_ms)
-    return cache_result(execution, command.effect_key, CachedResult(key_claims.CLAIMED), changes)
+    return cached_results.cache_result(
+        execution, command.effect_key, CachedResult(key_claims.CLAIMED), changes
+    )
 
 
 def _has_claimed(state: ClusterState, execution: Execution, name: str) -> bool:
     """Return whether the execution itself holds the claim, which makes waiting pointless."""
     own_claims = execution.progress.claims if execution.progress is not None else {}
     return name in own_claims and state.rules_version >= _OWN_RULES
-
-
-def confirm_result(execution: Execution, key: EffectKey) -> None:
-    """Mark a cached result as received by the owner; the next checkpoint will include it."""
-    answers = ensure_progress(execution).answers
-    if key in answers:
-        answers[key] = replace(answers[key], confirmed=True)
-
-
-def drop_confirmed_results(execution: Execution) -> None:
-    """Drop confirmed results, which a checkpoint now includes and no owner will request again."""
-    answers = ensure_progress(execution).answers
-    for key in [key for key, answer in answers.items() if answer.confirmed]:
-        del answers[key]
-
-
-def check_repeat(
-    state: ClusterState, execution: Execution, effect_key: str, sequence: int
-) -> Outcome | None:
-    """Return the cached outcome of an effect or a rejection; None if the effect should run."""
-    if not effect_key:
-        return Rejected("invalid", {"field": "effect_key"})
-    cached = execution.answers.get(EffectKey(effect_key))
-    if cached is not None:
-        return Applied(0, {**_facts(cached), "repeated": True})
-    if sequence != execution.sequence:
-        # This is a delayed duplicate, possibly older than the checkpoint that contains its result.
-        return Rejected("stale_sequence", {"current": execution.sequence})
-    if len(execution.answers) >= state.bounds.intents_open_per_execution_max:
-        return Rejected("limit", {"limit": "intents_open_per_execution_max"})
-    return None
-
-
-def cache_result(execution: Execution, key: str, answer: CachedResult, changes: Changes) -> Outcome:
-    """Cache the result of an effect for repeated commands and return it as an outcome."""
-    changes.touch(execution)
-    ensure_progress(execution).answers[EffectKey(key)] = answer
-    return Applied(0, _facts(answer))
-
-
-def _facts(answer: CachedResult) -> dict[str, str | int | bool]:
-    return {"answer": answer.answer, "value": answer.detail}

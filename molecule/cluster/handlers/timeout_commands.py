@@ -38,13 +38,23 @@ def fail_execution(state: ClusterState, command: wire.FailExecution, changes: Ch
         return Applied(0, {"doubts": _in_doubt_count(execution)})
 
     code = EXPIRED if is_expiry else TIMEOUT
+    # These two strings can enter the replicated state, so their wording is fixed.
     error = (
         "it had not begun by the time after which it must not (expires)"
         if is_expiry
         else "the execution took longer than its time-out"
     )
     changes.touch(execution)
-    transitions.end(state, execution, _S.FAILED, changes, reason=code, error_code=code, error=error)
+    transitions.end(
+        state,
+        execution,
+        _S.FAILED,
+        changes,
+        reason=code,
+        error_code=code,
+        error=error,
+        display_error="the execution expired before it started (`expires`)" if is_expiry else "",
+    )
     return Applied()
 
 

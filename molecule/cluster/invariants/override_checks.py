@@ -21,12 +21,14 @@ def violations(state: ClusterState) -> Iterator[str]:
         yield f"the change history has too many entries: {len(controls.history)}"
     for action in controls.bulks.values():
         open_ = [number for number, outcome in enumerate(action.outcomes) if not outcome]
-        if len(action.items) != len(action.outcomes) or len(action.numbers) != len(action.items):
+        if len(action.items) != len(action.outcomes) or len(action.item_indexes) != len(
+            action.items
+        ):
             yield f"the items of bulk action {action.id} and their outcomes differ"
-        if action.place != min(open_, default=len(action.items)):
+        if action.next_index != min(open_, default=len(action.items)):
             yield (
-                f"bulk action {action.id} is at index {action.place}, but its first open item is "
-                f"{open_[:1]}"
+                f"bulk action {action.id} is at index {action.next_index}, but its first open "
+                f"item is {open_[:1]}"
             )
         if not open_ and not action.is_finished:
             yield f"bulk action {action.id} has no open items but is not finished"

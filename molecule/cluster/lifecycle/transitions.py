@@ -13,6 +13,7 @@ from typing import Any, Final
 from molecule.cluster.lifecycle import (
     deadline_breaches,
     dedup_window,
+    execution_record,
     failover_hold,
     subscriptions,
     waiting_callers,
@@ -36,7 +37,6 @@ from molecule.cluster.state.execution import (
     ensure_progress,
 )
 from molecule.cluster.state.replicated_limits import clamp_instant
-from molecule.cluster.views import core_views
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import Token
 from molecule.model.runtime.execution_states import PARKED, TERMINAL, ExecutionState, can_transition
@@ -245,7 +245,7 @@ def drop_checkpoint(state: ClusterState, execution: Execution, changes: Changes)
     progress = execution.progress
     if progress is not None:
         document_refs.delete_payload(
-            state, changes, execution.id, slot="position", mark=progress.position
+            state, changes, execution.id, slot="position", summary=progress.position
         )
         progress.position = NO_PAYLOAD
         for name, signal in list(progress.signals.items()):
@@ -261,10 +261,15 @@ def end(
     reason: str,
     error_code: str = "",
     error: str = "",
+    display_error: str = "",
     step: str = "",
     result: PayloadSummary = NO_PAYLOAD,
 ) -> None:
-    """Move the execution to a final state and into history; its idempotency key is remembered."""
+    """Move the execution to a final state and into history; its idempotency key is remembered.
+
+    `error` reaches subscribers and waiting callers, which makes it replicated state. The timeline
+    and history rows are not hashed, so they show `display_error` instead if it is given.
+    """
     invariant(target in TERMINAL, "the target of `end` must be a terminal state", target=target)
     changes.touch(execution)
     deadline_breaches.check_finish_time(state, execution, changes)
@@ -278,11 +283,12 @@ def end(
     execution.reason = reason
     _enter_state(state, execution, target, changes, {"reason": reason} if reason else {})
     outcome = {"error_code": error_code, "error": error, "step": step}
-    error_facts = {name: text for name, text in outcome.items() if text}
+    displayed = {**outcome, "error": display_error} if display_error else outcome
+    error_facts = {name: text for name, text in displayed.items() if text}
     changes.add_event(
         state, execution, "ended", {"state": target.value, "reason": reason, **error_facts}
     )
-    view = {**core_views.execution_view(state, execution), **outcome}
+    view = {**execution_record.execution_view(state, execution), **displayed}
     changes.history.append(
         HistoryRow(
             execution=execution.id,
@@ -314,7 +320,9 @@ def _remove_finished(
     failover_hold.unpin(state, execution)
     for signal in execution.signals.values():
         slot = document_refs.signal_slot(signal.id)
-        document_refs.delete_payload(state, changes, execution.id, slot=slot, mark=signal.payload)
+        document_refs.delete_payload(
+            state, changes, execution.id, slot=slot, summary=signal.payload
+        )
     for intent in execution.intents.values():
         if intent.request_digest:
             document_refs.release(state, changes, (intent.request_digest,))

@@ -8,8 +8,7 @@ in the store while it is the baseline or an execution is comparing against it.
 
 from typing import Final
 
-from molecule.cluster.handlers import table_commands
-from molecule.cluster.rules import document_refs, fencing
+from molecule.cluster.rules import cached_results, document_refs, fencing
 from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import (
@@ -33,9 +32,9 @@ def compare_set(state: ClusterState, command: wire.CompareSet, changes: Changes)
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_compare(execution, command.token):
         return fencing.reject_stale(
-            state, command.execution, command.token, changes, word="compare"
+            state, command.execution, command.token, changes, command_name="compare"
         )
-    early_outcome = table_commands.check_repeat(
+    early_outcome = cached_results.check_repeat(
         state, execution, command.effect_key, command.sequence
     )
     if early_outcome is not None:
@@ -57,7 +56,7 @@ def compare_set(state: ClusterState, command: wire.CompareSet, changes: Changes)
         _release(state, former, changes)
     compared[command.step] = SetComparison(submitted, before)
     baseline_ref = f"{before.digest} {before.size_bytes}" if before is not None else ""
-    return table_commands.cache_result(
+    return cached_results.cache_result(
         execution, command.effect_key, CachedResult(COMPARED, baseline_ref), changes
     )
 

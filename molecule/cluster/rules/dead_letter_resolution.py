@@ -168,7 +168,9 @@ def _purge_oldest(state: ClusterState, changes: Changes) -> None:
     changes.dirty.mark("header", "")
     state.letters_purged_index = max(state.letters_purged_index, record.settled_index)
     document_refs.release(state, changes, record.digests)
-    document_refs.delete_payload(state, changes, payload_owner(letter), slot=EDIT, mark=record.edit)
+    document_refs.delete_payload(
+        state, changes, payload_owner(letter), slot=EDIT, summary=record.edit
+    )
     index, _, number = letter.partition(".")
     changes.purged_dead_letters.append((int(index), int(number)))
 

@@ -45,25 +45,25 @@ def replace_payload(
     *,
     slot: str,
     payload: wire.Payload,
-    of: PayloadSummary,
+    previous: PayloadSummary,
 ) -> PayloadSummary:
     """Store a payload in place of `previous`, keeping shared documents referenced throughout."""
     if state.rules_version < _RULES:
-        release(state, changes, of.digests)
+        release(state, changes, previous.digests)
         return store_payload(state, changes, owner, slot=slot, payload=payload)
     summary = store_payload(state, changes, owner, slot=slot, payload=payload)
-    release(state, changes, of.digests)
+    release(state, changes, previous.digests)
     return summary
 
 
 def delete_payload(
-    state: ClusterState, changes: Changes, owner: str, *, slot: str, mark: PayloadSummary
+    state: ClusterState, changes: Changes, owner: str, *, slot: str, summary: PayloadSummary
 ) -> None:
     """Delete a payload row and release its references."""
-    if not mark.size_bytes and not mark.digests:
+    if not summary.size_bytes and not summary.digests:
         return
     changes.payloads.append(PayloadRow(owner, slot, None))
-    release(state, changes, mark.digests)
+    release(state, changes, summary.digests)
 
 
 def count_references(

@@ -26,7 +26,7 @@ class LossEvidence:
     """The evidence on which a node incarnation was declared lost."""
 
     reason: str
-    told: str = ""
+    detail: str = ""
     silent_for_ms: int = 0
 
 
@@ -40,7 +40,7 @@ def open_report(
         node=node.id,
         incarnation=node.incarnation,
         reason=evidence.reason,
-        evidence=evidence.told,
+        evidence=evidence.detail,
         silent_for_ms=max(evidence.silent_for_ms, 0),
         index=state.index,
         at_ms=state.time_ms,

@@ -1,6 +1,7 @@
-"""Map commands, fields and components to the rules version that introduced them.
+"""Map fields and components to the rules version that introduced them.
 
-Nodes of two software versions run side by side until an operator finalizes the upgrade.
+Nodes of two software versions run side by side until an operator finalizes the upgrade. The rules
+version of a command is in its row of `commands.COMMANDS`.
 
 Invariant: both versions replay the log to the same state. A command of a newer rules version
 therefore never enters the log, because older software would stop at it. A newer field of an
@@ -20,34 +21,6 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 FIRST_RELEASE: Final = 5
 """The rules version of 0.1.0, which every released version supports."""
-
-COMMANDS: Final[dict[str, int]] = {
-    "finalize_upgrade": 6,
-    "record_alerts": 6,
-    "acknowledge_alert": 6,
-    "silence_alerts": 6,
-    "end_silence": 6,
-    "test_alert": 6,
-    "begin_generation": 6,
-    "release_process": 6,
-    "record_backup": 6,
-    "record_archived": 6,
-    "pause_trigger": 6,
-    "order_trigger": 6,
-    "pause_queue": 6,
-    "purge_queue": 6,
-    "begin_bulk": 6,
-    "work_bulk": 6,
-    "stop_bulk": 6,
-    "set_maintenance": 6,
-    "end_maintenance": 6,
-    "set_log_level": 6,
-    "note_watchdog": 6,
-    "tell_notices": 6,
-    "record_notices": 6,
-    "send_notice": 6,
-}
-"""Rules version by command kind. Kinds that are not listed existed in the first release."""
 
 FIELDS: Final[dict[str, int]] = {
     "Listener.rate_each": 6,
@@ -115,11 +88,6 @@ def old_nodes(state: ClusterState, *, rules: int) -> tuple[str, ...]:
             if (node.voter or node.is_up) and is_too_old(node.software, rules=rules)
         )
     )
-
-
-def required_rules(command: wire.Command) -> int:
-    """Return the rules version that must be active before this command may enter the log."""
-    return COMMANDS.get(command.WhichOneof("kind") or "", 0)
 
 
 def rules_to_claim(state: ClusterState) -> int:

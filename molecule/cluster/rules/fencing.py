@@ -101,7 +101,7 @@ def may_act(state: ClusterState, token: int) -> bool:
 
 
 def reject_stale(
-    state: ClusterState, execution_id: str, token: int, changes: Changes, *, word: str
+    state: ClusterState, execution_id: str, token: int, changes: Changes, *, command_name: str
 ) -> Outcome:
     """Reject a stale command, count it and record it in the execution's timeline.
 
@@ -113,7 +113,7 @@ def reject_stale(
         state.totals["late_words"] += 1
         failover_tracking.record_stale_command(state, execution.id, token, changes)
         changes.touch(execution)
-        facts = {"word": word, "said_token": token, "reason": "stale_token"}
+        facts = {"word": command_name, "said_token": token, "reason": "stale_token"}
         changes.add_event(state, execution, "refused", facts)
         return Rejected("stale_token", {"current": execution.token, "state": execution.state.value})
     ended = state.ended.get(ExecutionId(execution_id))
@@ -124,7 +124,7 @@ def reject_stale(
     if ended.late_words < state.bounds.late_words_told_max:
         changes.dirty.mark("ended", ended.id)
         state.ended[ended.id] = ended._replace(late_words=ended.late_words + 1)
-        facts = {"word": word, "said_token": token, "reason": "stale_token"}
+        facts = {"word": command_name, "said_token": token, "reason": "stale_token"}
         changes.add_event_to_ended(state, ended, "refused", facts)
     return Rejected("stale_token", {"current": ended.token, "state": ended.state.value})
 

@@ -10,8 +10,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Final
 
-from molecule.cluster.handlers import table_commands
-from molecule.cluster.rules import fencing, notification_codec, step_records
+from molecule.cluster.rules import cached_results, fencing, notification_codec, step_records
 from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import AwaitedSignal, CachedResult, Execution
@@ -83,8 +82,10 @@ def send_notice(state: ClusterState, command: wire.SendNotice, changes: Changes)
     """Store a notification from a step, unless the same effect has already sent it."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_use_tables(execution, command.token):
-        return fencing.reject_stale(state, command.execution, command.token, changes, word="notice")
-    early_outcome = table_commands.check_repeat(
+        return fencing.reject_stale(
+            state, command.execution, command.token, changes, command_name="notice"
+        )
+    early_outcome = cached_results.check_repeat(
         state, execution, command.effect_key, command.sequence
     )
     if early_outcome is not None:
@@ -99,7 +100,7 @@ def send_notice(state: ClusterState, command: wire.SendNotice, changes: Changes)
     notice = _decode_truncated(state, message)
     labels = {**notice.labels, "process": execution.process, "execution": execution.id}
     enqueue(state, replace(notice, labels=labels), changes, route=message.route)
-    return table_commands.cache_result(execution, command.effect_key, CachedResult(KEPT), changes)
+    return cached_results.cache_result(execution, command.effect_key, CachedResult(KEPT), changes)
 
 
 def notify_approvers(
@@ -109,7 +110,8 @@ def notify_approvers(
     if execution.state is not ExecutionState.WAITING:
         return
     for awaited, route in routes.items():
-        id_, step = approval_ids.make_approval_id(execution.id, awaited.correlation), awaited.name
+        id_ = approval_ids.make_approval_id(execution.id, awaited.correlation)
+        step = approval_ids.step_for_signal(awaited.name)
         if not route or id_ in state.controls.notices:
             continue
         notice = Notification(
@@ -118,7 +120,7 @@ def notify_approvers(
             name="ApprovalWaiting",
             severity="ticket",
             state="firing",
-            title=f"{execution.process} waits for a decision at {approval_ids.step_for_signal(step)}",
+            title=f"{execution.process} waits for a decision at {step}",
             text=f"molecule approval show {id_}\nmolecule approval decide {id_} --choice CHOICE",
             labels={"process": execution.process, "execution": execution.id, "approval": id_},
             environment=execution.environment,
@@ -128,6 +130,7 @@ def notify_approvers(
         enqueue(state, notice, changes, route=route)
 
 
+# Titles are replicated state. To change what recipients read, edit `views/display_text.py`.
 _BREACH_PHRASES: Final = {
     deadline.LATE: "is late",
     deadline.DOCUMENTS: "gave an odd number of documents",

@@ -227,9 +227,9 @@ def rebuild_indexes(state: ClusterState) -> None:
     bulks = sorted(controls.bulks.values(), key=lambda bulk: bulk.serial)
     controls.bulks = {bulk.id: bulk for bulk in bulks}
     for bulk in bulks:
-        bulk.numbers = dict(zip(bulk.items, count(), strict=False))
+        bulk.item_indexes = dict(zip(bulk.items, count(), strict=False))
         done = (number for number, outcome in enumerate(bulk.outcomes) if not outcome)
-        bulk.place = next(done, len(bulk.items))
+        bulk.next_index = next(done, len(bulk.items))
 
 
 ENCODERS: Final[Mapping[str, Callable[[ClusterState, str], bytes | None]]] = {

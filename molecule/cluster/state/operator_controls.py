@@ -75,9 +75,9 @@ class BulkAction:
     """Position in the order in which bulk actions were started."""
     ended_at_ms: int = 0
     stopped_by: str = ""
-    place: int = 0
+    next_index: int = 0
     """Index of the first item without an outcome."""
-    numbers: dict[str, int] = field(default_factory=dict)
+    item_indexes: dict[str, int] = field(default_factory=dict)
     """Item -> its index in `items`; rebuilt when a snapshot is loaded."""
 
     @property

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
+from molecule.cluster.commands import kinds_newer_than
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.config import NodeConfig
@@ -89,10 +90,12 @@ class UpgradeActions:
             "can_finalize": state.rules_version < RULES_VERSION and not waiting,
             "waits_for": list(waiting),
             "switches_on": sorted(
-                name
-                for table in (feature_gates.COMMANDS, feature_gates.FIELDS)
-                for name, rules in table.items()
-                if rules > state.rules_version and name != "finalize_upgrade"
+                (kinds_newer_than(state.rules_version) - {"finalize_upgrade"})
+                | {
+                    name
+                    for name, rules in feature_gates.FIELDS.items()
+                    if rules > state.rules_version
+                }
             ),
             "nodes": [
                 {

@@ -13,7 +13,7 @@ from typing import Any, Protocol
 
 import structlog
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.commands import required_rules
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
 from molecule.model.errors import MoleculeError
@@ -105,7 +105,7 @@ class GrayFailureMonitor:
         self._metrics.alarms.labels("gray_failure").inc()
         note = c.NoteWatchdog(node=node, text=description, reason=evidence)
         note_command = c.Command(version=1, note_watchdog=note)
-        if self._state().rules_version >= feature_gates.required_rules(note_command):
+        if self._state().rules_version >= required_rules(note_command):
             commands.insert(0, note_command)
         if commands:
             await self._propose(commands)

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 import orjson
 
+from molecule.cluster.lifecycle import execution_record
 from molecule.cluster.rules import retention
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import (
@@ -272,7 +273,7 @@ class QueryDispatcher:
         state = self._state()
         execution = state.executions.get(ExecutionId(name))
         if execution is not None:
-            return core_views.execution_view(state, execution)
+            return execution_record.execution_view(state, execution)
         ended = await self._store.history_one(name)
         if ended is None:
             raise self._not_found_error(name)

@@ -9,9 +9,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from molecule.cluster.lifecycle import execution_record
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.views import core_views
 from molecule.model.errors import InvalidInput
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import IdempotencyKey
@@ -156,7 +156,7 @@ class Scan:
         if not search.includes_active:
             return [], search.cursor
         page = [
-            core_views.execution_view(self._state, execution)
+            execution_record.execution_view(self._state, execution)
             for execution in results[: search.limit]
         ]
         if len(results) > search.limit:

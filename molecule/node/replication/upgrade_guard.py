@@ -8,6 +8,7 @@ check but rejects unknown commands, so the forwarder sends such groups on their 
 from collections.abc import Sequence
 from typing import Final
 
+from molecule.cluster.commands import required_rules
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.model.errors import InvalidInput, MoleculeError, NeedsFinalize
@@ -22,7 +23,7 @@ def check_commands(state: ClusterState, commands: Sequence[c.Command]) -> None:
     if state.rules_version >= RULES_VERSION or not state.epoch:
         return
     for command in commands:
-        needed = feature_gates.required_rules(command)
+        needed = required_rules(command)
         if needed <= state.rules_version:
             continue
         kind = command.WhichOneof("kind") or ""
@@ -55,7 +56,7 @@ def needs_finalize_error(kind: str, old: Sequence[str]) -> NeedsFinalize:
 def newest_command_kind(commands: Sequence[c.Command]) -> str:
     """Return the kind of the first command that the previous release does not know, or ''."""
     for command in commands:
-        if feature_gates.required_rules(command) >= RULES_VERSION:
+        if required_rules(command) >= RULES_VERSION:
             return command.WhichOneof("kind") or ""
     return ""
 

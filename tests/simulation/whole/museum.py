@@ -6,6 +6,7 @@ and never a check of the guard itself.
 """
 
 import contextlib
+import dataclasses
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
@@ -87,7 +88,8 @@ def _put(*places: tuple[object, str, Any]) -> Off:
 
 def _carry_out(kind: str, value: Any) -> Off:
     """Something else for this kind of command."""
-    return lambda: patch.dict(cast("dict[str, Any]", commands.APPLY), {kind: value})
+    row = dataclasses.replace(commands.COMMANDS[kind], handler=value)
+    return lambda: patch.dict(cast("dict[str, Any]", commands.COMMANDS), {kind: row})
 
 
 def _ignore(*_: object, **__: object) -> None:

@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
+from molecule.cluster.lifecycle import execution_record
 from molecule.cluster.state.cluster_state import Node
-from molecule.cluster.views import core_views
 from molecule.config import Limits, Timing
 from molecule.model.naming.ids import ExecutionId, NodeId
 from molecule.scheduler import execution_explanation
@@ -168,7 +168,7 @@ def test_why_tells_what_is_waited_for() -> None:
         cluster.lose_lease()
     state = cluster.replica.state
     waiting = next(name for name, one in state.executions.items() if one.state == "PENDING")
-    view = core_views.execution_view(state, state.executions[ExecutionId(waiting)])
+    view = execution_record.execution_view(state, state.executions[ExecutionId(waiting)])
     told = execution_explanation.explain(
         view, [], state, blockers={}, leader="n1", slow_start=cluster.slow_start
     )

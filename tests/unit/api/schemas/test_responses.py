@@ -6,9 +6,9 @@ import pytest
 from pydantic import BaseModel
 
 from molecule.api.schemas import responses
+from molecule.cluster.lifecycle import execution_record
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Group, Node, Version
 from molecule.cluster.state.execution import Execution, Intent, PayloadSummary, Progress
-from molecule.cluster.views import core_views
 from molecule.config import NodeConfig, TlsFiles
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import (
@@ -131,7 +131,8 @@ def _undocumented(told: BaseModel) -> list[str]:
 def test_execution_is_told_as_its_view_gives_it() -> None:
     state = _state()
     _told(
-        core_views.execution_view(state, state.executions[ExecutionId("e1")]), responses.Execution
+        execution_record.execution_view(state, state.executions[ExecutionId("e1")]),
+        responses.Execution,
     )
 
 

@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from molecule.cluster.lifecycle import execution_record
 from molecule.cluster.state.changes import EntryResult
 from molecule.cluster.state.outcome import Applied
 from molecule.cluster.views import core_views, volatile_views
@@ -49,7 +50,7 @@ def test_a_record_is_a_row_of_history_and_the_state_stays_as_it_was() -> None:
 def test_a_recorded_one_has_every_field_that_a_kept_one_has() -> None:
     replica = Replica()
     replica.submit("e1")
-    kept = core_views.execution_view(replica.state, replica.execution("e1"))
+    kept = execution_record.execution_view(replica.state, replica.execution("e1"))
     (row,) = say(replica, record()).changes.history
     assert set(kept) - set(row.view) == {"blocked_by_key"}
 

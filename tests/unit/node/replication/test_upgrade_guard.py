@@ -1,9 +1,11 @@
 """What came with a new version is refused at the door, and stops no old node."""
 
 import asyncio
+from dataclasses import replace
 
 import pytest
 
+from molecule.cluster.commands import COMMANDS
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.model.errors import InvalidInput, LimitExceeded, NeedsFinalize
@@ -19,8 +21,8 @@ SUBMIT = c.Command(version=1, submit_execution=c.SubmitExecution())
 @pytest.fixture
 def replica(monkeypatch: pytest.MonkeyPatch) -> Replica:
     """An old cluster to which `drain_node` is news."""
-    monkeypatch.setattr(
-        feature_gates, "COMMANDS", {**feature_gates.COMMANDS, "drain_node": RULES_VERSION}
+    monkeypatch.setitem(
+        COMMANDS, "drain_node", replace(COMMANDS["drain_node"], since=RULES_VERSION)
     )
     replica = Replica(nodes=0, rules=feature_gates.FIRST_RELEASE)
     replica.register("n1", software=feature_gates.software_string("0.2.0"), voter=True)

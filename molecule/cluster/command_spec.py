@@ -1,0 +1,60 @@
+"""The types of one row in the command table, `commands.COMMANDS`."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from enum import Flag, auto
+from typing import Any, TypeVar
+
+from google.protobuf.message import Message
+
+from molecule.cluster.handlers.change_text import Description
+from molecule.cluster.state.changes import Changes
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.outcome import Outcome
+
+_M = TypeVar("_M", bound=Message)
+
+
+class Sender(Flag):
+    """Who may send a command. The leader rejects a peer that matches none of a row's flags."""
+
+    LEADER = auto()
+    """The leader proposes the command in its own process. No peer matches this flag."""
+    MEMBER = auto()
+    """A current voter, acting for an API caller or on its own. Worker nodes never match."""
+    SUBJECT = auto()
+    """The node that the command names in its `node` field."""
+    ANY_NODE = auto()
+    """Every node, including worker nodes, which run user code."""
+
+
+@dataclass(frozen=True, slots=True)
+class CommandSpec:
+    """The definition of one replicated command. Create it with `define`, which checks the types."""
+
+    message: type[Message]
+    handler: Callable[[ClusterState, Any, Changes], Outcome]
+    senders: Sender | Callable[[Any], Sender]
+    since: int
+    history: Callable[[ClusterState, Any], Description | None] | None
+
+    def allowed_senders(self, message: Message) -> Sender:
+        """Return who may send this particular message."""
+        return self.senders if isinstance(self.senders, Sender) else self.senders(message)
+
+
+def define(
+    message: type[_M],
+    handler: Callable[[ClusterState, _M, Changes], Outcome],
+    senders: Sender | Callable[[_M], Sender],
+    *,
+    since: int = 0,
+    history: Callable[[ClusterState, _M], Description | None] | None = None,
+) -> CommandSpec:
+    """Return a table row; mypy checks that each function takes the type `message`.
+
+    `senders` is an allow list, or a function that derives one from the message. `since` is the
+    rules version that introduced the command, or 0 if every release has it. `history` describes
+    the command for `cluster changes`; without it the command gets no entry.
+    """
+    return CommandSpec(message, handler, senders, since, history)
