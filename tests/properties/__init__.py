@@ -1,1 +1,1 @@
-"""Properties that hold for every input; `model.py` is the obvious twin of the replicated state."""
+"""Property tests; `model.py` is a simple reference model of the replicated state."""

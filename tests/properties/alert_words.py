@@ -1,4 +1,4 @@
-"""Alerts as logs say them: begun and over in any order, by leaders of any age."""
+"""Generate alert commands in any order, from current and former leaders."""
 
 from typing import Any
 
@@ -7,7 +7,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 
 def record(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any]:
-    """A leader, perhaps an old one, says what it sees."""
+    """Record alerts as a leader that may be stale."""
     began = wire.RecordAlerts.Began(id=f"a{a % 4}", name="NoLeader", labels={"x": f"{b % 2}"})
     known = state.alerts.fired.get(f"a{c % 4}")
     told = wire.RecordAlerts.Told(
@@ -20,7 +20,7 @@ def record(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any
 
 
 def handle(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]:
-    """A person does something about one."""
+    """Act on an alert as an operator."""
     match a % 4:
         case 0:
             return {"acknowledge_alert": wire.AcknowledgeAlert(id=f"a{b % 4}")}

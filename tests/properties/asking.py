@@ -1,4 +1,4 @@
-"""What people decide and executions start, as logs say it; the slow model knows nothing of it."""
+"""Generate approval and dispatch commands, which the reference model does not cover."""
 
 from typing import Any
 
@@ -11,11 +11,11 @@ from tests.properties.beginning import ENVIRONMENT, PROCESSES
 
 
 def decide(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]:
-    """A person decides what an execution waits for, or something that it does not."""
+    """Decide an approval that the execution may or may not be waiting for."""
     waiting = [one for one in state.executions.values() if one.state is ExecutionState.WAITING]
     execution = waiting[a % len(waiting)] if waiting else None
     asked = execution.progress.awaited if execution and execution.progress else ()
-    # No question has the name of the end of a part.
+    # An approval never has the name of a part's completion signal.
     awaited = [one for one in asked if not child_executions.is_completion_signal(one.name)]
     name, correlation = awaited[b % len(awaited)] if awaited and b % 5 else ("x", "")
     signal = wire.SignalExecution(

@@ -1,4 +1,4 @@
-"""How every log begins: a leader, an environment, a version of each process."""
+"""The first commands of every generated log."""
 
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.wire.v1 import commands_pb2 as wire

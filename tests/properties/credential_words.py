@@ -1,4 +1,4 @@
-"""How logs change credentials: mostly with the next version, else with one that is over."""
+"""Generate credential commands, mostly with the next version and sometimes a stale one."""
 
 from typing import Any, Final
 

@@ -1,4 +1,4 @@
-"""Choices that become commands about emptying nodes, letting them in and forgetting them."""
+"""Generate drain and membership commands."""
 
 from typing import Any
 

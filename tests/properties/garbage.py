@@ -1,4 +1,4 @@
-"""Commands filled with anything their fields can hold, mixed with words that mean something."""
+"""Generate commands with arbitrary field values, mixed with meaningful ones."""
 
 import random
 from typing import Any

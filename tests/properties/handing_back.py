@@ -1,4 +1,4 @@
-"""An execution whose owners also end before their time, as those of a node that drains."""
+"""An execution whose owners may hand it back early, as on a draining node."""
 
 from dataclasses import replace
 from typing import Any
@@ -9,14 +9,14 @@ from tests.fakes.executions import Crashed, Execution
 
 
 class HandedBack(Execution):
-    """Behind the events with these numbers its owner hands it back, with a word or in haste."""
+    """The owner hands the execution back after the given events, gracefully or abruptly."""
 
     def __init__(self, *given: Any, leaves: set[int], **more: Any) -> None:
         super().__init__(*given, **more)
         self._leaves, self._handled = leaves, 0
 
     def attempt(self) -> Finish:
-        """One owner. Raises `Crashed` when another one is to go on."""
+        """Run one attempt; raise `Crashed` if another owner must continue."""
         self.attempts += 1
         interpreter = Interpreter(self.process, self.facts(), self.limits)
         waiting: list[Instruction] = []
@@ -44,7 +44,7 @@ class HandedBack(Execution):
             under_way.remove(item)
             if is_hasty:
                 if self._rng.random() < 0.5:
-                    self._event(item)  # it happened, and nobody hears of it here
+                    self._event(item)  # the event happened, but this owner never sees it
                 continue
             if isinstance(item, Commit) and item not in waiting:
                 item = replace(item, intents=())
@@ -64,6 +64,6 @@ class HandedBack(Execution):
         return isinstance(item, PerformRequest) and self.kept.intents.get(item.effect_key) == ""
 
     def _confirm(self, item: Commit | Finish) -> None:
-        # What was never announced, because its owner was leaving, is known to nobody.
+        # An intent that the departing owner never recorded is unknown to the cluster.
         known = tuple(one for one in item.confirmations if one.effect_key in self.kept.intents)
         super()._confirm(replace(item, confirmations=known))

@@ -1,4 +1,4 @@
-"""Writes to tables and claims of keys: how logs say them, and the slow model of both."""
+"""Generate table and key claim commands, and model their effects."""
 
 from typing import Any
 
@@ -13,7 +13,7 @@ from tests.properties.stragglers import Stragglers
 
 CONDITIONS = ("", "absent", "present", "equals")
 EFFECTS = ("a", "b", "c")
-"""Those of `logs`, whose confirmations are for these answers, too."""
+"""The effect keys of `logs`, so that its confirmations also apply to these results."""
 WINDOW_MS = 8_000
 
 
@@ -57,7 +57,7 @@ def claim(state: ClusterState, name: str, token: int, numbers: tuple[int, int]) 
 
 
 def told(state: ClusterState) -> tuple[dict[str, tuple[str, str]], set[tuple[str, str, int]]]:
-    """Rows and claims that count, as the machine has them."""
+    """Return the state machine's rows and active claims."""
     table = state.key_tables.get(TableName(ENVIRONMENT, "stock"))
     rows = table.rows.items() if table is not None else ()
     names = {key_claims.claim_id(ENVIRONMENT, "s", key): key for key in "kl"}
@@ -70,7 +70,7 @@ def told(state: ClusterState) -> tuple[dict[str, tuple[str, str]], set[tuple[str
 
 
 def holder(state: ClusterState, name: str, number: int) -> dict[str, Any]:
-    """What a word of this execution carries besides."""
+    """Return the fields that identify the owner in a command."""
     execution = state.executions.get(ExecutionId(name))
     return {
         "execution": name,
@@ -90,7 +90,7 @@ class KeyWords(Stragglers):
         """Key, effect, execution, and until when it counts; 0: it has not ended."""
 
     def claims(self) -> set[tuple[str, str, int]]:
-        """Those that count: key, execution, until when."""
+        """Return the active claims as (key, execution, expiry)."""
         return {
             (key, name, until)
             for key, _, name, until in self.claimed
@@ -104,7 +104,7 @@ class KeyWords(Stragglers):
     def use_table(self, said: wire.UseTable) -> bool:
         run = self._speaks(said)
         if run is None or said.change.action == "burn":
-            # What was answered before is answered again, whatever the copy says.
+            # A repeated command gets the cached result, whatever its contents.
             return run is not None and said.effect_key in run.answers
         if said.change.action == "get":
             return True
@@ -158,7 +158,7 @@ class KeyWords(Stragglers):
         return True
 
     def _set(self, run: Run, state: str) -> None:
-        """Claims of executions that have ended count for a while, or are gone."""
+        """Keep or drop the claims of finished executions."""
         super()._set(run, state)
         settled = []
         for key, effect, name, until in self.claimed:

@@ -1,4 +1,4 @@
-"""How logs speak of dead letters: of letters that hold a key, of any others, and of none at all."""
+"""Generate commands for dead letters that hold a key, other ones and unknown ones."""
 
 from collections.abc import Callable
 from typing import Any
@@ -12,7 +12,7 @@ Writer = Callable[[ClusterState, int, int, int, int], dict[str, Any]]
 
 
 def ref(state: ClusterState, a: int, b: int, c: int) -> wire.LetterRef:
-    """A letter that a key may be held for. Of open ones the state knows nothing, so any may be."""
+    """Pick a dead letter. The state does not track open ones, so any reference may be valid."""
     held = sorted(state.key_holds.items())
     key, hold = held[a % len(held)] if held else (None, None)
     return wire.LetterRef(
@@ -26,7 +26,7 @@ def ref(state: ClusterState, a: int, b: int, c: int) -> wire.LetterRef:
 
 
 def writers(submit: Writer) -> tuple[Writer, Writer]:
-    """Discarding a letter, and submitting an execution instead of it, mostly with its key."""
+    """Return generators that discard or redrive a dead letter, mostly with its key."""
 
     def discard(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]:
         return {"discard_letter": wire.DiscardLetter(letter=ref(state, a, b, c))}

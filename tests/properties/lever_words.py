@@ -1,4 +1,4 @@
-"""Levers and actions for many, as logs say them; `cluster/invariants/override_checks.py` tells what holds."""
+"""Generate override and bulk commands; `invariants/override_checks.py` checks the state."""
 
 from typing import Any
 
@@ -12,7 +12,7 @@ _TRIGGERED = "files"
 
 
 def begin(state: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str, Any]:
-    """Something is to be done to some executions, of which some have ended."""
+    """Start a bulk action on some executions, of which some have finished."""
     live = sorted(state.executions)[a % 4 :][: 1 + b]
     action = ("cancel", "release", "fail")[a % 3]
     said = wire.BeginBulk(bulk=f"b{state.index}", action=action, items=["e0", *live])
@@ -20,7 +20,7 @@ def begin(state: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str, An
 
 
 def work(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]:
-    """A leader, perhaps an old one, does the next items, perhaps once more."""
+    """Process the next items as a leader that may be stale, possibly repeating some."""
     running = bulk_commands.running(state)
     one = running[a % len(running)] if running else None
     items = (
@@ -41,13 +41,13 @@ def work(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]
 
 
 def stop(state: ClusterState, a: int, _b: int, _c: int, _d: int) -> dict[str, Any]:
-    """A person has enough of it."""
+    """Stop a bulk action."""
     known = list(state.controls.bulks)
     return {"stop_bulk": wire.StopBulk(bulk=known[a % len(known)] if known else "none")}
 
 
 def trigger(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]:
-    """A trigger is paused for a while, fires or goes back."""
+    """Pause, fire or rewind a trigger."""
     if a % 3:
         paused = not state.controls.triggers
         said = wire.PauseTrigger(environment=ENVIRONMENT, process=_TRIGGERED, paused=paused)
@@ -69,7 +69,7 @@ def queue(state: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str, An
 
 
 def maintain(state: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str, Any]:
-    """The cluster rests, never for long, or nothing would ever run."""
+    """Enter maintenance mode briefly, so that executions still get to run."""
     known = state.controls.maintenance
     if known is None:
         mode = ("accept", "refuse", "")[a % 3]
@@ -81,7 +81,7 @@ def maintain(state: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str,
 
 
 def steer(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]:
-    """A process is frozen or stopped, and what runs of it is cancelled at times; or it goes on."""
+    """Freeze, stop or resume a process, sometimes cancelling its executions."""
     process = PROCESSES[a % len(PROCESSES)]
     known = state.deployments.get((ENVIRONMENT, ProcessName(process)))
     said = wire.PauseProcess(environment=ENVIRONMENT, process=process)
@@ -97,7 +97,7 @@ def steer(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any
 
 
 def restore(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]:
-    """The cluster begins again from a backup, rarely; then its processes are let go."""
+    """Restore from a backup (rarely), or release a held process."""
     held = [name for name, one in state.deployments.items() if one.held is not None]
     if not held:
         number = state.time_ms if a == b else state.generation.number
@@ -112,7 +112,7 @@ def restore(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, A
 
 
 def notice(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]:
-    """The leader has something to tell, or says what came of it."""
+    """Enqueue a notification or record its delivery."""
     epoch, kept = state.epoch - (c % 8 == 7), sorted(state.controls.notices)
     if a % 2 or not kept:
         severity, ended = ("page", "ticket", "info")[b % 3], c % 3 == 0

@@ -1,4 +1,4 @@
-"""Purges among the commands of `logs.py`: by class or process and age, right or just stale."""
+"""Generate purge commands by class, process and age, some of them stale."""
 
 from typing import Any
 

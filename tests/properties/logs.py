@@ -33,14 +33,14 @@ def entry(at_ms: int, *commands: wire.Command) -> bytes:
 
 
 def command(state: ClusterState, choice: Choice) -> wire.Command:
-    """The command of a choice; tokens, epochs and incarnations are right or just wrong."""
+    """Return the command for a choice; tokens, epochs and incarnations may be slightly wrong."""
     kind, *numbers = choice
     write = _WRITERS[kind % len(_WRITERS)]
     return wire.Command(version=1, **write(state, *numbers))
 
 
 def seeded(seed: int, length: int, *, rules: int = RULES_VERSION) -> list[bytes]:
-    """A log that depends on the seed alone, and holds no command of newer rules than these."""
+    """Return a deterministic log without commands newer than the rules version `rules`."""
     chance = random.Random(seed)
     machine = StateMachine()
     at_ms, log = START_MS, [entry(START_MS, *setting_up(rules))]

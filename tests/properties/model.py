@@ -1,7 +1,7 @@
-"""The state told a second time, slowly and obviously: one list of all ever accepted, no index.
+"""A slow, simple reference model of the state: one list of all executions and no indexes.
 
-Written from the contract, not from `molecule/cluster`: whatever can be counted is counted anew each
-time. It knows the commands that `logs.py` writes, and says for each whether it takes effect.
+The model follows the contract and not `molecule/cluster`, and recounts everything each time. It
+decides for each command from `logs.py` whether it takes effect.
 """
 
 from typing import Any
@@ -31,7 +31,7 @@ class Model(KeyWords):
         self.incarnation = 0
         self.members: dict[str, Member] = {}
         self.losses: list[tuple[str, int]] = []
-        """Lost lives: which, and how many executions they had."""
+        """Each lost incarnation, with the number of executions it owned."""
 
     def apply(self, at_ms: int, command: wire.Command) -> bool:
         self.time = max(self.time, at_ms)
@@ -361,7 +361,7 @@ class Model(KeyWords):
         self._set(run, "PENDING")
         return True
 
-    # -- what lets parked ones go
+    # -- releasing parked executions
 
     def release_parked(self, said: wire.ReleaseParked) -> bool:
         run = self.find(said.execution)

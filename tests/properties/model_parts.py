@@ -1,4 +1,4 @@
-"""What the slow model remembers: effects, signals, executions, nodes."""
+"""The records of the reference model: effects, signals, executions and nodes."""
 
 from dataclasses import dataclass, field
 
@@ -17,9 +17,9 @@ FAILOVER = {
 LIMIT = {**dict.fromkeys(FAILOVER, 1), "restarts": 2}
 OVERLAP = {"skips": "skip", "replaces": "replace"}
 PASSES = "passes"
-"""What is parked of it lets others of its key go on."""
+"""The process whose parked executions let others of their key run."""
 KEEPS = "keeps"
-"""Its dead letters hold their key."""
+"""The process whose dead letters hold their key."""
 TIMEOUT = {"resumes": 30_000, "holds": 20_000}
 EXPIRES = {"resumes": 15_000}
 
@@ -92,11 +92,11 @@ class Run:
 
 @dataclass
 class Late:
-    """What ended while somebody was at work for it."""
+    """A finished execution whose worker may still be running."""
 
     run: Run
     node: str
-    """Empty: only the time is waited for."""
+    """Empty if only a timeout is awaited."""
     until: int
 
 
@@ -109,5 +109,5 @@ class Member:
     slots: int
     up: bool = True
     drains: str | None = None
-    """None: takes work. Else the life that is about to end, or empty until it is undrained."""
+    """None unless draining; then the incarnation that is stopping, or empty until undrained."""
     ended_lives: list[str] = field(default_factory=list)

@@ -1,11 +1,11 @@
-"""The part of the slow model that orders: keys, overlap, pauses."""
+"""The reference model of concurrency keys, overlap policies and pauses."""
 
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties.model_parts import KEEPS, LIMIT, PARKED, PASSES, Late, Run
 
 
 class Order:
-    """What the model knows of who may start; it is a base of `Model`."""
+    """Decides which executions may start; a base class of `Model`."""
 
     def __init__(self) -> None:
         self.runs: list[Run] = []
@@ -20,7 +20,7 @@ class Order:
             return False
         if not run.lock:
             return True
-        # Only processes whose limit is one have keys that are held: nobody else is ready then.
+        # Only processes with a limit of one have held keys, so no other execution is ready.
         if (run.process, run.lock) in self.held:
             return False
         places = LIMIT[run.process] - self.places_taken(run.process, run.lock)

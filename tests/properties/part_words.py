@@ -1,4 +1,4 @@
-"""Parts that executions begin, and wait for, as logs say it."""
+"""Generate commands that start and await child executions."""
 
 from typing import Any
 

@@ -1,6 +1,6 @@
-"""Items that executions put and take, and triggers submit, as logs say it.
+"""Generate queue, collection and baseline commands.
 
-The slow model knows nothing of them: what holds is told by `cluster/invariants/queue_checks.py`.
+The reference model does not cover them; `invariants/queue_checks.py` checks the state.
 """
 
 from typing import Any
@@ -41,7 +41,7 @@ def take(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any]:
 
 
 def submit(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any]:
-    """A trigger submits an item, or one that somebody else had."""
+    """Submit an item as a trigger, possibly one that is already taken."""
     token, item = _trigger(state, d), _item(state, b, c)
     name = f"item{item.serial}" if a % 4 else f"other{state.index}"
     said = wire.SubmitExecution(
@@ -82,7 +82,7 @@ def collect(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, An
 
 
 def end_collection(state: ClusterState, _a: int, b: int, c: int, _d: int) -> dict[str, Any]:
-    """A leader finds that the time of a list is over, or thinks so."""
+    """End a collection as a leader, possibly before its timeout."""
     ends = state.collection_ends
     until_ms, name = ends[b % len(ends)] if ends else (0, QueueName(ENVIRONMENT, "x"))
     said = wire.EndCollection(
@@ -95,7 +95,7 @@ def end_collection(state: ClusterState, _a: int, b: int, c: int, _d: int) -> dic
 
 
 def compare(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any]:
-    """An execution that runs brings a whole set."""
+    """Compare a set with the baseline."""
     said = wire.CompareSet(
         step="st"[c % 2],
         set=wire.DocumentRef(digest=f"d{c % 4}", size_bytes=10),
@@ -114,7 +114,7 @@ def _holder(execution: Execution | None, effect: int, offset: int) -> dict[str, 
         "execution": execution.id if execution else "x",
         "token": (execution.token if execution else 0) - (offset % 8 == 7),
         "sequence": (execution.sequence if execution else 0) - (offset % 9 == 8),
-        # Those of `logs`, whose confirmations are for these answers, too.
+        # Use the effect keys of `logs`, so that its confirmations also apply to these results.
         "effect_key": "abcdef"[effect % 6],
     }
 

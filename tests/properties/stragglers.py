@@ -1,4 +1,4 @@
-"""The part of the slow model about what has ended and keeps its key, and how logs speak of it."""
+"""Model stragglers (finished executions that still hold their key) and generate commands."""
 
 from typing import Any
 
@@ -9,7 +9,7 @@ from tests.properties.waits import Waits
 
 
 class Stragglers(Waits):
-    """What the model knows of them; it is a base of `Model`."""
+    """The reference model of stragglers; a base class of `Model`."""
 
     def _set(self, run: Run, state: str) -> None:
         lets_pass = run.process == PASSES and run.state in PARKED
@@ -21,7 +21,7 @@ class Stragglers(Waits):
         super()._set(run, state)
 
     def last_word(self, said: wire.EndAttempt) -> bool:
-        """Of a holder whose execution others ended."""
+        """Apply a command from the owner of an execution that was ended from outside."""
         one = self.late.get(said.execution)
         if one is None or not one.node or one.run.token != said.token:
             return False
@@ -34,7 +34,7 @@ class Stragglers(Waits):
         return said.state == "PENDING"
 
     def lost(self, one: Late) -> None:
-        """Its holder is gone; what it sent may not be."""
+        """The owner has stopped, but its requests may still be in flight."""
         one.node = ""
         if one.until <= self.time:
             del self.late[one.run.name]
@@ -56,14 +56,14 @@ def _one_of(state: ClusterState, number: int) -> tuple[str, int]:
 
 
 def last_word(state: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str, Any]:
-    """A holder hears that its execution has ended, and says what it has to say."""
+    """Send the owner's final acknowledgement for a finished execution."""
     name, token = _one_of(state, a)
     how = ("PENDING", "PENDING", "COMPLETED", "WAITING")[b % 4]
     return {"end_attempt": wire.EndAttempt(execution=name, token=token - (b > 10), state=how)}
 
 
 def release_key(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]:
-    """The leader says that the time of one is over, perhaps too early."""
+    """Release a straggler's key as the leader, possibly too early."""
     name, token = _one_of(state, a)
     epoch = state.epoch - (c % 8 == 7)
     said = wire.ReleaseKey(epoch=epoch, execution=name, token=token - (b > 10))

@@ -1,4 +1,4 @@
-"""Laws of breakers under any schedule: order, few trials, nobody calls in vain, nobody is lost."""
+"""Circuit breakers under any schedule: order, few probes, no wasted call, no lost waiter."""
 
 from hypothesis import given, settings
 from hypothesis import strategies as st

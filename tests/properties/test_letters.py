@@ -1,4 +1,4 @@
-"""One key, many letters: whatever is settled in whatever order, an old change comes first."""
+"""Dead letters of one key keep their order, in whatever order they are resolved."""
 
 import random
 from typing import Any

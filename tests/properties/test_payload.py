@@ -1,4 +1,4 @@
-"""Whatever a document holds, its bytes are those of its marked form, and give it back."""
+"""Any document encodes to the bytes of its tagged form and decodes to itself."""
 
 import orjson
 from hypothesis import given

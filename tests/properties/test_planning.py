@@ -1,4 +1,4 @@
-"""What the planner wants is what apply accepts, and it leaves nothing lying that could run."""
+"""The state machine accepts every plan, and the planner leaves no runnable work behind."""
 
 import random
 

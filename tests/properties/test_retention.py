@@ -1,4 +1,4 @@
-"""For every log: a purge takes what ended before its horizon, and nothing that is referred to."""
+"""For every log, a purge removes only unreferenced data from before its cutoff."""
 
 from collections import Counter
 

@@ -59,7 +59,7 @@ def trees(draw: st.DrawFn, depth: int = 2, *, again: bool = True) -> list[Step]:
 
 @st.composite
 def block(draw: st.DrawFn, kind: str, depth: int, *, again: bool) -> Step:
-    """A step with paths. No `repeat` is inside of another: `$execution.round` tells of one only."""
+    """Generate a block. `repeat` is never nested, because `$execution.round` covers only one."""
     inner = trees(depth=depth, again=again and kind != "repeat")
     match kind:
         case "decision":
@@ -97,13 +97,13 @@ def block(draw: st.DrawFn, kind: str, depth: int, *, again: bool) -> Step:
 
 @dataclass
 class Numbering:
-    """Gives steps their ids; a called process is put apart under a name of its own."""
+    """Assigns step ids, and extracts each called process under its own name."""
 
     count: int = 0
     called: dict[str, list[Step]] = field(default_factory=dict)
 
     def steps(self, steps: list[Step], above: str, *, back: bool = True) -> list[Step]:
-        """The same with ids. `back`: a `return` may stand here."""
+        """Return the steps with ids; `back` allows a `return` step here."""
         return [self._step(step, above, back=back) for step in steps]
 
     def _step(self, step: Step, above: str, *, back: bool) -> Step:

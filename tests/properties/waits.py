@@ -1,4 +1,4 @@
-"""The part of the slow model that waits: times, signals, deadlines."""
+"""The reference model of timers, signals and deadlines."""
 
 from typing import Any
 
@@ -8,7 +8,7 @@ from tests.properties.order import Order
 
 
 class Waits(Order):
-    """What the model knows of time; it is a base of `Model`."""
+    """Models waiting; a base class of `Model`."""
 
     def __init__(self, hold_ms: int) -> None:
         super().__init__()
@@ -87,7 +87,7 @@ class Waits(Order):
 
 
 def ways(a: int, b: int) -> dict[str, Any]:
-    """How an attempt that ends as WAITING waits."""
+    """Return the wait conditions of an attempt that ends as WAITING."""
     if a % 2:
         return {"wait_ms": 1_000 * (a % 4)}
     return {

@@ -1,1 +1,1 @@
-"""Stories of a virtual cluster; start with `node_cut_off.txt`, then `runner.py`."""
+"""Scenarios on a simulated cluster; start with `node_partitioned.txt`, then `runner.py`."""

@@ -1,4 +1,4 @@
-"""The verbs of the scenario language that ask for reasons: why, and what a loss came to."""
+"""Scenario verbs that print explanations and failover reports."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Verbs of the scenario language about people who decide, and executions that start others."""
+"""Scenario verbs for approvals, child executions and dispatches."""
 
 from typing import Any
 
@@ -13,7 +13,7 @@ class Deciding(Waiting):
     """The part of `Runner` with these verbs."""
 
     def do_decide(self, command: Command) -> None:
-        """decide e1 approve by=ann: a person decides what its step `ok` asks."""
+        """decide e1 approve by=ann: decide the approval of the step `ok`."""
         execution, choice = command.keywords
         by = command.options.get("by", "ann")
         signal = wire.SignalExecution(
@@ -28,7 +28,7 @@ class Deciding(Waiting):
         self._propose(decide_approval=wire.DecideApproval(signal=signal, choice=choice))
 
     def _say_ask(self, name: str, token: int, command: Command) -> dict[str, Any]:
-        """say n1 ask e1 token=1 within=1h: its step `ok` waits for a person."""
+        """say n1 ask e1 token=1 within=1h: wait for an approval at the step `ok`."""
         end = wire.EndAttempt(
             execution=name,
             token=token,
@@ -40,7 +40,7 @@ class Deciding(Waiting):
         return {"end_attempt": end}
 
     def _say_part(self, name: str, token: int, command: Command) -> dict[str, Any]:
-        """say n1 part e1 token=1 effect=f1: it begins a part."""
+        """say n1 part e1 token=1 effect=f1: start a child execution."""
         said = wire.BeginPart(
             execution=name,
             token=token,
@@ -52,7 +52,7 @@ class Deciding(Waiting):
         return {"begin_part": said}
 
     def _say_dispatch(self, name: str, token: int, command: Command) -> dict[str, Any]:
-        """say n1 dispatch e1 token=1 effect=f1 as=e2 wait=yes: it starts another one."""
+        """say n1 dispatch e1 token=1 effect=f1 as=e2 wait=yes: dispatch another execution."""
         effect, started = command.options["effect"], command.options["as"]
         submission = wire.SubmitExecution(
             execution=started,

@@ -1,4 +1,4 @@
-"""Verbs of the scenario language about connections: calls that fail, gates, permits."""
+"""Scenario verbs for circuit breakers, rate limits and concurrency limits."""
 
 from typing import Any
 
@@ -33,7 +33,7 @@ class GateVerbs(Parked):
     """A part of `Runner`."""
 
     def _say_gate(self, name: str, token: int, command: Command) -> dict[str, Any]:
-        """say n1 gate e1 token=1 of=crm reason=breaker: it comes to a closed gate."""
+        """say n1 gate e1 token=1 of=crm reason=breaker: wait at a connection gate."""
         end = wire.EndAttempt(
             execution=name,
             token=token,
@@ -45,7 +45,7 @@ class GateVerbs(Parked):
         return {"end_attempt": end}
 
     def _say_request(self, name: str, token: int, command: Command) -> dict[str, Any]:
-        """say n1 request e1 token=1 of=crm: one is about to leave, for 30 s at most."""
+        """say n1 request e1 token=1 of=crm: take a concurrency slot for up to 30 s."""
         taken = wire.TakePlace(
             environment=ENVIRONMENT,
             connection=command.options["of"],
@@ -57,7 +57,7 @@ class GateVerbs(Parked):
         return {"take_place": taken}
 
     def _say_answered_by(self, name: str, token: int, command: Command) -> dict[str, Any]:
-        """say n1 answered_by e1 token=1 of=crm: it is over."""
+        """say n1 answered_by e1 token=1 of=crm: release the concurrency slot."""
         given = wire.GivePlace(
             environment=ENVIRONMENT,
             connection=command.options["of"],
@@ -68,7 +68,7 @@ class GateVerbs(Parked):
         return {"give_place": given}
 
     def do_calls(self, command: Command) -> None:
-        """calls crm failures=3 well=e1,e2 wrong=e3: what became of calls."""
+        """calls crm failures=3 well=e1,e2 wrong=e3: record call results."""
         well, wrong = (command.options.get(name, "") for name in ("well", "wrong"))
         failed = [name for name in wrong.split(",") if name]
         said = wire.RecordCalls(
@@ -82,7 +82,7 @@ class GateVerbs(Parked):
         self._show(command.keywords[0])
 
     def do_permits(self, command: Command) -> None:
-        """permits crm 5 for=e1,e2: how many of five are given, to those let through first."""
+        """permits crm 5 for=e1,e2: request five permits, admitted executions first."""
         name, count = command.keywords
         through = command.options.get("for", "")
         said = wire.TakePermits(
@@ -96,7 +96,7 @@ class GateVerbs(Parked):
         self.world.output.append(f"{outcome.value} permits")
 
     def do_gate(self, command: Command) -> None:
-        """gate crm: how it stands."""
+        """gate crm: print the state of the gate."""
         self._show(command.keywords[0])
 
     def _show(self, name: str) -> None:

@@ -20,7 +20,7 @@ class KeyVerbs(Deciding):
         return {"use_table": self._use(name, token, command, "get")}
 
     def _say_claim(self, name: str, token: int, command: Command) -> dict[str, Any]:
-        """say n1 claim e1 token=1 effect=f1 key=a window=1h: work on it once."""
+        """say n1 claim e1 token=1 effect=f1 key=a window=1h: claim a key."""
         said = wire.ClaimKey(
             execution=name,
             token=token,
@@ -33,7 +33,7 @@ class KeyVerbs(Deciding):
         return {"claim_key": said}
 
     def _say_answered(self, name: str, token: int, command: Command) -> dict[str, Any]:
-        """say n1 answered e1 token=1 effect=f1: it has the answer, and a checkpoint follows."""
+        """say n1 answered e1 token=1 effect=f1: confirm the result, then checkpoint."""
         told = [wire.Confirmation(effect_key=command.options["effect"], how="sent")]
         said = wire.ConfirmEffects(execution=name, token=token, confirmations=told)
         return {"confirm_effects": said}

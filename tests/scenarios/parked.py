@@ -19,7 +19,7 @@ class Parked:
         self.world = World()
 
     def _answer(self, outcome: Outcome, lines_before: int) -> None:
-        """Tell an outcome unless a change of state told it already."""
+        """Print an outcome, unless a state transition already showed it."""
         if not isinstance(outcome, Applied) or len(self.world.output) == lines_before:
             self.world.output.append(answer(outcome))
 
@@ -52,13 +52,13 @@ class Parked:
         )
 
     def _token(self, name: str) -> int:
-        """Under which the node had it; others may have ended it since."""
+        """Return the token under which the node owned the execution, which may have ended."""
         state = self.world.state
         known = state.executions.get(ExecutionId(name)) or state.ended[ExecutionId(name)]
         return int(known.token)
 
     def _is_alone(self, name: str) -> bool:
-        """What a node is told: give it a worker of its own."""
+        """Return whether the node must give the execution a dedicated worker."""
         execution = self.world.state.executions.get(ExecutionId(name))
         if execution is None:
             return False
@@ -75,7 +75,7 @@ class Parked:
         self._propose(fail_parked=wire.FailParked(execution=command.keywords[0], actor=_ANN))
 
     def do_end_hold(self, command: Command) -> None:
-        """end_hold e1 token=1: a leader's word that may come too late."""
+        """end_hold e1 token=1: a leader command that may be stale."""
         self._propose(
             end_hold=wire.EndHold(
                 epoch=self.world.state.epoch,

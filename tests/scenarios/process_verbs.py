@@ -35,7 +35,7 @@ class ProcessVerbs(Parked):
         )
 
     def do_pause(self, command: Command) -> None:
-        """pause orders: nothing of it starts."""
+        """pause orders: start no more executions."""
         self._pause(command.keywords[0], paused=True)
 
     def do_resume(self, command: Command) -> None:
@@ -52,20 +52,20 @@ class ProcessVerbs(Parked):
         self._propose(pause_process=said)
 
     def do_settle_key(self, command: Command) -> None:
-        """settle_key orders plane: the dead letters that hold the key are settled."""
+        """settle_key orders plane: release a key that dead letters hold."""
         process, key = command.keywords
         self._propose(
             settle_key=wire.SettleKey(environment=ENVIRONMENT, process=process, concurrency_key=key)
         )
 
     def do_discard(self, command: Command) -> None:
-        """discard e1/0 by=plane: nothing comes of the first dead letter of e1 any more."""
+        """discard e1/0 by=plane: discard the first dead letter of e1."""
         actor = wire.Actor(kind="user", name="ann")
         letter = self._letter(command.keywords[0], command)
         self._propose(discard_letter=wire.DiscardLetter(letter=letter, actor=actor))
 
     def redrive(self, command: Command) -> wire.Redrive | None:
-        """What a submission is accepted instead of: letter=e1/0."""
+        """Return the dead letter that a submission redrives: letter=e1/0."""
         name = command.options.get("letter")
         return wire.Redrive(letter=self._letter(name, command)) if name else None
 

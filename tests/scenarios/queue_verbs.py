@@ -53,7 +53,7 @@ class QueueVerbs(KeyVerbs):
         return {"collect_document": said}
 
     def _say_compare(self, name: str, token: int, command: Command) -> dict[str, Any]:
-        """say n1 compare e1 token=1 effect=f1 set=s1: a whole set, put into the store before."""
+        """say n1 compare e1 token=1 effect=f1 set=s1: compare a stored set with the baseline."""
         said = wire.CompareSet(
             execution=name,
             token=token,

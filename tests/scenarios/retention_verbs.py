@@ -1,4 +1,4 @@
-"""Verbs of scenarios about purging: what is let go, and which documents are still referred to."""
+"""Scenario verbs for purges and document reference counts."""
 
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.scenarios.parked import Parked
@@ -10,7 +10,7 @@ class RetentionVerbs(Parked):
     """A part of the runner."""
 
     def do_purge(self, command: Command) -> None:
-        """purge completed_documents older=7d slice=10 epoch=1: what ended earlier is let go."""
+        """purge completed_documents older=7d slice=10 epoch=1: purge by age."""
         state = self.world.state
         before_ms = START_MS + self.world.now_ms - command.duration_ms("older", "0s")
         word = wire.PurgeEnded(
@@ -23,7 +23,7 @@ class RetentionVerbs(Parked):
         self._propose(purge_ended=word)
 
     def do_documents(self, _command: Command) -> None:
-        """documents: those that are referred to, and how often."""
+        """documents: print the reference count of each document."""
         known = sorted(self.world.state.documents.items())
         counted = [f"{digest}={use.count}" for digest, use in known]
         self.world.output.append(f"documents {' '.join(counted) or 'none'}")

@@ -18,7 +18,7 @@ from tests.scenarios.world import ENVIRONMENT, told
 
 
 def run(text: str) -> str:
-    """The scenario with the output that it has now in the place of the expected one."""
+    """Run a scenario and return its text with the actual output in place of the expected."""
     runner = Runner()
     blocks = parse(text)
     return render(blocks, [runner.block(block.commands) for block in blocks])
@@ -28,7 +28,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
     """Carries out the commands of one scenario on a world of its own."""
 
     def block(self, commands: tuple[Command, ...]) -> list[str]:
-        """What a block of commands brings about, line by line."""
+        """Run a block of commands and return its output lines."""
         self.world.output = []
         for command in commands:
             getattr(self, f"do_{command.verb}")(command)
@@ -68,20 +68,20 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         self.world.lead(command.keywords[0])
 
     def do_hold(self, _command: Command) -> None:
-        """hold: how long work of a silent holder is waited for."""
+        """hold: print how long the executions of a silent owner are left in place."""
         self.world.output.append(f"hold {self.world.state.lease_hold_ms}")
 
     def do_cut(self, command: Command) -> None:
-        """cut n2: nothing reaches it or comes from it."""
+        """cut n2: partition the node."""
         for name in command.keywords:
-            self.world.agents[name].is_truncated = True
+            self.world.agents[name].is_cut = True
             if name == self.world.leader:
                 self.world.leader = ""
 
     def do_heal(self, command: Command) -> None:
         """heal n2: it is reachable again."""
         for name in command.keywords:
-            self.world.agents[name].is_truncated = False
+            self.world.agents[name].is_cut = False
         self.world.beat()
 
     def do_advance(self, command: Command) -> None:
@@ -89,7 +89,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         self.world.advance(milliseconds(command.keywords[0]))
 
     def do_dead(self, command: Command) -> None:
-        """dead n2: its supervisor reports that the life ended."""
+        """dead n2: its supervisor reports that the node died."""
         agent = self.world.agents[command.keywords[0]]
         agent.is_dead = True
         agent.holds.clear()
@@ -100,7 +100,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         )
 
     def do_restart(self, command: Command) -> None:
-        """restart n2: a new life registers; nobody reported the end of the old one."""
+        """restart n2: register a new incarnation without a death report for the old one."""
         agent = self.world.agents[command.keywords[0]]
         agent.life += 1
         agent.holds.clear()
@@ -108,7 +108,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         self.world.register(agent.name, slots=node.slots, labels=node.labels, zone=node.zone)
 
     def do_drain(self, command: Command) -> None:
-        """drain n2 timeout=30s, or stopping=yes when only this life is to end."""
+        """drain n2 timeout=30s, or stopping=yes to drain only this incarnation."""
         agent = self.world.agents[command.keywords[0]]
         self._propose(
             drain_node=wire.DrainNode(
@@ -175,7 +175,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         )
 
     def do_assign(self, command: Command) -> None:
-        """assign e1 n2 epoch=1: a leader's word that may be stale."""
+        """assign e1 n2 epoch=1: a leader command that may be stale."""
         name, node = command.keywords
         self._propose(
             assign_execution=wire.AssignExecution(
@@ -187,7 +187,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         )
 
     def do_expire(self, command: Command) -> None:
-        """expire n2 epoch=1: a verdict that may be stale."""
+        """expire n2 epoch=1: a lease expiry that may be stale."""
         node = command.keywords[0]
         self._propose(
             expire_node=wire.ExpireNode(
@@ -198,7 +198,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         )
 
     def do_release(self, command: Command) -> None:
-        """release e1 wait=1: a leader's word that may come too late."""
+        """release e1 wait=1: a leader command that may be stale."""
         self._propose(
             release_execution=wire.ReleaseExecution(
                 epoch=self.world.state.epoch,
@@ -207,12 +207,12 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
             )
         )
 
-    # -- what a holder says
+    # -- worker commands
 
     def do_say(self, command: Command) -> None:
-        """say n2 complete e1 token=1: a word of a holder, good or late."""
+        """say n2 complete e1 token=1: a command from the current or a former owner."""
         node, verb, name = command.keywords
-        if self.world.agents[node].is_truncated or not self.world.leader:
+        if self.world.agents[node].is_cut or not self.world.leader:
             self.world.output.append(f"{node} is cut off")
             return
         token = command.number("token", 0)
@@ -302,7 +302,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
             )
         )
 
-    # -- looking
+    # -- inspection
 
     def do_show(self, command: Command) -> None:
         """show e1 state node attempts: fields of the view of an execution."""
@@ -311,7 +311,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         self.world.output.append(" ".join([name, *(f"{field}={view[field]}" for field in fields)]))
 
     def do_effects(self, command: Command) -> None:
-        """effects e1: what the holder is told of effects that were begun."""
+        """effects e1: print the started effects that the owner receives."""
         execution = self.world.state.executions[ExecutionId(command.keywords[0])]
         for intent in execution.intents.values():
             self.world.output.append(
@@ -331,7 +331,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
                 self.world.output.append(" ".join([row.kind, f"token={row.token}", *facts]))
 
     def do_look(self, command: Command) -> None:
-        """look g token=1: how far a group is, as a trigger under this token is told."""
+        """look g token=1: print the group's progress as a trigger with this token sees it."""
         token = command.number("token", 0)
         if token and not fencing.may_act(self.world.state, token):
             self.world.output.append("refused stale_token")

@@ -1,4 +1,4 @@
-"""The text of a scenario: blocks of commands, the line `----`, and what they must bring about."""
+"""Parse and render scenarios: blocks of commands, the line `----`, and the expected output."""
 
 from dataclasses import dataclass
 

@@ -1,4 +1,4 @@
-"""What a submission of a scenario brings: its key and its input."""
+"""Build the idempotency key and input of a scenario's submission."""
 
 from molecule.model.naming.idempotency_keys import make_key
 from molecule.wire.v1 import commands_pb2 as wire

@@ -1,6 +1,6 @@
-"""Each file of this folder is a story; its output must be what is written in it.
+"""Each text file in this folder is a scenario, and must produce the output written in it.
 
-`MOLECULE_RECORD=1 pytest tests/scenarios` writes the outputs of now into the files: read the diff.
+`MOLECULE_RECORD=1 pytest tests/scenarios` rewrites the expected output; review the diff.
 """
 
 import os
@@ -19,18 +19,18 @@ TOKEN_CHECKS = {
     "may_use_tables": "tables_and_claims",
     "may_dispatch": "dispatched_once",
     "may_begin_parts": "parts_on_other_nodes",
-    "may_compare": "compared_until_completed",
+    "may_compare": "baseline_changes_on_completion",
     "may_collect": "collected_once",
     "may_use_queues": "queued_once",
     "may_confirm": "late_intent_and_confirmation",
-    "may_take_place": "at_once",
+    "may_take_place": "concurrency_limit",
     "may_end": "handed_back",
-    "may_write": "node_cut_off",
+    "may_write": "node_partitioned",
     "may_charge": "worker_death_and_quarantine",
     "may_fire": "trigger_moves",
     "may_act": "trigger_moves",
 }
-"""Each check of a token, and a story that ends otherwise without it."""
+"""For each fencing token check, a scenario whose output changes without it."""
 
 
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.stem)
@@ -46,12 +46,12 @@ def test_scenarios_are_at_least_twelve() -> None:
     assert len(FILES) >= 12
 
 
-@pytest.mark.parametrize(("check", "story"), TOKEN_CHECKS.items())
+@pytest.mark.parametrize(("check", "scenario"), TOKEN_CHECKS.items())
 def test_token_check_cannot_be_taken_away_unnoticed(
-    check: str, story: str, monkeypatch: pytest.MonkeyPatch
+    check: str, scenario: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    # Another output, not an exception: a story that merely breaks tells nobody what went wrong.
-    text = (Path(__file__).parent / f"{story}.txt").read_text()
+    # Require different output and not an exception, which would not show what went wrong.
+    text = (Path(__file__).parent / f"{scenario}.txt").read_text()
     monkeypatch.setattr(fencing, check, lambda *_: True)
     assert run(text) != text
 

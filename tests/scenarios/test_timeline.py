@@ -1,4 +1,4 @@
-"""Every kind of line of a timeline is played, and told on its page as it is."""
+"""The scenarios produce every kind of timeline event, with the documented fields."""
 
 import re
 from collections import defaultdict

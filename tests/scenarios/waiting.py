@@ -1,4 +1,4 @@
-"""Verbs of the scenario language about executions that wait, and what they are told."""
+"""Scenario verbs for waits and signals."""
 
 from typing import Any
 
@@ -11,7 +11,7 @@ class Waiting(Parked):
     """The part of `Runner` with these verbs."""
 
     def do_signal(self, command: Command) -> None:
-        """signal e1 approved key=s1 body=yes for=order-7: somebody tells it something."""
+        """signal e1 approved key=s1 body=yes for=order-7: send a signal."""
         execution, name = command.keywords
         self._propose(
             signal_execution=wire.SignalExecution(
@@ -26,7 +26,7 @@ class Waiting(Parked):
         )
 
     def _say_await(self, name: str, token: int, command: Command) -> dict[str, Any]:
-        """say n1 await e1 token=1 names=a,b within=1h: it has nothing else to do."""
+        """say n1 await e1 token=1 names=a,b within=1h: wait for signals."""
         awaited = [wire.Awaited(name=one) for one in command.options["names"].split(",")]
         within_ms = command.duration_ms("within", "0s")
         end = wire.EndAttempt(
@@ -40,7 +40,7 @@ class Waiting(Parked):
         return {"end_attempt": end}
 
     def _say_take(self, name: str, token: int, command: Command) -> dict[str, Any]:
-        """say n1 take e1 token=2 key=s1: a checkpoint that holds what a signal brought."""
+        """say n1 take e1 token=2 key=s1: record a checkpoint that consumes a signal."""
         return {
             "record_checkpoint": wire.RecordCheckpoint(
                 execution=name,

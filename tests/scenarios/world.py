@@ -29,7 +29,7 @@ ENVIRONMENT = "test"
 
 @dataclass
 class Agent:
-    """What a node believes: its life, its lease, what it holds."""
+    """A node's own view of its incarnation, lease and executions."""
 
     name: str
     life: int = 1
@@ -41,7 +41,7 @@ class Agent:
 
 
 class World:
-    """The cluster of one scenario; each change of an execution is told as a line of `output`."""
+    """The cluster of one scenario. Each state transition adds a line to `output`."""
 
     def __init__(self, *, limits: Limits | None = None) -> None:
         self.timing = Timing()
@@ -63,11 +63,11 @@ class World:
         return self.machine.state
 
     def propose(self, **kind: Any) -> Outcome:
-        """Commit one command and tell what it changed."""
+        """Commit one command and print its changes."""
         return self.commit([wire.Command(version=1, **kind)])[0]
 
     def commit(self, commands: Iterable[wire.Command]) -> tuple[Outcome, ...]:
-        """Commit one entry and tell what it changed."""
+        """Commit one entry and print its changes."""
         entry = wire.Entry(at_ms=START_MS + self.now_ms, commands=commands)
         index = self.machine.index + 1
         result = self.machine.apply_entry(index, 1, entry.SerializeToString(deterministic=True))
@@ -76,15 +76,15 @@ class World:
         return result.outcomes
 
     def write(self, name: str, token: int) -> None:
-        """A document put for an execution, judged as every voter judges it."""
+        """Check a document write against the fencing token, as every voter does."""
         execution = self.state.executions[ExecutionId(name)]
         said = "written" if fencing.may_write(execution, token) else "refused stale_token"
         self.output.append(f"document of {name} token={token} {said} current={execution.token}")
 
     def check(self) -> None:
-        """Every invariant holds, and nobody believes to hold what another one holds too."""
+        """Check the invariants, and that no two agents believe they own the same execution."""
         if self._checked_index != self.machine.index:
-            # A state that no entry changed since is as good as it was.
+            # Skip the slow checks if no entry was applied since the last time.
             self._checked_index = self.machine.index
             self._check_state()
         owners: dict[str, str] = {}
@@ -103,7 +103,7 @@ class World:
     # -- time
 
     def lead(self, name: str) -> None:
-        """Make a node leader: a new epoch, and grace for everybody."""
+        """Make a node the leader, which starts a new epoch and a grace period for every node."""
         self.leader = name
         self.liveness = Liveness()
         outcome = self.propose(
@@ -118,7 +118,7 @@ class World:
         self.beat()
 
     def register(self, name: str, **options: Any) -> None:
-        """A life of the node begins."""
+        """Register a new incarnation of the node."""
         agent = self.agents.setdefault(name, Agent(name))
         outcome = self.propose(
             register_node=wire.RegisterNode(node=name, life=str(agent.life), voter=True, **options)
@@ -136,9 +136,9 @@ class World:
             self.settle()
 
     def beat(self) -> None:
-        """One heartbeat of each agent; who hears none for a lease drops what it holds."""
+        """Send each agent's heartbeat. An agent whose lease expired drops its executions."""
         for agent in self.agents.values():
-            reached = self.leader and not agent.is_truncated and not agent.is_dead
+            reached = self.leader and not agent.is_cut and not agent.is_dead
             if reached:
                 agent.lease_until_ms = self.now_ms + self.timing.lease_ms
                 self.liveness.hear(
@@ -177,13 +177,13 @@ class World:
 
     def _deliver(self) -> None:
         for agent in self.agents.values():
-            if agent.is_truncated or agent.is_dead or not self.leader:
+            if agent.is_cut or agent.is_dead or not self.leader:
                 continue
             node = self.state.nodes[agent.name]
             held = node.held if node.incarnation == agent.incarnation else {}
             agent.holds = {name: self.state.executions[name].token for name in held}
 
-    # -- telling
+    # -- output
 
     def _tell(self, changes: Changes) -> None:
         self.timeline.extend(changes.timeline)
@@ -217,7 +217,7 @@ class World:
         return " ".join([execution, move, *told(shown)])
 
     def view(self, name: str) -> dict[str, Any]:
-        """An execution as surfaces show it, live or from history."""
+        """Return the API view of a live or finished execution."""
         live = self.state.executions.get(ExecutionId(name))
         return (
             execution_record.execution_view(self.state, live)
@@ -227,18 +227,18 @@ class World:
 
 
 def told(facts: Any) -> list[str]:
-    """Facts as `name=value`, without what is empty."""
+    """Format the non-empty facts as `name=value`."""
     return [f"{name}={value}" for name, value in facts.items() if value not in ("", [], {})]
 
 
 def numbered(outcome: Outcome) -> int:
-    """The number that an applied command minted."""
+    """Return the number that an applied command issued."""
     assert isinstance(outcome, Applied), outcome
     return outcome.value
 
 
 def answer(outcome: Outcome) -> str:
-    """An outcome as one line."""
+    """Format an outcome as one line."""
     head = f"rejected {outcome.reason}" if isinstance(outcome, Rejected) else "applied"
     facts = dict(outcome.facts)
     if "not_before_ms" in facts:

@@ -1,4 +1,4 @@
-"""A replica with nodes and a process, and the commands that tests say to it, with defaults."""
+"""A state machine with nodes and a process, and builders for the commands that tests apply."""
 
 from typing import Any
 
@@ -23,7 +23,7 @@ class Replica:
         self.machine = self.sign()
         self.at_ms = NOW_MS
         self.stored: dict[str, bytes] = {}
-        """What a document store would have, by digest."""
+        """The contents of a document store, by digest."""
         numbers = {"lease_ms": 2_500, "lease_margin_ms": 250, **bounds}
         claim = wire.ClaimLeadership(node="n1", bounds=wire.Bounds(**numbers), rules_version=rules)
         self.say(claim_leadership=claim)
@@ -33,7 +33,7 @@ class Replica:
         self.deploy("orders")
 
     def sign(self) -> StateMachine:
-        """An empty one."""
+        """Return an empty state machine; a subclass may return an instrumented one."""
         return StateMachine()
 
     @property
@@ -83,7 +83,7 @@ class Replica:
         return self.say(submit_execution=self.submission(name, **fields))
 
     def start(self, name: str, node: str = "n1", **fields: Any) -> int:
-        """Submit and assign; returns the token."""
+        """Submit and assign an execution, and return its fencing token."""
         self.submit(name, **fields)
         outcome = self.assign(name, node)
         assert isinstance(outcome, Applied), outcome
@@ -112,7 +112,7 @@ class Replica:
         )
 
     def change(self, name: str, token: int, effect: str, **change: Any) -> Outcome:
-        """A write to the table `stock`, or a read, as the holder says it."""
+        """Write or read a row of the table `stock` as the execution's owner."""
         fields = {"table": "stock", "key": "a", "action": "put", "value": "1", **change}
         sequence = fields.pop("sequence", self._sequence(name))
         return self.say(
@@ -134,7 +134,7 @@ class Replica:
         )
 
     def put(self, name: str, token: int, effect: str, value: str, **fields: Any) -> Outcome:
-        """An item for the queue `parcels`."""
+        """Put an item into the queue `parcels`."""
         defaults = {"queue": "parcels", "sequence": self._sequence(name)}
         return self.say(
             put_item=wire.PutItem(
@@ -147,7 +147,7 @@ class Replica:
         )
 
     def take(self, name: str, token: int, effect: str, count: int = 1, **fields: Any) -> Outcome:
-        """The next items of the queue `parcels`."""
+        """Take the next items from the queue `parcels`."""
         defaults = {"queue": "parcels", "sequence": self._sequence(name), "tries": 2}
         return self.say(
             take_items=wire.TakeItems(
@@ -160,7 +160,7 @@ class Replica:
         )
 
     def collect(self, name: str, token: int, effect: str, value: str, **fields: Any) -> Outcome:
-        """A document for the list `k` of the step `gather`."""
+        """Add a document to the list `k` of the step `gather`."""
         defaults = {
             "step": "gather",
             "key": "k",
@@ -178,7 +178,7 @@ class Replica:
         )
 
     def compare(self, name: str, token: int, effect: str, digest: str, **fields: Any) -> Outcome:
-        """A whole set for the step `find`."""
+        """Compare a set with the baseline of the step `find`."""
         defaults = {"step": "find", "sequence": self._sequence(name)}
         brought = wire.DocumentRef(digest=digest, size_bytes=7)
         return self.say(
@@ -221,5 +221,5 @@ def stored(digest: str, size_bytes: int = 100, *refers_to: str) -> wire.Payload:
 
 
 def reason(outcome: Outcome) -> str:
-    """Why it was rejected; empty when it was applied."""
+    """Return the rejection reason, or an empty string if the command was applied."""
     return outcome.reason if isinstance(outcome, Rejected) else ""

@@ -1,7 +1,6 @@
-"""What all tests of the state machine check beside their own matter: that changed rows are marked.
+"""Check in every state machine test that each changed row is marked dirty.
 
-A change without its mark is in memory and not on the disk: the voter would differ from the others
-after its next start.
+An unmarked change never reaches the disk, so the voter would diverge after a restart.
 """
 
 from weakref import WeakKeyDictionary

@@ -1,4 +1,4 @@
-"""The door of the state machine: totality, time, rows, hashes."""
+"""The state machine's entry point: error handling, time, rows and hashes."""
 
 import pytest
 
@@ -35,7 +35,7 @@ def test_fault_while_installing_stops_the_node(monkeypatch: pytest.MonkeyPatch) 
         raise KeyError("bug")
 
     monkeypatch.setattr(submission_commands, "submit_execution", broken)
-    with pytest.raises(StopNode, match="half installed"):
+    with pytest.raises(StopNode, match="partially applied"):
         replica.submit("e1")
 
 

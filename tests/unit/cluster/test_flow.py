@@ -1,4 +1,4 @@
-"""Overlap, keys, pauses, limits at the door, and when a placement hint is valid."""
+"""Overlap, concurrency keys, pauses, admission limits and placement hints."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The option `retain`: a process has a horizon of its own, on every replica the same."""
+"""The option `retain` gives a process its own retention cutoff on every replica."""
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants.state_checks import violations

@@ -1,4 +1,4 @@
-"""Bounds, due times and the invariants' own eyes."""
+"""Replicated limits, due times, and the invariant checks themselves."""
 
 from collections import OrderedDict
 from itertools import islice

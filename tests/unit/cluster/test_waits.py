@@ -1,4 +1,4 @@
-"""WAITING ends by a time, a signal or the leader's word; signals are kept until they are taken."""
+"""A wait ends by a timer, a signal or the leader; signals are stored until consumed."""
 
 import pytest
 

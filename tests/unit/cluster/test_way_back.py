@@ -1,4 +1,4 @@
-"""What a deployment remembers of the versions that were active before."""
+"""A deployment remembers its previous versions for rollback."""
 
 from molecule.cluster.handlers import deployment_commands
 from molecule.cluster.snapshot import state_decoder, state_encoder

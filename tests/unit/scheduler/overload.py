@@ -1,7 +1,7 @@
-"""A model of a cluster whose machines have a small part of a processor.
+"""A model of a cluster whose machines each have a fraction of a CPU.
 
-All that is committed costs each node process some time. One that is behind by more than a lease
-loses it, and with it all that it held, and its worker, which takes long to start again.
+Every committed command costs each node some time. A node that falls more than a lease behind loses
+its executions and its worker, which is slow to restart.
 """
 
 from molecule.cluster.state.changes import EntryResult
@@ -19,7 +19,7 @@ START_MS = 700
 
 
 class Overload:
-    """Three nodes, and as much to do as they have slots, all the time."""
+    """Three nodes that always have as many executions as slots."""
 
     def __init__(self, slow_start: SlowStart | None) -> None:
         self.replica = Replica(nodes=3, slots=SLOTS)
@@ -42,7 +42,7 @@ class Overload:
             self.slow_start.note(self.replica.state, result.changes)
 
     def run(self, seconds: int, *, processor: float) -> None:
-        """`processor`: the part of one that each machine has."""
+        """Simulate `seconds`; `processor` is the fraction of a CPU that each machine has."""
         for _ in range(seconds):
             self.replica.at_ms += 1_000
             self.plan()

@@ -1,4 +1,4 @@
-"""The leader's own alerts: the verdicts of the rules for Prometheus, with an invented clock."""
+"""Built-in alerts agree with the Prometheus rules, under a simulated clock."""
 
 from itertools import islice
 

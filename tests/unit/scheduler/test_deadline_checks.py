@@ -1,4 +1,4 @@
-"""What the leader finds over its deadline, by spans and by the clocks of a zone."""
+"""The leader finds breached deadlines, given as durations or as local times."""
 
 from datetime import UTC, datetime
 

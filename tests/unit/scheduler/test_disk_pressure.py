@@ -1,4 +1,4 @@
-"""How full the fullest voter is decides what may enter."""
+"""The fullest voter's disk decides which submissions are admitted."""
 
 import pytest
 

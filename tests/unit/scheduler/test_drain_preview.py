@@ -1,4 +1,4 @@
-"""What a drain would bring about: where work goes, what waits, when it makes no sense."""
+"""The drain preview: where work moves, what waits, and when a drain is pointless."""
 
 from molecule.model.naming.ids import NodeId
 from molecule.scheduler.drain_preview import DrainPlan, plan_drain

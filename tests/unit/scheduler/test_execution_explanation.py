@@ -1,4 +1,4 @@
-"""What `why` says of a timeline that is not whole; the answers themselves are in the scenarios."""
+"""`why` with an incomplete timeline; the scenarios cover the regular explanations."""
 
 from typing import Any
 
@@ -23,7 +23,7 @@ def a_line(kind: str, **facts: Any) -> dict[str, Any]:
         (("accepted", "pending"), ""),
         ((), "was purged"),
         (("assigned", "pending"), "was purged"),
-        (("accepted", "truncated"), "were not kept"),
+        (("accepted", "truncated"), "were not recorded"),
     ],
 )
 def test_where_lines_were_purged_or_not_kept_the_answer_says_so(

@@ -1,4 +1,4 @@
-"""The leader's memory of heartbeats: grace, lives, verdicts."""
+"""The leader's heartbeat tracking: grace periods, incarnations and expiry."""
 
 from molecule.config import Timing
 from molecule.model.naming.ids import Incarnation, NodeId

@@ -1,4 +1,4 @@
-"""Who is told what, when, and in how many messages."""
+"""Notification routing: recipients, timing and batching."""
 
 from typing import Any
 

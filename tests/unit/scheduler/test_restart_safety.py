@@ -1,4 +1,4 @@
-"""May a voter be lost, may a node be restarted: the two questions before touching a machine."""
+"""Whether the cluster tolerates losing a voter or restarting a node."""
 
 from molecule.scheduler import restart_safety
 from molecule.wire.v1 import commands_pb2 as wire
@@ -17,9 +17,9 @@ def test_with_all_up_one_may_be_lost_and_each_may_restart() -> None:
     replica.start("e1", "n2")
     assert restart_safety.failure_tolerance(replica.state, VOTERS)[0] == 1
     assert all(restart_safety.check_restart(replica.state, VOTERS, name).safe for name in VOTERS)
-    assert "it leads" in restart_safety.check_restart(replica.state, VOTERS, "n1").because
+    assert "it is the leader" in restart_safety.check_restart(replica.state, VOTERS, "n1").because
     assert (
-        "1 executions that it holds"
+        "move its 1 executions"
         in restart_safety.check_restart(replica.state, VOTERS, "n2").because
     )
 
@@ -38,7 +38,7 @@ def test_with_one_down_none_may_be_lost_and_the_reason_names_it() -> None:
 def test_a_single_voter_says_what_to_do() -> None:
     replica = Replica(nodes=1)
     assert restart_safety.failure_tolerance(replica.state, ["n1"]) == (
-        *(0, "there is only one voter: with three of them one may be lost"),
+        *(0, "there is only one voter; three voters are needed to tolerate the loss of one"),
     )
     assert not restart_safety.check_restart(replica.state, ["n1"], "n1").safe
 

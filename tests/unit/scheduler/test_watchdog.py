@@ -1,4 +1,4 @@
-"""Who is alive and gets nowhere: judged by what the others do meanwhile, never by time alone."""
+"""The watchdog finds a stalled node by comparison with its peers, never by time alone."""
 
 from collections.abc import Mapping
 
@@ -58,7 +58,7 @@ def test_a_leader_with_slow_syncs_hands_over_to_the_fastest_voter() -> None:
     assert watched.after(10, slow) is None, "it has to last"
     measure = watched.after(2, slow)
     assert measure == TransferLeadership(
-        NodeId("n3"), "its syncs took 250 ms on average for 10 s, those of n3 4.0 ms"
+        NodeId("n3"), "its disk syncs averaged 250 ms for 10 s, compared with 4.0 ms on n3"
     )
 
 
@@ -90,7 +90,7 @@ def test_a_node_where_all_stands_still_while_others_go_on_is_emptied() -> None:
     measure = watched.after(90, busy="n3")
     assert isinstance(measure, DrainStalledNode)
     assert (measure.node, watched.now_ms) == ("n2", 60_000)
-    assert "3 executions stood still there for 60 s" in measure.evidence
+    assert "3 executions on this node made no progress for 60 s" in measure.evidence
 
 
 def test_a_slow_target_moves_nothing() -> None:

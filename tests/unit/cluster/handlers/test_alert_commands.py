@@ -1,4 +1,4 @@
-"""What the state keeps of alerts: what fires, was told, taken on and silenced."""
+"""Replicated alert state: firing, notified, acknowledged and silenced."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""One action for many: each item once, whoever leads, and an outcome for each."""
+"""Bulk actions process each item once across leader changes and record its outcome."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What a person sets at a connection: it holds until a person takes it back."""
+"""A connection override applies until an operator removes it."""
 
 import pytest
 
@@ -184,7 +184,7 @@ def test_why_tells_who_holds_the_calls_back_and_that_few_go_first_afterwards() -
     assert held.index == crm(replica).levers["pause"].index > 0
     steer(replica, "resume")
     let_go, _ = wait_causes.gate_causes(replica.state, "e1")
-    assert "one goes first" in let_go.text
+    assert "resuming with a single call" in let_go.text
 
 
 def test_why_does_not_say_that_the_breaker_of_a_paused_connection_is_open() -> None:
@@ -192,7 +192,7 @@ def test_why_does_not_say_that_the_breaker_of_a_paused_connection_is_open() -> N
     steer(replica, "pause")
     hold(replica, "e1")
     *_, place = wait_causes.gate_causes(replica.state, "e1")
-    assert "whose breaker is closed" in place.text
+    assert "whose circuit breaker is closed" in place.text
 
 
 def test_levers_are_in_the_snapshot() -> None:

@@ -1,4 +1,4 @@
-"""Places at a connection: how many requests are under way, who gets the next, who gives it back."""
+"""Concurrency slots of a connection: taking, queueing and releasing."""
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
@@ -207,5 +207,5 @@ def test_why_tells_how_many_are_under_way() -> None:
     take(replica, "e2")
     hold(replica, "e3")
     (cause,) = wait_causes.gate_causes(replica.state, "e3")
-    assert "2 of 2 requests are under way" in cause.text
+    assert "2 of at most 2 concurrent requests are in flight" in cause.text
     assert (cause.facts["at_once"], cause.facts["under_way"]) == (2, 2)

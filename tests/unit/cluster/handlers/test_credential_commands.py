@@ -1,4 +1,4 @@
-"""Credentials in the replicated state: sealed, each version once, bounded, and restored."""
+"""Replicated credentials: encryption, versions, limits and snapshots."""
 
 from typing import Any
 

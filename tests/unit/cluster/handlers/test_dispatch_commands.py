@@ -1,4 +1,4 @@
-"""Executions that start others: once for each effect, not for ever, and never behind themselves."""
+"""Dispatching executions: once per effect, with a depth limit and no self-deadlock."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""What a person wants to see in the logs of a process: for a while, on every node."""
+"""Temporary, cluster-wide log level overrides for a process."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Key tables and claims: carried out once, answered the same, within their bounds, and restored."""
+"""Key tables and claims: idempotent writes, limits and snapshots."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Time-outs, expiry and dedup windows: counted in cluster time, and never against a doubt."""
+"""Timeouts, expiry and deduplication windows, in cluster time and with effects in doubt."""
 
 from collections.abc import Callable
 from typing import Any

@@ -105,5 +105,5 @@ def test_why_tells_where_it_ran_and_that_nobody_decided() -> None:
     (row,) = say(Replica(), failed).changes.history
     told = volatile_views.explain(row.view, index=7)
     assert {answer["decided"] for answer in told["answers"]} == {False}
-    assert "run at once on n2, try 3" in told["answers"][0]["text"]
+    assert "ran immediately on n2 (attempt 3)" in told["answers"][0]["text"]
     assert told["answers"][1]["text"] == "ended FAILED, crash: lost"

@@ -1,4 +1,4 @@
-"""While something is to be undone, only a holder or a person ends an execution as FAILED."""
+"""While compensation is pending, only the owner or an operator can fail an execution."""
 
 import pytest
 

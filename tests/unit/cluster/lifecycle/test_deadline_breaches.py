@@ -1,4 +1,4 @@
-"""Deadlines that are only watched: each breach is told once, in the entry that makes it one."""
+"""Each deadline breach is reported once, by the log entry that causes it."""
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants.state_checks import violations

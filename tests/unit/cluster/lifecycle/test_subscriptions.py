@@ -1,4 +1,4 @@
-"""Processes that hear of the ends of others: each end once, in a queue, and no circle for ever."""
+"""Completion subscriptions: each event is queued once, and cycles are cut."""
 
 from typing import Any
 

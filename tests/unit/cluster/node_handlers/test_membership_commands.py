@@ -1,4 +1,4 @@
-"""Tokens, admissions and nodes that left: what is refused, what may be said again."""
+"""Join tokens, admissions and removed nodes, including repeated commands."""
 
 import pytest
 

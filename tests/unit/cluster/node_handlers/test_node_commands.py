@@ -1,4 +1,4 @@
-"""Registrations, deaths and verdicts: what is refused and what comes again."""
+"""Node registration, death reports and lease expiry, including repeated commands."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""A new generation: what was active is held, what was said before counts no more."""
+"""A restore holds active executions and rejects commands of the previous generation."""
 
 import pytest
 

@@ -90,7 +90,7 @@ def test_an_old_cluster_keeps_no_row_that_0_1_0_would_stop_at_and_a_finalized_on
 def test_a_state_of_rules_that_are_newer_than_this_software_is_refused() -> None:
     replica = mixed(n1=NEW)
     replica.state.rules_version = RULES_VERSION + 1
-    with pytest.raises(DamagedData, match="install the version that the other nodes run"):
+    with pytest.raises(DamagedData, match="install the same version of Molecule"):
         StateMachine.restore(replica.machine.rows(), index=1, term=1, rolling_hash=b"1")
 
 

@@ -1,4 +1,4 @@
-"""`diff`: which whole set counts, and that it is kept in the document store as long as it does."""
+"""`diff` baselines: which set is current, and how long it stays in the document store."""
 
 import pytest
 

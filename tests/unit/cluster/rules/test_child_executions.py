@@ -1,4 +1,4 @@
-"""Parts of executions: begun once, counted in, and over with their execution at the latest."""
+"""Child executions start once, are counted, and finish no later than their parent."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""The cluster's time may be set forward; a doubt lasts in time that passed."""
+"""Cluster time may jump forward, but an in-doubt wait counts elapsed time."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Breakers: what opens them, who waits, who is let through, and what closes them again."""
+"""Circuit breakers: opening, waiting, probing and closing."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What comes again after a restore: who may have seen it before is asked about its effects."""
+"""Work that is resubmitted after a restore may already have had its effects."""
 
 from dataclasses import replace
 from typing import Any

@@ -1,4 +1,4 @@
-"""Dead letters are settled once: discarded, or by an execution that is accepted instead."""
+"""A dead letter is resolved once, by a discard or a redrive."""
 
 from typing import Any
 

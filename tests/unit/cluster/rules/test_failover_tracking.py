@@ -1,4 +1,4 @@
-"""Post-mortems: bounded, and the leader's loss knows how long nobody led."""
+"""Failover reports: their limits, and the time without a leader."""
 
 from molecule.cluster.rules import failover_tracking
 from molecule.cluster.views import core_views

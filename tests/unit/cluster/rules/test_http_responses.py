@@ -1,4 +1,4 @@
-"""Answers to HTTP callers in the replicated state: the first one counts, whoever says it."""
+"""Replicated HTTP responses: the first one wins, whichever owner sends it."""
 
 from molecule.cluster.rules import http_responses
 from molecule.cluster.snapshot import state_decoder, state_encoder

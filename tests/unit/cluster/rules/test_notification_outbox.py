@@ -1,4 +1,4 @@
-"""What people are to hear stands in the state until somebody heard it."""
+"""A notification stays in the replicated state until it is delivered."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Purging what ended long ago: horizons, references, slices, and what is never touched."""
+"""Purging: retention cutoffs, references, batches, and data that is never purged."""
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants.state_checks import violations

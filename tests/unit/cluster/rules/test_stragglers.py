@@ -1,4 +1,4 @@
-"""A key waits for who may still be at work for an execution that others ended."""
+"""A concurrency key waits for a worker that may still run a finished execution."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Levers of processes, triggers, queues and the whole cluster: what each holds back."""
+"""Overrides of processes, triggers, queues and the cluster, and what each blocks."""
 
 from typing import Any
 
@@ -267,7 +267,7 @@ def test_in_maintenance_nothing_starts_and_triggers_rest(mode: str, answer: str)
     assert reason(replica.submit("e1")) == "", "what was accepted has its first answer"
     assert reason(replica.assign("e1")) == "paused"
     (cause,) = wait_causes.pending_causes(replica.state, "e1", blockers={})
-    assert cause.text == "the cluster is in maintenance, by user:anna: new switches"
+    assert cause.text == "the cluster was put into maintenance mode by user:anna: new switches"
     assert restored(replica).controls.maintenance == replica.state.controls.maintenance
     maintain(replica, "")
     assert "assign_trigger" in planned(replica)
