@@ -58,7 +58,7 @@ class Journaled(StateMachine):
 class Logged(Replica):
     """A replica with its log."""
 
-    def sign(self) -> StateMachine:
+    def create_machine(self) -> StateMachine:
         return Journaled()
 
     @property

@@ -39,7 +39,7 @@ def survivor(folder: Path) -> Path:
     machine = Kept()
 
     class Keeping(Replica):
-        def made(self) -> StateMachine:
+        def create_machine(self) -> StateMachine:
             return machine
 
     replica = Keeping()

@@ -20,7 +20,7 @@ class Replica:
     def __init__(
         self, *, nodes: int = 2, slots: int = 4, rules: int = RULES_VERSION, **bounds: int
     ) -> None:
-        self.machine = self.sign()
+        self.machine = self.create_machine()
         self.at_ms = NOW_MS
         self.stored: dict[str, bytes] = {}
         """The contents of a document store, by digest."""
@@ -32,7 +32,7 @@ class Replica:
         self.say(put_environment=wire.PutEnvironment(environment=ENVIRONMENT, digest="1"))
         self.deploy("orders")
 
-    def sign(self) -> StateMachine:
+    def create_machine(self) -> StateMachine:
         """Return an empty state machine; a subclass may return an instrumented one."""
         return StateMachine()
 
