@@ -39,7 +39,7 @@ def a_context(names: Names | None = None, tables: Mapping[str, str] | None = Non
 def a_table(name: str, text: str) -> Table:
     findings = Findings(f"{name}.csv", limit=9)
     table = read_table(name, text.encode(), findings)
-    assert table is not None, findings.all
+    assert table is not None, findings.errors
     return table
 
 
@@ -77,8 +77,8 @@ def a_client(type_: str, settings: str, secrets: Mapping[str, str] | None = None
         reader = ValueReader(findings, REGISTRY.expressions, Limits())
         reader.reject_unknown_fields(root, component.spec.fields, "")
         config = reader.config(root, component.spec.fields, "")
-    assert config is not None, findings.all
-    assert findings.all == []
+    assert config is not None, findings.errors
+    assert findings.errors == []
     return component.make(config, (secrets or {}).__getitem__)
 
 

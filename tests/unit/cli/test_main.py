@@ -67,7 +67,8 @@ def _ran(body: str, redirect: str, **environ: str) -> subprocess.CompletedProces
     """A command that does this and nothing else, as a shell runs it."""
     code = (
         "import sys\n"
-        "from molecule.cli import main, output\n"
+        "from molecule.cli import main\n"
+        "from molecule.cli.client import output\n"
         f"main.app = lambda *_, **__: {body}\n"
         "sys.exit(main.main(['x']))\n"
     )

@@ -72,7 +72,7 @@ async def test_a_node_that_somebody_starts_again_as_it_is_stopped_is_found(
     start()
     try:
         assert await cluster.stop(node)
-        assert cluster.mark(node) == begun[1]
+        assert cluster.running_supervisor(node) == begun[1]
     finally:
         for mark in begun:
             process_sessions.signal_all(mark, signal.SIGKILL)

@@ -58,11 +58,11 @@ def test_half_a_pair_of_utf_16_spoils_its_record_alone() -> None:
     assert isinstance(last, Record)
     assert (good.value, last.value) == ({"a": "1"}, {"a": "3"})
     assert isinstance(bad, BadRecord)
-    assert (bad.line, bad.reason) == (3, "not utf-16: byte 0 of the row")
+    assert (bad.line, bad.reason) == (3, "invalid utf-16 at byte 0 of the row")
 
 
 def test_half_a_character_at_the_end_makes_utf_16_unreadable() -> None:
-    with pytest.raises(UnreadableInput, match="not utf-16: truncated data"):
+    with pytest.raises(UnreadableInput, match="invalid utf-16: truncated data"):
         list(read(["a\n1\n".encode("utf-16")[:-1]], ReadOptions("csv", "utf-16")))
 
 

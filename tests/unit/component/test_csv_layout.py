@@ -44,7 +44,7 @@ def test_columns_name_what_has_no_header() -> None:
     layout = {"header": False, "columns": ["b", "a"]}
     assert found(b"\xef\xbb\xbf1,2\n\n3,4,5\n", layout) == [
         {"b": "1", "a": "2"},
-        "3 fields, but layout.columns has 2",
+        "the row has 3 fields, but layout.columns has 2",
     ]
     assert found(b"", layout) == []
     assert written([{"a": 1, "b": 2}, {"a": 3}], layout) == b"2,1\r\n,3\r\n"
@@ -61,7 +61,7 @@ def test_columns_are_written_in_their_order_and_no_others() -> None:
 def test_a_header_with_other_columns_than_the_layout_makes_all_unreadable() -> None:
     assert found(b"a,b\n1,2\n", {"columns": ["b", "a"]}) == [{"a": "1", "b": "2"}]
     with pytest.raises(
-        UnreadableInput, match="does not match layout.columns; the file has these columns: a, c"
+        UnreadableInput, match=r"does not match layout\.columns; the file has these columns: a, c"
     ):
         found(b"a,c\n1,2\n", {"columns": ["b", "a"]})
 
@@ -81,7 +81,7 @@ def test_a_header_with_other_columns_than_the_layout_makes_all_unreadable() -> N
         ),
         ({"header": False}, "layout.columns: is required when `header` is false"),
         ({"header": "no"}, "layout.header: must be true or false, got 'no'"),
-        ({"columns": ["a", "a"]}, "layout.columns: must name each column once"),
+        ({"columns": ["a", "a"]}, "layout.columns: column names must be unique and non-empty"),
     ],
 )
 def test_a_fault_in_the_layout_is_told(layout: Any, place: str) -> None:

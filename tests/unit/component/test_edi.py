@@ -143,18 +143,33 @@ def test_nothing_stands_below_its_own_kind() -> None:
 @pytest.mark.parametrize(
     ("old", "new", "at", "reason"),
     [
-        ("SE*6", "SE*5", "SE*5", "segment 8 (SE): counts 5, there are 6"),
+        (
+            "SE*6",
+            "SE*5",
+            "SE*5",
+            "segment 8 (SE): the trailer's count is 5, but the actual count is 6",
+        ),
         (
             "SE*6*0001",
             "SE*6*9",
             "SE*6",
             "segment 8 (SE): the trailer's control number is 9, but ST has 0001",
         ),
-        ("SE*6*0001~", "", "ST", "segment 3 (ST): has no SE before segment 8"),
+        ("SE*6*0001~", "", "ST", "segment 3 (ST): missing the SE trailer before segment 8"),
         ("N4*", "n4*", "n4", "segment 6 (n4): expected a segment tag at the start of 'n4*Halle'"),
-        ("GE*2*7~", "GE*3*7~", "GE", "segment 13 (GE): counts 3, there are 2"),
-        ("GE*2*7~", "", "GS", "segment 2 (GS): has no GE before segment 13"),
-        ("IEA*1*0", "IEA*2*0", "IEA", "segment 14 (IEA): counts 2, there are 1"),
+        (
+            "GE*2*7~",
+            "GE*3*7~",
+            "GE",
+            "segment 13 (GE): the trailer's count is 3, but the actual count is 2",
+        ),
+        ("GE*2*7~", "", "GS", "segment 2 (GS): missing the GE trailer before segment 13"),
+        (
+            "IEA*1*0",
+            "IEA*2*0",
+            "IEA",
+            "segment 14 (IEA): the trailer's count is 2, but the actual count is 1",
+        ),
         (
             "IEA*1*0",
             "IEA*1*1",
@@ -196,7 +211,9 @@ def test_an_interchange_that_is_cut_off_is_unreadable_wherever_it_is(format_: st
         ):
             records(content[:length], format_)
     for nothing in ("", "\r\n ", "hello", content + "hello"):
-        with pytest.raises(UnreadableInput, match=r"there is no interchange|no interchange begins"):
+        with pytest.raises(
+            UnreadableInput, match=r"contains no interchange|expected the start of an interchange"
+        ):
             records(nothing, format_)
     with pytest.raises(UnreadableInput, match="starts before the previous one has ended"):
         records(content[: content.rindex("IEA" if format_ == "x12" else "UNZ")] + content, format_)
@@ -204,7 +221,7 @@ def test_an_interchange_that_is_cut_off_is_unreadable_wherever_it_is(format_: st
 
 def test_a_message_over_the_bound_spoils_no_other() -> None:
     long = X12.replace("4711", "4" * 500, 1)
-    reason = "longer than 200 bytes"
+    reason = "the message is longer than the limit of 200 bytes"
     assert told(long, size=9, record_bytes_max=200) == [
         (place(long, "BEG"), f"segment 4 (BEG): {reason}"),
         1,
@@ -222,7 +239,10 @@ def test_a_message_over_the_bound_spoils_no_other() -> None:
 
 def test_other_bytes_than_the_charset_has_spoil_one_message() -> None:
     content = X12.replace("Halle~N4", "K\xf6ln~N4").encode("latin-1")
-    assert told(content) == [(place(X12, "N1"), "segment 5 (N1): not utf-8: byte 7"), 1]
+    assert told(content) == [
+        (place(X12, "N1"), "segment 5 (N1): invalid utf-8 at byte 7 of the segment"),
+        1,
+    ]
     assert told(content, charset="iso-8859-1") == [0, 1]
     (first, _) = values(X12.replace("Halle~N4", "a\0b~N4"))
     assert first["segments"][1]["e2"] == element("a\0b")
@@ -256,7 +276,7 @@ def test_numbers_have_the_decimal_mark_that_is_declared_and_hold_no_delimiter() 
     text = written([row], "edifact", {"decimal": ","})
     assert text.startswith("UNA:+,? '")
     assert "'MOA+9:12,5:12.5:7'" in text
-    with pytest.raises(StepError, match=r"segments\[0\].e1.c1: holds the delimiter '.'"):
+    with pytest.raises(StepError, match=r"segments\[0\].e1.c1: contains the delimiter '.'"):
         written([segments({"tag": "AMT", "e1": 2.5})], layout={"component": "."})
 
 
@@ -268,20 +288,20 @@ def test_numbers_have_the_decimal_mark_that_is_declared_and_hold_no_delimiter() 
         (HEADERS, "segments: must be a list of segments"),
         (HEADERS | {"segment": []}, "segment: unknown key; valid keys are group, interchange"),
         (segments(3), r"segments\[0\]: must be a segment"),
-        (segments({"tag": "beg"}), r"segments\[0\].tag: must be a segment tag of 2 or 3 capital letters or digits, got 'beg'"),
+        (segments({"tag": "beg"}), r"segments\[0\].tag: must be a segment tag of .*, got 'beg'",),
         (segments({"tag": "BEG", "e0": "x"}), r"segments\[0\].e0: unknown key; expected e1, e2"),
-        (segments({"tag": "BEG", "e1": {"e1": ""}}), r"segments\[0\].e1.e1: no such part"),
-        (segments({"tag": "BEG", "e1": "a~b"}), r"segments\[0\].e1.c1: holds the delimiter '~'"),
-        (segments({"tag": "BEG", "e1": 0.1 + 0.2}), r"segments\[0\].e1.c1: .* more than 15 digits"),
+        (segments({"tag": "BEG", "e1": {"e1": ""}}), r"segments\[0\].e1.e1: unknown key"),
+        (segments({"tag": "BEG", "e1": "a~b"}), r"segments\[0\].e1.c1: contains the delimiter '~'"),
+        (segments({"tag": "BEG", "e1": 0.1 + 0.2}), r"segments\[0\].e1.c1: .* more than 15 significant digits"),
         (segments() | {"message": {"tag": "GS"}}, "message.tag: must be ST"),
         (segments() | {"group": {"e1": "PO"}}, "group.e6: the control number is required"),
         (
             segments() | {"interchange": {"e5": "ZZ", "e7": "ZZ", "e9": "260301", "e12": "00501"}},
-            r"interchange: without e10 \(time, .*\), e13 \(control number\), e15 \(P, or T for",
+            r"interchange: missing required elements: e10 \(time, .*\), e13 \(control number\), e15 \(.*P.* T for",
         ),
         (
             segments() | {"interchange": HEADERS["interchange"] | {"e9": "20260301"}},
-            "interchange.e9: must have 6 characters, is '20260301'",
+            "interchange.e9: must be 6 ASCII characters .*, got '20260301'",
         ),
         (
             segments({"tag": "BEG", "e1": ["a", "b"]})

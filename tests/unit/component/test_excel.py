@@ -150,7 +150,7 @@ def test_a_column_can_be_told_what_it_holds() -> None:
     ):
         ((place, why),) = bad(a_book([column], [wrong]), kinds=kinds)
         assert place == "Orders!A2"
-        assert why.startswith("is n")
+        assert why.startswith("expected ")
 
 
 def test_a_sheet_and_where_its_table_begins_can_be_named() -> None:
@@ -166,7 +166,7 @@ def test_a_sheet_and_where_its_table_begins_can_be_named() -> None:
     assert values(content, sheet="March", header=False, columns=["who"], first_row=4) == [
         {"who": "Ann"}
     ]
-    with pytest.raises(UnreadableInput, match="no sheet April, there are Sheet, March"):
+    with pytest.raises(UnreadableInput, match="no sheet named April; its sheets are Sheet, March"):
         found(content, sheet="April")
 
 
@@ -226,7 +226,7 @@ def test_a_header_that_names_no_columns_makes_the_file_unreadable(rows: Any, tol
 def test_a_header_must_be_that_of_the_layout() -> None:
     assert values(a_book(["b", "a"], [1, 2]), columns=["a", "b"]) == [{"b": 1, "a": 2}]
     with pytest.raises(
-        UnreadableInput, match="does not match layout.columns; the sheet has these columns: b, c"
+        UnreadableInput, match=r"does not match layout\.columns; the sheet has these columns: b, c"
     ):
         found(a_book(["b", "c"]), columns=["a", "b"])
 
@@ -238,7 +238,7 @@ def test_a_file_that_unpacks_to_too_much_is_not_read(monkeypatch: pytest.MonkeyP
         found(book)
     monkeypatch.undo()
     monkeypatch.setattr(decompression, "_JOINED_BYTES_MAX", 500)
-    with pytest.raises(UnreadableInput, match="larger than 500 bytes"):
+    with pytest.raises(UnreadableInput, match="larger than the limit of 500 bytes"):
         found(book)
 
 
@@ -247,7 +247,9 @@ def test_elements_that_would_fill_the_memory_are_not_read(monkeypatch: pytest.Mo
     assert len(values(a_book(["a", "b"], *([[1, "x"]] * 1_500)))) == 1_500, "rows are let go"
     book = a_book(["a"], [1])
     for place in ("<sheetData>", "</row>"):
-        with pytest.raises(UnreadableInput, match=r"sheet1\.xml: more than 2000 elements"):
+        with pytest.raises(
+            UnreadableInput, match=r"sheet1\.xml: more XML elements than the limit of 2000"
+        ):
             found(changed(book, SHEET, place, f"{'<x/>' * 2_000}{place}"))
     monkeypatch.setattr(excel_archive, "_TAGLESS_BYTES_MAX", 300_000)
     with pytest.raises(UnreadableInput, match="300000 bytes without an XML tag"):
@@ -274,7 +276,7 @@ def test_an_archive_that_lies_about_a_size_is_not_believed() -> None:
 def test_rows_without_end_are_not_waited_for() -> None:
     book = changed(a_book(["a"], [1]), SHEET, '<row r="2">', '<row r="99999999999">')
     book = changed(book, SHEET, 'r="A2"', 'r="A99999999999"')
-    with pytest.raises(UnreadableInput, match="more than 1048576 rows"):
+    with pytest.raises(UnreadableInput, match="limit of 1048576 rows"):
         found(book)
 
 
@@ -287,7 +289,7 @@ def test_rows_without_end_are_not_waited_for() -> None:
             "entity declarations are not supported",
         ),
         ("schemas.openxmlformats.org/spreadsheetml/2006/main", "purl.oclc.org/ooxml/x", "Strict"),
-        ("</row>", "", "not Excel: mismatched tag"),
+        ("</row>", "", "invalid Excel file: mismatched tag"),
     ],
 )
 def test_what_is_odd_is_refused(old: str, new: str, told: str) -> None:
@@ -303,7 +305,7 @@ def test_a_node_without_the_library_says_what_to_install(
     monkeypatch.setitem(sys.modules, name, None)
     with pytest.raises(
         StepError,
-        match=rf"{name} library, which is not installed on this node; install molecule-runtime\[excel\]",
+        match=rf"{name} library, .* on this node; install molecule-runtime\[excel\]",
     ) as raised:
         found(book) if name == "openpyxl" else written([{"a": 1}])
     assert raised.value.error_class is ErrorClass.PERMANENT
@@ -373,15 +375,15 @@ def test_equal_documents_give_equal_bytes() -> None:
 @pytest.mark.parametrize(
     ("value", "kind", "told"),
     [
-        ("x" * 32_768, "", "longer than 32767 characters"),
-        ("a\x00b", "", r"cannot hold '\\x00'"),
-        ("a\rb", "", r"cannot hold '\\r'"),
-        (0.1 + 0.2, "", "more than 15 digits: round it"),
+        ("x" * 32_768, "", "longer than Excel's limit of 32767 characters"),
+        ("a\x00b", "", r"cannot contain the character '\\x00'"),
+        ("a\rb", "", r"cannot contain the character '\\r'"),
+        (0.1 + 0.2, "", "more than 15 significant digits; round it"),
         ("12345678901234567890", "number", "more digits than an Excel number can store"),
         ("much", "number", "expected a number"),
         ("yes", "boolean", "expected true or false"),
-        ("soon", "date", "no date: 'soon'"),
-        (7, "date_time", "expected a date and time, got 7"),
+        ("soon", "date", "expected an ISO 8601 date, got 'soon'"),
+        (7, "date_time", "expected an ISO 8601 date and time, got 7"),
         ("2026-03-01T10:00:00+01:00", "date_time", "cannot store time zones or microseconds"),
         ("1899-12-31", "date", "cannot store dates before 1900"),
         ([1], "", "cannot write the field a"),

@@ -93,8 +93,8 @@ def test_a_code_at_the_beginning_tells_which_columns_a_line_has() -> None:
             (0, "1:6", "amount: expected digits without a decimal point because `decimals` is set"),
         ),
         (b"DE7  0001250 1 3", (0, "1:13", "count: expected a number, got '1 3'")),
-        (b"D\xc3\xa9\xff 0001250   3", (0, "1:3", "not utf-8")),
-        (b"x" * 1_001, (0, "1", "longer than 1000 bytes")),
+        (b"D\xc3\xa9\xff 0001250   3", (0, "1:3", "invalid utf-8")),
+        (b"x" * 1_001, (0, "1", "the line is longer than the limit of 1000 bytes")),
     ],
 )
 def test_a_bad_line_is_told_with_its_column(content: bytes, told: tuple[int, str, str]) -> None:
@@ -117,8 +117,8 @@ def test_widths_count_characters_and_a_nul_is_one() -> None:
         ({"account": "a\nb"}, "account: a fixed-width value cannot contain a line break"),
         ({"account": ["a"]}, "account: expected a number"),
         ({"acount": "a"}, "acount: this field is not a column in the layout"),
-        ({"amount": "12.505"}, "amount: 12.505 has more than 2 decimals"),
-        ({"amount": 0.1 + 0.2}, "amount: 0.30000000000000004 has more than 15 digits"),
+        ({"amount": "12.505"}, "amount: 12.505 has more than 2 decimal places"),
+        ({"amount": 0.1 + 0.2}, "amount: 0.30000000000000004 has more than 15 significant digits"),
         ({"amount": True}, "amount: expected a number"),
         ({"amount": "12,50"}, "amount: expected a number, got '12,50'"),
         ({"amount": 100_000}, "amount: the value has 8 characters, but the column width is 7"),

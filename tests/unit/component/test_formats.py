@@ -49,7 +49,10 @@ def test_csv_rows_are_texts_by_the_names_of_the_header() -> None:
 
 def test_a_quoted_field_goes_over_line_ends_and_lines_are_still_counted() -> None:
     assert good(b'a,b\n"x\ny","""q"""\nz,1\n') == [{"a": "x\ny", "b": '"q"'}, {"a": "z", "b": "1"}]
-    assert told(b'a,b\n"x\ny",1\nz\n') == [(0, 2, ""), (1, 4, "1 fields, the header has 2")]
+    assert told(b'a,b\n"x\ny",1\nz\n') == [
+        (0, 2, ""),
+        (1, 4, "the row has 1 fields, but the header has 2"),
+    ]
 
 
 def test_reading_a_long_quoted_field_costs_as_much_as_it_is_long(
@@ -73,9 +76,9 @@ def test_one_bad_row_spoils_no_other() -> None:
     content = b'a,b\n1,2\n1,2,3\n\xff,1\n"open,1\nlast,1\n'
     assert told(content) == [
         (0, 2, ""),
-        (1, 3, "3 fields, the header has 2"),
-        (2, 4, "not utf-8: byte 0 of the row"),
-        (3, 5, "not CSV: unexpected end of data"),
+        (1, 3, "the row has 3 fields, but the header has 2"),
+        (2, 4, "invalid utf-8 at byte 0 of the row"),
+        (3, 5, "invalid CSV: unexpected end of data"),
         (4, 6, ""),
     ]
 
@@ -93,7 +96,9 @@ def test_of_a_record_over_the_bound_nothing_is_taken_for_another(format_: str) -
     content = row + b"y" * 50 + row + row
     header = b"a,b\n" if format_ == "csv" else b""
     found = told(header + content, ReadOptions(format_, record_bytes_max=20))
-    assert [reason for _, _, reason in found] == ["", "longer than 20 bytes", ""]
+    unit = "row" if format_ == "csv" else "line"
+    too_long = f"the {unit} is longer than the limit of 20 bytes"
+    assert [reason for _, _, reason in found] == ["", too_long, ""]
 
 
 @pytest.mark.parametrize("content", [b"", b"\n1\n", b"a,,b\n", b"a,a\n", b"\xff\n", b'"a\n'])
@@ -112,7 +117,11 @@ def test_json_lines_keep_bad_lines_apart() -> None:
     declared = ReadOptions("json_lines")
     assert told(b'{"a":1}\n\n{oops\n2\n', declared) == [
         (0, 1, ""),
-        (1, 3, "not JSON: unexpected character, expected a string key: line 1 column 2 (char 1)"),
+        (
+            1,
+            3,
+            "invalid JSON: unexpected character, expected a string key: line 1 column 2 (char 1)",
+        ),
         (2, 4, ""),
     ]
 
@@ -127,7 +136,7 @@ def test_whole_numbers_beyond_2_to_53_arrive_as_texts() -> None:
 
 
 def test_a_whole_over_the_bound_is_unreadable() -> None:
-    with pytest.raises(UnreadableInput, match="larger than 10 bytes"):
+    with pytest.raises(UnreadableInput, match="larger than the limit of 10 bytes"):
         list(read([b"x" * 6, b"x" * 6], ReadOptions("text", record_bytes_max=10)))
 
 

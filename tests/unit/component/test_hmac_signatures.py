@@ -144,11 +144,11 @@ def test_without_a_key_nobody_is_let_in() -> None:
     ("settings", "what"),
     [
         ({"header": ""}, "signature is missing"),
-        ({"header": "x y"}, "signature: must be the name"),
+        ({"header": "x y"}, "signature: must be a valid HTTP header name"),
         ({"signed": "{x-at}"}, "must contain {body}"),
         ({"signed": "{body}{body}"}, "once"),
         ({"signed": "{body}", "timestamp": "x-at"}, "must contain {x-at}"),
-        ({"signed": "{body}{a b}"}, "name of a header"),
+        ({"signed": "{body}{a b}"}, "or a header name"),
         ({"written": "octal"}, "written"),
         ({"algorithm": "md5"}, "algorithm"),
     ],

@@ -23,7 +23,7 @@ def told(format_: str, given: Any) -> str:
         (None, "layout is missing: format fixed_width requires layout.columns or layout.records"),
         ([A], "layout: must be a map of settings, got [{'name': 'a', 'width': 2}]"),
         ({}, "layout.columns: set exactly one of `columns` (all lines alike) and `records`"),
-        ({"columns": [A], "records": {}}, "layout.columns: give either"),
+        ({"columns": [A], "records": {}}, "layout.columns: set exactly one of"),
         ({"columns": []}, "layout.columns: must be a non-empty list, got []"),
         ({"columns": [3]}, "layout.columns[0]: must be a map of settings, got 3"),
         (
@@ -42,17 +42,23 @@ def told(format_: str, given: Any) -> str:
             {"columns": [A | {"pad": 0}]},
             "layout.columns[0].pad: must be a single character in quotes",
         ),
-        ({"columns": [A | {"pad": "\n"}]}, "layout.columns[0].pad: must be one character"),
+        ({"columns": [A | {"pad": "\n"}]}, "layout.columns[0].pad: must be a single character"),
         ({"columns": [A | {"align": "up"}]}, "layout.columns[0].align: must be one of left, right"),
         (
             {"columns": [A | {"decimals": 1}]},
             "layout.columns[0].decimals: is only allowed on a column with `kind: number`",
         ),
-        ({"columns": [N | {"decimals": 3}]}, "layout.columns[0].decimals: must leave room"),
-        ({"columns": [N | {"pad": "*"}]}, "layout.columns[0].pad: a number has spaces"),
+        (
+            {"columns": [N | {"decimals": 3}]},
+            "layout.columns[0].decimals: must be less than `width`",
+        ),
+        (
+            {"columns": [N | {"pad": "*"}]},
+            "layout.columns[0].pad: a number column must be padded with spaces",
+        ),
         ({"columns": [N | {"pad": "0", "align": "left"}]}, "layout.columns[0].pad: a number"),
         ({"columns": [A], "trimmed": "yes"}, "layout.trimmed: must be true or false, got 'yes'"),
-        ({"columns": [A], "line_end": "cr"}, "layout.line_end: must be one of lf, crlf; is 'cr'"),
+        ({"columns": [A], "line_end": "cr"}, "layout.line_end: must be one of lf, crlf; got 'cr'"),
         (
             {"columns": [A | {"width": 60_000}, N | {"width": 60_000}]},
             ("layout.columns: the total column width exceeds the limit of 100000 characters"),

@@ -35,7 +35,7 @@ def written(rows: Any, **columns: str) -> bytes:
 def of_query(query: str) -> bytes:
     """A file as another program may write it."""
     with parquet._InMemoryDatabase() as memory:
-        memory.ask(f"COPY ({query}) TO 'memory://file.parquet' (FORMAT parquet)")
+        memory.execute(f"COPY ({query}) TO 'memory://file.parquet' (FORMAT parquet)")
         return memory.content()
 
 
@@ -53,7 +53,7 @@ def test_types_of_columns_are_those_of_the_layout() -> None:
     types = {"amount": "DECIMAL(12,2)", "day": "DATE", "at": "TIMESTAMP", "id": "DECIMAL(38,0)"}
     row = {"amount": "12.50", "day": "2026-03-01", "at": "2026-03-01T10:00:00", "id": "1" * 38}
     with parquet._InMemoryDatabase(written([row, {}], **types)) as memory:
-        told = memory.ask("DESCRIBE FROM 'memory://file.parquet'").fetchall()
+        told = memory.execute("DESCRIBE FROM 'memory://file.parquet'").fetchall()
     assert [kind for _, kind, *_ in told] == ["DECIMAL(12,2)", "DATE", "TIMESTAMP", "DECIMAL(38,0)"]
     assert values(written([row], **types)) == [row]
     assert values(written([], day="DATE")) == []
@@ -127,15 +127,15 @@ def test_it_reaches_no_other_file() -> None:
     with parquet._InMemoryDatabase() as memory:
         for path in ("/etc/hostname", "memory:///../etc/hostname", "https://x.invalid/a"):
             with pytest.raises(duckdb.Error):
-                memory.ask(f"SELECT * FROM read_text('{path}')").fetchall()
+                memory.execute(f"SELECT * FROM read_text('{path}')").fetchall()
         with pytest.raises(duckdb.Error, match="lock"):
-            memory.ask("SET enable_external_access = true")
+            memory.execute("SET enable_external_access = true")
 
 
 @pytest.mark.parametrize(
     ("rows", "columns", "told"),
     [
-        ([{"a": "12.345"}], {"a": "DECIMAL(9,2)"}, "columns.a: .* is no DECIMAL"),
+        ([{"a": "12.345"}], {"a": "DECIMAL(9,2)"}, "columns.a: .* is not a valid DECIMAL"),
         ([{"a": "soon"}], {"a": "DATE"}, "format parquet: "),
         ([7], {}, "requires each document to be an object"),
         ([{}], {}, "requires at least one column"),
@@ -149,7 +149,7 @@ def test_what_does_not_fit_is_a_data_error(rows: Any, columns: Any, told: str) -
 
 
 def test_a_type_that_nobody_knows_or_that_would_be_rounded_is_refused() -> None:
-    with pytest.raises(InvalidConfig, match=r"layout.columns.a: .* write DECIMAL\(38,0\)"):
+    with pytest.raises(InvalidConfig, match=r"layout.columns.a: .* use DECIMAL\(38,0\)"):
         read_layout("parquet", {"columns": {"a": "HUGEINT"}})
     with pytest.raises(
         InvalidConfig, match=r"layout.columns.a: MONEY is not a supported column type; .* DECIMAL"

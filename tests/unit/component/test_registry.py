@@ -86,7 +86,7 @@ def test_a_class_without_a_part_of_its_kind_is_refused_by_the_name_of_the_part()
 
     registry = Registry()
     registry.add(Find)
-    told = r"crm.find does not implement the operation interface: its class .*Find lacks default_output"
+    told = r"crm.find does not implement the operation interface: .*Find is missing default_output"
     with pytest.raises(InvalidConfig, match=told):
         registry.step("crm.find").make()
 
@@ -173,7 +173,7 @@ def test_one_class_may_be_the_same_operation_of_several_connectors() -> None:
 
 def test_a_component_that_asks_for_what_its_spec_lacks_stops_the_process() -> None:
     config = Config({"name": "x", "empty": None})
-    with pytest.raises(BrokenInvariant, match="lacks"):
+    with pytest.raises(BrokenInvariant, match="does not declare"):
         config.text("other")
     with pytest.raises(BrokenInvariant, match="a different kind"):
         config.integer("name")

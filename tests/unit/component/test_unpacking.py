@@ -95,7 +95,7 @@ def changed(packed: bytes, at: int, to: int) -> bytes:
             changed(zipped(b"a", method=zipfile.ZIP_STORED), 6, 8),
             "unsupported compression method or variant .method 0",
         ),
-        (changed(zipped(b"abc", method=zipfile.ZIP_STORED), 36, 0), "damaged"),
+        (changed(zipped(b"abc", method=zipfile.ZIP_STORED), 36, 0), "corrupt"),
     ],
 )
 def test_another_archive_than_one_packed_file_is_told(packed: bytes, reason: str) -> None:

@@ -65,7 +65,7 @@ def test_a_record_is_named_by_its_path_or_wherever_it_stands() -> None:
     assert values(ORDERS, {"record": "orders/who"}) == []
     assert values(b"<a><a/></a>", {"record": "a"}) == [{"a": {}}]
     with pytest.raises(
-        UnreadableInput, match="the root element is orders, but layout.record expects all"
+        UnreadableInput, match=r"the root element is orders, but layout\.record expects all"
     ):
         values(ORDERS, {"record": "all/order"})
 
@@ -88,7 +88,7 @@ def test_names_have_the_prefixes_of_the_layout_and_never_those_of_the_file() -> 
         (b'<b x="1" q:x="2" xmlns:q="urn:q"/>', "the name _x is used in two namespaces"),
         (b"<_b/>", "_b: element names cannot start with _"),
         (b"<b>" * 100 + b"</b>" * 100, "elements are nested more than 100 levels deep"),
-        (b"<b>%b</b>" % (b"x" * 5_000), "longer than 5000 bytes"),
+        (b"<b>%b</b>" % (b"x" * 5_000), "the record is longer than the limit of 5000 bytes"),
     ],
 )
 def test_a_record_without_a_shape_spoils_no_other(inner: bytes, reason: str) -> None:
@@ -112,7 +112,7 @@ def test_behind_a_fault_nothing_is_read_and_what_is_whole_before_it_is(fault: by
     end = ORDERS.index(b"<!--") if fault else len(ORDERS) - 2
     for at in range(end):
         found: list[ReadResult] = []
-        with pytest.raises(UnreadableInput, match=r"not XML|its root is"):
+        with pytest.raises(UnreadableInput, match=r"invalid XML|the root element is"):
             found.extend(one for one in records([ORDERS[:at], fault + ORDERS[at:] * bool(fault)]))
         assert found == whole[: ORDERS[:at].count(b"</order>")]
 
@@ -125,24 +125,24 @@ def bomb(inner: bytes) -> bytes:
 @pytest.mark.parametrize(
     ("content", "reason"),
     [
-        (bomb(b"<a>&a9;</a>"), "amplification|declares entities"),
-        (bomb(b'<a x="&a9;"/>'), "amplification|declares entities"),
+        (bomb(b"<a>&a9;</a>"), "amplification|declares XML entities"),
+        (bomb(b'<a x="&a9;"/>'), "amplification|declares XML entities"),
         (b'<!DOCTYPE a [<!ENTITY e "x">]><a b="&e;"/>', "declares XML entities"),
-        (b'<!DOCTYPE a [<!ENTITY e SYSTEM "file:///etc/group">]><a>&e;</a>', "declares XML entities"),
-        (b'<!DOCTYPE a [<!ENTITY % e SYSTEM "file:///etc/group"> %e;]><a/>', "declares XML entities"),
+        (b'<!DOCTYPE a [<!ENTITY e SYSTEM "file:///etc/group">]><a>&e;</a>', "declares XML entities",),
+        (b'<!DOCTYPE a [<!ENTITY % e SYSTEM "file:///etc/group"> %e;]><a/>', "declares XML entities",),
         (b'<!DOCTYPE a SYSTEM "a.dtd"><a>1&nbsp;2</a>', "an entity is not declared"),
         (b'<!DOCTYPE a SYSTEM "a.dtd"><a b="1&nbsp;2"/>', "an entity is not declared"),
-        (b"<a>&nbsp;</a>", "not XML: line 1: Entity 'nbsp' not defined"),
+        (b"<a>&nbsp;</a>", "invalid XML: line 1: Entity 'nbsp' not defined"),
         (b"<q:a/>", "a namespace prefix is not declared"),
-        (b"<a>" * 100_000, "not XML: line 1: Excessive depth"),
+        (b"<a>" * 100_000, "invalid XML: line 1: Excessive depth"),
         (b"<a>\0</a>", "invalid XML"),
-        (b"<a/><a/>", "not XML: line 1: Extra content"),
-        (b"", "not XML: no element found"),
+        (b"<a/><a/>", "invalid XML: line 1: Extra content"),
+        (b"", "invalid XML: no element found"),
         (b" \n", "invalid XML"),
-        (b"hello", "not XML: line 1: Start tag expected"),
-        (b"<a>K\xf6ln</a>", "not XML: line 1: Invalid bytes"),
+        (b"hello", "invalid XML: line 1: Start tag expected"),
+        (b"<a>K\xf6ln</a>", "invalid XML: line 1: Invalid bytes"),
         (b"<?xml version='1.0' encoding='utf-16'?><a/>", "invalid XML"),
-        (b"<?xml version='1.0' encoding='none'?><a/>", "not XML: line 1: Unsupported encoding"),
+        (b"<?xml version='1.0' encoding='none'?><a/>", "invalid XML: line 1: Unsupported encoding"),
     ],
 )  # fmt: skip
 def test_what_could_harm_or_lose_something_is_unreadable(content: bytes, reason: str) -> None:
@@ -253,7 +253,7 @@ def test_namespaces_are_written_as_declared() -> None:
         ({"b c": 1}, "Invalid tag name 'b c'"),
         ({"q:b": 1}, "the prefix q is not declared in layout.namespaces"),
         ({"b": "\0"}, "XML compatible"),
-        ({"b": 0.1 + 0.2}, "b: 0.30000000000000004 has more than 15 digits"),
+        ({"b": 0.1 + 0.2}, "b: 0.30000000000000004 has more than 15 significant digits"),
         ({"_b": ["x"]}, "a._b: expected a number"),
         ({"b": {"_": "x", "c": "y"}}, "b: an element cannot have both text and child elements"),
         ({"é": 1}, "can't encode character"),

@@ -1,6 +1,7 @@
 """Repositories of several files, and packages as bytes."""
 
 import hashlib
+import re
 
 import pytest
 
@@ -93,11 +94,11 @@ def test_faults_of_all_files_are_found_at_once() -> None:
         "an address cannot be set in a connection file",
         "unknown field poool (did you mean pool?)",
         "breaker: failures is missing",
-        "environments/dev.yaml:6:1 require: require comes later",
+        "environments/dev.yaml:6:1 require: require is not supported in this release",
         "the name outbox does not match the file name inbox",
         "unknown connector fil (did you mean file?)",
         "tables/airlines.csv:2:1 the row has 1 fields, but the header has 2",
-        "tables/airlines.csv:4:1 carrier: the key 'AA' stands twice",
+        "tables/airlines.csv:4:1 carrier: duplicate key 'AA'",
         "tables/airlines.csv:5:1 carrier: the key in the first column is empty",
         "the process name is missing",
         "steps is missing",
@@ -118,7 +119,7 @@ def test_faults_of_all_files_are_found_at_once() -> None:
         ("{base_url: 'http://x', pol: 1}", "unknown field pol"),
         ("{base_url: 'http://x', auth: {type: digest}}", "auth.type: must be one of"),
         ("{base_url: 'http://x', auth: {type: bearer}}", "requires a credential"),
-        ('{base_url: "http://x", headers: {"a b": c}}', "is no header"),
+        ('{base_url: "http://x", headers: {"a b": c}}', "'a b' has an invalid name or value"),
     ],
 )
 def test_bad_settings_of_a_connection_are_told_with_its_name(settings: str, what: str) -> None:
@@ -130,7 +131,7 @@ def test_bad_settings_of_a_connection_are_told_with_its_name(settings: str, what
 
 
 def test_missing_files_are_told() -> None:
-    assert "add environments/dev.yaml" in str(with_files(environments__dev=None).findings[0])
+    assert "create environments/dev.yaml" in str(with_files(environments__dev=None).findings[0])
     assert "add connections/inbox.yaml" not in str(build(FILES, "dev", REGISTRY).findings)
     missing = with_files(connections__inbox=None, tables__airlines=None)
     text = "\n".join(told(missing.findings))
@@ -164,11 +165,11 @@ def test_a_name_that_two_files_have_is_refused() -> None:
     files["tables/team/airlines.csv"] = files["tables/airlines.csv"]
     assert told(build(files, "dev", REGISTRY).findings) == [
         (
-            "connections/team/inbox.yaml:1:1 inbox is also defined in "
+            "connections/team/inbox.yaml:1:1 the name inbox is already used by "
             "connections/inbox.yaml (rename one of the files)"
         ),
         (
-            "tables/team/airlines.csv:1:1 airlines is also defined in "
+            "tables/team/airlines.csv:1:1 the name airlines is already used by "
             "tables/airlines.csv (rename one of the files)"
         ),
     ]
@@ -229,7 +230,7 @@ def test_a_door_refuses_a_document_without_the_key() -> None:
     built = build(FILES, "dev", REGISTRY)
     door = open_package(built.versions[0].package, built.environment_settings, REGISTRY).door
     with pytest.raises(
-        StepError, match=r"options\.concurrency\.by: tailnum must return a text"
+        StepError, match=r"options\.concurrency\.by: tailnum must return a non-empty string"
     ) as e:
         door.stamp([Document(DocumentId("0"), {"flight": "1", "carrier": "UA"})], now_ms=0)
     assert e.value.error_class is ErrorClass.DATA
@@ -248,7 +249,7 @@ def test_a_door_refuses_a_document_without_the_key() -> None:
         (
             Limits(track_value_length_max=1),
             (
-                "options.track.flight returned 3 characters, which exceeds the limit of 2 "
+                "options.track.flight returned 3 characters, which exceeds the limit of 1 "
                 "(track_value_length_max)"
             ),
         ),
@@ -258,7 +259,7 @@ def test_a_door_refuses_keys_over_their_limit(limits: Limits, said: str) -> None
     built = build(FILES, "dev", REGISTRY)
     opened = open_package(built.versions[0].package, built.environment_settings, REGISTRY, limits)
     document = Document(DocumentId("0"), {"flight": "1", "carrier": "UA", "tailnum": "N14228"})
-    with pytest.raises(StepError, match=said) as refused:
+    with pytest.raises(StepError, match=re.escape(said)) as refused:
         opened.door.stamp([document], now_ms=0)
     assert refused.value.error_class is ErrorClass.LIMIT
 
@@ -277,5 +278,8 @@ def test_who_hears_a_process_that_is_not_here_is_warned(process: str, doubts: in
     built = with_files(processes__tell=f"molecule: 1\nprocess: tell\n{text}".encode())
     assert built.findings == ()
     assert [one.what for one in built.warnings] == [
-        f"this repository has no process {process} that runs its own executions"
+        (
+            f"this repository has no process {process} that runs its own executions, "
+            "so the trigger fires only if it is deployed from elsewhere"
+        )
     ] * doubts

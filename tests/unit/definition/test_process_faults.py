@@ -41,29 +41,29 @@ steps:
 
 # As a designer reads them.
 ALL_ITS_FAULTS = """\
-p.yaml:1:11 molecule: unknown language version 2 (write molecule: 1)
-p.yaml:2:10 process: 'Late Flights' is no name (use a-z, 0-9 and -, at most 63)
+p.yaml:1:11 molecule: unsupported language version 2 (set `molecule: 1`)
+p.yaml:2:10 process: 'Late Flights' is not a valid process name (use at most 63 of a-z, 0-9 and -, with no hyphen at either end)
 p.yaml:3:1 desciption: unknown field desciption (did you mean description?)
-p.yaml:4:17 trigger.type: there is no trigger file.wach (did you mean file.watch?)
-p.yaml:6:13 options.failover: must be one of resume, restart, hold, fail; is resum (did you mean resume?)
-p.yaml:7:12 options.timeout: must be a duration (such as 250ms, 5s, 30m, 2h or 1d)
-p.yaml:8:3 options.spill: there is no such option: lists between steps are in memory (remove it; read what is larger with large: true, split and foreach)
+p.yaml:4:17 trigger.type: unknown trigger type file.wach (did you mean file.watch?)
+p.yaml:6:13 options.failover: must be one of resume, restart, hold, fail; got resum (did you mean resume?)
+p.yaml:7:12 options.timeout: must be a duration: an integer followed by a unit (for example 250ms, 5s, 30m, 2h or 1d)
+p.yaml:8:3 options.spill: spilling to disk is not supported; lists between steps are kept in memory (remove it; stream large files with `large: true`, split and foreach)
 p.yaml:9:31 options.concurrency.by: Unexpected end of expression
-p.yaml:9:41 options.concurrency.limit: must be from 1 to 10000, is 0
-p.yaml:12:11 steps[0].type: there is no step decison (did you mean decision?)
-p.yaml:13:9 steps[1].id: the id late stands twice, first in line 11
+p.yaml:9:41 options.concurrency.limit: must be from 1 to 10000, got 0
+p.yaml:12:11 steps[0].type: unknown step type decison (did you mean decision?)
+p.yaml:13:9 steps[1].id: duplicate step ID late, first used on line 11
 p.yaml:15:22 steps[1].to.a: Expected ")" before end of expression
-p.yaml:16:5 steps[1].colour: unknown field colour (known: effect, effect_key, id, label, merge, on_error, output, retry, target_honours_key, timeout, to, type, undo, verify, when, when_empty)
-p.yaml:17:5 steps[2]: id is missing (a short name, unique in the process)
-p.yaml:18:12 steps[2].table: there is no table airline (did you mean airlines?)
-p.yaml:20:10 steps[2].set: must map names to expressions, is a list
-p.yaml:23:17 steps[3].connection: there is no connection dsk (did you mean desk?)
-p.yaml:24:13 steps[3].method: must be one of GET, HEAD, OPTIONS, PUT, DELETE, POST, PATCH; is PUSH
+p.yaml:16:5 steps[1].colour: unknown field colour (available: effect, effect_key, id, label, merge, on_error, output, retry, target_honours_key, timeout, to, type, undo, verify, when, when_empty)
+p.yaml:17:5 steps[2]: id is missing (add a short name that is unique in the process)
+p.yaml:18:12 steps[2].table: unknown table airline (did you mean airlines?)
+p.yaml:20:10 steps[2].set: must be a non-empty map of names to expressions, got a list
+p.yaml:23:17 steps[3].connection: unknown connection dsk (did you mean desk?)
+p.yaml:24:13 steps[3].method: must be one of GET, HEAD, OPTIONS, PUT, DELETE, POST, PATCH; got PUSH
 p.yaml:25:18 steps[3].path: Syntax error: "b"
-p.yaml:26:18 steps[3].retry.max: must be from 0 to 100, is 500
-p.yaml:26:32 steps[3].retry.errors[0]: no error class is transient.maybe (did you mean transient.definite?)
-p.yaml:27:5 steps[4]: route is missing (A route of the environment's file.)
-p.yaml:27:5 steps[4]: title is missing (What is the matter, in one line.)
+p.yaml:26:18 steps[3].retry.max: must be from 0 to 100, got 500
+p.yaml:26:32 steps[3].retry.errors[0]: transient.maybe is not an error class or a valid error code (did you mean transient.definite?)
+p.yaml:27:5 steps[4]: route is missing (Notification route defined in the environment file.)
+p.yaml:27:5 steps[4]: title is missing (One-line title of the notification.)
 """
 
 
@@ -150,7 +150,7 @@ def test_all_faults_of_a_process_are_found_at_once_with_place_and_hint() -> None
         ),
         ("  - {id: a, type: wait}", "wait needs either for or until"),
         ("  - {id: a, type: wait, for: 1h, until: due}", "wait needs either for or until"),
-        ("  - {id: a, type: await, signal: 'a b'}", "is not a valid signal name"),
+        ("  - {id: a, type: await, signal: 'a b'}", "is not a valid name"),
         (
             "  - {id: a, type: http.request, connection: desk, method: POST, verify: {stps: []}}",
             "done_if is missing",
@@ -169,7 +169,7 @@ def test_a_fault_is_told(steps: str, what: str) -> None:
         ("{concurrency: {limit: 2}}", "by is missing"),
         ("{priority: 10}", "must be from 0 to 9"),
         ("{crash_budget: many}", "must be an integer"),
-        ("{hold_for: 5m}", "has no effect without failover: hold"),
+        ("{hold_for: 5m}", "has no effect without `failover: hold`"),
         ("{failover: hold, hold_for: 0s}", "must be greater than 0"),
         ("{isolation: thread}", "must be one of shared, process"),
         ("{on_dead_letter: hold_key}", "hold_key requires a concurrency key"),
@@ -180,11 +180,11 @@ def test_a_fault_is_told(steps: str, what: str) -> None:
         ("{placement: {zone: [a]}}", "must be a string"),
         ("{share: 0}", "must be from 1 to 100"),
         ("{retain: 30m}", "must be at least as long as the deduplication window of 3600 seconds"),
-        ("{retain: 1d, dedup_window: 2d}", "must be at least 172800 seconds"),
+        ("{retain: 1d, dedup_window: 2d}", "deduplication window of 172800 seconds"),
         ("{deadline: {at: 3am}}", "must be a time of day"),
         ('{deadline: {at: "03:00", within: 2h}}', "`within` and `at` cannot be used together"),
         ('{deadline: {at: "03:00", zone: Mars/Base}}', "unknown time zone 'Mars/Base'"),
-        ("{deadline: {within: 2h, zone: UTC}}", "has no effect without at"),
+        ("{deadline: {within: 2h, zone: UTC}}", "has no effect without `at`"),
         ("{deadline: {within: 0s}}", "must be greater than 0"),
         ("{deadline: {}}", "the deadline sets no limit"),
         ("{deadline: {documents: 5}}", "must be a list of the minimum and maximum"),
@@ -227,7 +227,9 @@ def test_too_many_steps_are_refused() -> None:
     many = "\n".join(f"  - {{id: s{n}, type: stop}}" for n in range(6))
     text = f"molecule: 1\nprocess: p\nsteps:\n{many}\n"
     findings = parse(text, Limits(steps_per_process_max=5)).findings
-    assert [finding.what for finding in findings] == ["more than 5 steps"]
+    assert [finding.what for finding in findings] == [
+        "the process has more than the limit of 5 steps (steps_per_process_max)"
+    ]
 
 
 def test_a_step_that_cannot_be_made_has_its_other_faults_told_too() -> None:

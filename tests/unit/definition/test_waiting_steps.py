@@ -40,7 +40,7 @@ def test_fields_of_an_approval_that_nobody_could_keep_are_refused(field: str, co
         ("on_timeout: perhaps", "'perhaps' is not one of fail, approve, reject"),
         ("choices: [yes, yes]", "contains a duplicate"),
         ("choices: [fail]", "'fail' is not a valid choice"),
-        ("choices: ['a b']", "'a b' is no choice"),
+        ("choices: ['a b']", "'a b' is not a valid choice"),
     ],
 )
 def test_choices_of_an_approval_are_sound(fields: str, told: str) -> None:
@@ -52,5 +52,5 @@ def test_choices_of_an_approval_are_sound(fields: str, told: str) -> None:
 def test_what_waits_for_an_execution_takes_no_other_effect(field: str) -> None:
     assert faults(f"type: dispatch, process: other, {field}, verify: {{}}") != []
     (fault,) = faults(f"type: dispatch, process: other, wait: true, {field}")
-    assert "has no effect with wait: true" in fault
+    assert "has no effect with `wait: true`" in fault
     assert faults("type: dispatch, process: other, effect_key: id") == []

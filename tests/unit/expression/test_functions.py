@@ -56,24 +56,27 @@ def test_the_reference_has_an_example_of_each_function() -> None:
 @pytest.mark.parametrize(
     ("source", "told"),
     [
-        ('$add("1", missing)', r"\$add: argument 2 must be .*, is nothing or null"),
-        ('$add("1", null)', r"\$add: argument 2 must be .*, is nothing or null"),
-        ('$add("1,5", 1)', r"\$add: argument 1 must be .*, is \"1,5\""),
+        ('$add("1", missing)', r"\$add: argument 2 must be .*, got nothing or null"),
+        ('$add("1", null)', r"\$add: argument 2 must be .*, got nothing or null"),
+        ('$add("1,5", 1)', r"\$add: argument 1 must be .*, got \"1,5\""),
         ("$mul(true, 1)", r"\$mul: argument 1 must be"),
         ("$div(1, 0, 2)", r"\$div: division by zero"),
         ("$div(1, 3, 2.5)", r"\$div: argument 3 must be an integer"),
-        ("$decimal($sum)", r"\$decimal: argument 1 must be .*, is a function"),
+        ("$decimal($sum)", r"\$decimal: argument 1 must be .*, got a function"),
         ('$instant("2026-07-01T10:30:00")', r"\$instant: .* has no UTC offset"),
         (
             '$instant("2026-02-30T10:30:00Z")',
             r"\$instant: argument 1 must be a valid date and time",
         ),
-        ('$instant("soon")', r"\$instant: argument 1 must be a time"),
+        ('$instant("soon")', r"\$instant: argument 1 must be an ISO 8601 time"),
         ('$instant("2026-03-29T02:30:00", "Europe/Berlin")', "does not exist in Europe/Berlin"),
-        ('$instant("2026-03-29T02:30:00", "Mars/Base")', r"\$instant: argument 2 must be a time z"),
+        (
+            '$instant("2026-03-29T02:30:00", "Mars/Base")',
+            r"\$instant: argument 2 must be an IANA time z",
+        ),
         ('$local_date("2026-03-29T02:30:00Z", "localtime")', r"\$local_date: argument 2 must be"),
         ('$local_date("0001-01-01T00:00:00Z", "America/New_York")', "in the years 1 to 9999"),
-        ('$format_time("2026-07-01", "[Y]", "UTC")', r"\$format_time: .* says no offset"),
+        ('$format_time("2026-07-01", "[Y]", "UTC")', r"\$format_time: .* has no UTC offset"),
         ('$parse("{")', r"\$parse: "),
         ('$parse("[9007199254740993]")', r"\$parse: .*2\^53"),
         ('$parse("99999999999999999999")', r"\$parse: .*64 bits"),
@@ -103,7 +106,9 @@ def test_no_letter_is_garbled_by_base64_without_a_word(source: str) -> None:
     own = Function("own", 1, 1, source="function($name) { $base64encode($name) }")
     engine = FAST.with_functions((own,))
     assert value_of(engine, source, {"name": "Gr\u00fc\u00dfe"}) in ("R3L832U=", {"of": "R3L832U="})
-    with pytest.raises(StepError, match=r"\$base64encode: ISO-8859-1 has no '\u0141'"):
+    with pytest.raises(
+        StepError, match=r"\$base64encode: the character '\u0141' is not in ISO-8859-1"
+    ):
         value_of(engine, source, {"name": "\u0141\u00f3d\u017a"})
     assert value_of(engine, "$base64encode(missing)", {}) is NOTHING
 
@@ -131,11 +136,14 @@ def test_a_function_stops_at_its_bounds(engine: Engine, source: str) -> None:
     [
         ("1 + $ad(1, 2)", r"unknown variable or function \$ad$"),
         ("1 + $_digits('1')", r"unknown variable or function \$_digits"),
-        ("1 + $add(1)", r"\$add takes 2 arguments, not 1"),
-        ("1 + $add(1, 2, 3)", r"\$add takes 2 arguments, not 3"),
+        ("1 + $add(1)", r"\$add takes 2 arguments, but got 1"),
+        ("1 + $add(1, 2, 3)", r"\$add takes 2 arguments, but got 3"),
         ("1 + $add(?, 1)", r"\$add does not support partial application with \?"),
-        ("1 + $substring('a', 1, 2, 3)", r"\$substring takes 0 to 3 arguments at most, not 4"),
-        ("1 + $uppercase('a,b', \"c)\")", r"\$uppercase takes 0 to 1 arguments? at most, not 2"),
+        ("1 + $substring('a', 1, 2, 3)", r"\$substring takes 0 to 3 arguments at most, but got 4"),
+        (
+            "1 + $uppercase('a,b', \"c)\")",
+            r"\$uppercase takes 0 to 1 arguments? at most, but got 2",
+        ),
     ],
 )
 def test_a_wrong_call_is_refused_when_it_is_compiled_with_its_place(

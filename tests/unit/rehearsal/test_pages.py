@@ -45,7 +45,7 @@ def test_the_schema_of_cases_knows_every_field_and_takes_all_that_there_are() ->
     for text in texts:
         root = load(text.encode(), Findings("x", limit=1), Limits())
         assert root is not None
-        assert schema.faults(root.plain()) == []
+        assert schema.validation_errors(root.plain()) == []
 
 
 def test_the_schema_of_cases_finds_faults() -> None:
@@ -58,6 +58,6 @@ def test_the_schema_of_cases_finds_faults() -> None:
         {"name": "a", "expect": {}, "answers": {"a": [{"error": "transient"}]}},
         {"name": "a", "expect": {}, "inputs": []},
     ):
-        assert schema.faults({"process": "p", "cases": [case]}), case
+        assert schema.validation_errors({"process": "p", "cases": [case]}), case
     sound = {"name": "a", "expect": {}}
-    assert schema.faults({"process": "p", "cases": [sound]}) == []
+    assert schema.validation_errors({"process": "p", "cases": [sound]}) == []

@@ -52,7 +52,7 @@ def test_lint_tells_places_as_compilers_do(capsys: pytest.CaptureFixture[str]) -
         "here/processes/p.yaml:3:23: error: steps[0].type: unknown step type mop (did "
         "you mean map?)\n"
     )
-    assert said.err == "1 fault, 0 warnings\n"
+    assert said.err == "1 error, 0 warnings\n"
 
 
 def test_lint_without_a_repository_is_wrong_usage(capsys: pytest.CaptureFixture[str]) -> None:
@@ -77,7 +77,7 @@ def test_a_file_whose_name_is_no_utf_8_is_told(
     Path(os.fsdecode(b"tables/K\xf6ln.csv")).write_text("a\n1\n")
     assert main.main(["process", command]) == 1
     told = capsys.readouterr().err
-    assert "the name of tables/K\\xf6ln.csv is no UTF-8" in told
+    assert "the file name tables/K\\xf6ln.csv is not valid UTF-8" in told
     assert "rename the file" in told
 
 

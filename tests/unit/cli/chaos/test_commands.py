@@ -264,7 +264,7 @@ def test_only_nodes_of_the_cluster_that_is_meant_are_reached(
 ) -> None:
     local = LocalCluster(cluster_folder.create((tmp_path / "c").resolve(), Layout(worker_nodes=1)))
     monkeypatch.setattr(LocalCluster, "running_supervisor", lambda *_: ProcessIdentity(1, 1))
-    path = local.place.folder / cluster_folder.CONTEXT_FILE
+    path = local.files.folder / cluster_folder.CONTEXT_FILE
     ours = contexts.load(path)
     path.write_text(json.dumps(json.loads(path.read_text()) | {"urls": ["https://elsewhere:1"]}))
     edited = contexts.load(path)

@@ -13,13 +13,13 @@ from molecule.cli.diagnostics import doctor
 
 @dataclass
 class Proxy:
-    """Stands before nodes that are down."""
+    """A proxy in front of nodes that are down."""
 
     context: Any
     status: int
     page: bytes
 
-    def look(self, _url: str, _path: str, *, within_s: float) -> tuple[int, bytes]:
+    def get_from_node(self, _url: str, _path: str, *, within_s: float) -> tuple[int, bytes]:
         assert within_s > 0
         return self.status, self.page
 

@@ -347,7 +347,7 @@ def test_configuration_with_faults_tells_all_of_them(tmp_path: Path) -> None:
     [
         ("id: n1\nid: n2\n", "node.yaml:2:1"),
         ("- n1\n", "node.yaml:1:1 must be a mapping of settings"),
-        ("[" * 50_000, "nested more than 50 levels deep"),
+        ("[" * 50_000, "nested deeper than the limit of 50 levels"),
     ],
 )
 def test_configuration_that_is_no_map_or_an_attack_is_refused(

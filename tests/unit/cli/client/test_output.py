@@ -2,7 +2,7 @@
 
 from importlib import import_module
 from pathlib import Path
-from pkgutil import iter_modules
+from pkgutil import walk_packages
 
 import pytest
 from pydantic import BaseModel
@@ -39,10 +39,12 @@ def test_number_that_is_no_instant_of_any_calendar_is_told_as_it_is() -> None:
 
 
 def test_every_instant_of_the_surface_is_printed_as_one() -> None:
-    """A new field of an answer is an instant, or a length of time that stands in this list."""
+    """Every `_ms` response field is an instant, unless it is listed here as a duration."""
     lengths = {"kept_ms", "silent_for_ms", "timeout_ms", "waited_ms", "without_leader_ms"}
     lengths |= {"log_every_ms"}
-    modules = [import_module(f"molecule.api.{found.name}") for found in iter_modules(api.__path__)]
+    modules = [
+        import_module(module.name) for module in walk_packages(api.__path__, "molecule.api.")
+    ]
     names = {
         name
         for module in modules

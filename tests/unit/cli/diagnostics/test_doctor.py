@@ -52,7 +52,7 @@ def test_few_voters_are_a_choice_and_few_that_are_left_a_fault(
     healthy.cluster["cluster"] |= {"voters": voters, "may_lose_voters": 0}
     one = only(healthy)
     assert (one.about, one.level) == ("leader", level)
-    assert "may lose 0 voters" in one.told
+    assert "can lose 0 voters" in one.told
     assert ("molecule cluster join" in one.then) is (level == "note")
 
 
@@ -89,7 +89,7 @@ def test_workers_without_a_lease_are_told_apart_from_those_that_crashed() -> Non
     healthy.metrics["n3"] += 'molecule_worker_restarts_total{reason="SIGSEGV"} 1.0\n'
     told = found(healthy)
     assert told["n2"].told.startswith("4 workers stopped themselves because their lease expired")
-    assert told["n3"].told == "workers that died since the node started: 1 of SIGSEGV"
+    assert told["n3"].told == "workers that died since the node started: 1 from SIGSEGV"
 
 
 def test_a_node_that_the_watchdog_emptied_waits_for_somebody() -> None:
@@ -123,13 +123,13 @@ def test_a_clock_that_is_off_and_files_that_run_out() -> None:
     healthy.nodes["n3"]["checkup"]["descriptors_max"] = 50
     told = found(healthy)
     assert told["n2"].told == "clock is 3.2 s behind"
-    assert told["n3"].told == "its node has 45 of 50 files open"
+    assert told["n3"].told == "the node process has 45 of 50 allowed files open"
 
 
 def test_whether_the_disk_lasts_the_night_and_which_process_fills_it() -> None:
     healthy = Healthy()
     (growth,) = [one for one in doctor.run_checks(healthy.seen(), WELL) if one.about == "growth"]
-    assert growth.told == "executions leave 10.0 GB a day, prod/orders 90% of it"
+    assert growth.told == "executions add 10.0 GB per day; prod/orders accounts for 90%"
     for name in healthy.nodes:
         healthy.metrics[name] = healthy.metrics[name].replace("8e+10", "9e+9")
     told = found(healthy)["n1"]
@@ -163,7 +163,7 @@ def test_no_orders_is_no_fault_and_says_since_when() -> None:
     healthy.cluster["triggers"]["items"][0]["last_success_at_ms"] = NOW_MS - 7_200_000
     told = {one.about: one for one in doctor.run_checks(healthy.seen(), WELL)}
     one = told["trigger prod/orders"]
-    assert (one.level, one.told) == ("ok", "runs on n2, last well: 2 h ago")
+    assert (one.level, one.told) == ("ok", "running on n2, last success: 2 h ago")
 
 
 @pytest.mark.parametrize(

@@ -37,7 +37,7 @@ def test_by_which_words_of_documents_people_looked_and_collected_stays_here() ->
     changed = {"kind": "bulk", "subject": "b1", "text": f"cancel 3: key={CANARY} step=a"}
     other = {"kind": "lever", "subject": "process dev/orders", "text": "paused"}
     told = redaction.redact_response("cluster/changes", {"items": [changed, other], "next": None})
-    assert told["items"] == [{**changed, "text": "cancel 3: [taken out]"}, other]
+    assert told["items"] == [{**changed, "text": "cancel 3: [redacted]"}, other]
     many = {"items": [{"id": "b1", "filter": f"key={CANARY}"}]}
     lists = {"items": [{"queue": "collect:1", "collects": f"orders/gather {CANARY}"}]}
     for path, view in (("bulk-actions", many), ("queues", lists)):

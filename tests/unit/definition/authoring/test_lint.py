@@ -37,7 +37,7 @@ def test_a_name_that_no_document_has_is_doubted_where_fields_are_known() -> None
     told = "no test case or earlier step provides the field %s, so this expression returns nothing"
     assert warned(steps) == [
         f"6:48 {told % 'totl'} (did you mean total?)",
-        f"7:31 {told % 'amount'} (known: all, double, lines, total)",
+        f"7:31 {told % 'amount'} (available: all, double, lines, total)",
     ]
 
 
@@ -48,7 +48,7 @@ def test_a_name_inside_of_a_new_object_is_doubted_too() -> None:
 
 def test_a_text_without_quotes_is_told_how_to_be_one() -> None:
     (told,) = warned("- {id: a, type: map, to: {state: accepted}}")
-    assert "(to use a literal string, write '\"accepted\"'; known: amount, order-id)" in told
+    assert "(to use a literal string, write '\"accepted\"'; available: amount, order-id)" in told
 
 
 def test_nothing_is_said_where_any_field_may_be() -> None:
@@ -100,14 +100,14 @@ def test_what_a_path_of_parallel_found_is_gone_behind_it() -> None:
 - {id: end, type: map, to: {all: price, same: amount}}
 """
     (told,) = warned(steps)
-    assert "gives a field price: this yields nothing" in told
+    assert "provides the field price, so this expression returns nothing" in told
 
 
 def test_a_minus_in_the_name_of_a_field_is_a_subtraction() -> None:
     what = "order-id is parsed as a subtraction, but the document has a field with that name"
     assert warned(
         "- {id: a, type: map, to: {id: order-id, same: '`order-id`', no: '\"order-id\"'}}"
-    ) == [f"5:31 {what} (write `order-id` in backquotes)"]
+    ) == [f"5:31 {what} (put the field name in backticks: `order-id`)"]
 
 
 def test_an_effect_wants_a_timeout_and_a_verify() -> None:
@@ -162,7 +162,7 @@ def test_a_post_that_only_asks_wants_its_answer_to_go_somewhere() -> None:
     step = "- {id: ask, type: http.request, connection: desk, method: POST, effect: pure%s}"
     (told,) = warned(step % "")
     assert told.startswith(
-        "5:3 this step only reads data, but its result is discarded (write output"
+        "5:3 this step only reads data, but its result is discarded (set `output"
     )
     assert warned(step % ", output: replace") == []
 
@@ -187,7 +187,7 @@ def test_what_the_paths_made_is_a_field_behind_them() -> None:
 def test_a_process_wants_an_owner() -> None:
     head = HEAD.replace("owner: me\n", "")
     assert warned("- {id: a, type: stop}", head=head) == [
-        "1:1 the process has no owner to contact when it fails (write owner: WHO)"
+        "1:1 the process has no owner to contact when it fails (add `owner: NAME`)"
     ]
 
 

@@ -37,7 +37,7 @@ WRONG = {
 def value_of(text: str) -> Any:
     findings = Findings("x.yaml", limit=9)
     root = load(text.encode(), findings, Limits())
-    assert root is not None, findings.all
+    assert root is not None, findings.errors
     return root.plain()
 
 
@@ -70,14 +70,14 @@ def test_every_process_of_this_repository_fits() -> None:
     assert len(processes) >= 3
     for path, text in processes.items():
         if "NAME" not in text:  # the page that shows the form
-            assert SCHEMA.faults(value_of(text)) == [], path
+            assert SCHEMA.validation_errors(value_of(text)) == [], path
 
 
 @pytest.mark.parametrize("component", examples(), ids=of_type)
 def test_the_example_of_each_component_fits(component: Component) -> None:
     assert component.spec.example is not None
     config = value_of(component.spec.example.config)
-    assert SCHEMA.faults(a_process(component, config)) == []
+    assert SCHEMA.validation_errors(a_process(component, config)) == []
 
 
 @pytest.mark.parametrize("component", examples(), ids=of_type)
@@ -85,13 +85,15 @@ def test_wrong_missing_and_unknown_fields_are_found(component: Component) -> Non
     assert isinstance(component.spec, Spec)
     assert component.spec.example is not None
     config = value_of(component.spec.example.config)
-    assert SCHEMA.faults(a_process(component, {**config, "zzz": 1}))
+    assert SCHEMA.validation_errors(a_process(component, {**config, "zzz": 1}))
     for name, field in component.spec.fields.items():
         if field.kind in WRONG:
-            assert SCHEMA.faults(a_process(component, {**config, name: WRONG[field.kind]})), name
+            assert SCHEMA.validation_errors(
+                a_process(component, {**config, name: WRONG[field.kind]})
+            ), name
         if field.required:
             less = {other: value for other, value in config.items() if other != name}
-            assert SCHEMA.faults(a_process(component, less)), name
+            assert SCHEMA.validation_errors(a_process(component, less)), name
 
 
 @pytest.mark.parametrize(
@@ -109,12 +111,12 @@ def test_wrong_missing_and_unknown_fields_are_found(component: Component) -> Non
     ],
 )
 def test_faults_of_form_are_found(text: str) -> None:
-    assert SCHEMA.faults(value_of(text))
+    assert SCHEMA.validation_errors(value_of(text))
 
 
 def test_a_deadline_has_all_of_its_fields() -> None:
     text = "molecule: 1\nprocess: p\noptions: {deadline: {at: '03:00', notify: night}}\n"
-    assert SCHEMA.faults(value_of(f"{text}steps: [{{id: a, type: stop}}]")) == []
+    assert SCHEMA.validation_errors(value_of(f"{text}steps: [{{id: a, type: stop}}]")) == []
     known = process_schema(REGISTRY)["properties"]["options"]["properties"]["deadline"][
         "properties"
     ]

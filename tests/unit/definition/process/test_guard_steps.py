@@ -57,11 +57,11 @@ OTHER = guard(ASK.replace("ask", "other"), "rate: {limit: 6, per: 1s}").replace(
         (guard(gate="label: none"), "", "guard needs at least one of rate, breaker"),
         (guard(), "rate: {limit: 1, per: 1s}", "both set `rate`"),
         (guard(OTHER), "", "guards cannot be nested, and this one is inside the guard partner"),
-        (f"{guard()}, {OTHER}", "", "two guards partner that differ"),
+        (f"{guard()}, {OTHER}", "", "two guards are named partner but have different settings"),
         (
             guard("{id: all, type: http.paginate, connection: d}"),
             "",
-            "the `rate` of a guard cannot be enforced",
+            "the `rate` of its guard cannot be enforced",
         ),
         (guard(name="Our Partner"), "", "must be at most 63 lowercase letters"),
         (guard(gate="rate: {limit: 5, per: 1s, more: 1}"), "", "unknown field more"),

@@ -5,6 +5,7 @@ import pytest
 from molecule.definition.package import build
 from tests.unit.definition.builders import REGISTRY, parse, sound, told, with_steps
 
+HAS_EFFECT = "steps must be read-only with `durability: volatile`, but this step has effect"
 OPTIONS = "{durability: volatile, timeout: 5s}"
 READS = "  [{id: ask, type: http.request, connection: desk, path: /a}]"
 
@@ -25,18 +26,21 @@ def test_a_process_that_only_reads_may_be_volatile() -> None:
     [
         (
             "{id: ask, type: http.request, connection: desk, method: POST, path: /a}",
-            "step ask (http.request): has the effect once",
+            f"step ask (http.request): {HAS_EFFECT} once",
         ),
         (
             "{id: ask, type: http.request, connection: desk, method: PUT, path: /a}",
-            "step ask (http.request): has the effect idempotent",
+            f"step ask (http.request): {HAS_EFFECT} idempotent",
         ),
-        ("{id: row, type: table.get, table: t, key: a}", "step row (table.get): goes through"),
-        ("{id: rest, type: wait, for: 1s}", "step rest (wait): waits"),
-        ("{id: rest, type: await, signal: a}", "step rest (await): waits"),
+        (
+            "{id: row, type: table.get, table: t, key: a}",
+            "step row (table.get): this step needs the cluster's log",
+        ),
+        ("{id: rest, type: wait, for: 1s}", "step rest (wait): steps cannot wait"),
+        ("{id: rest, type: await, signal: a}", "step rest (await): steps cannot wait"),
         (
             "{id: ask, type: http.request, connection: desk, path: /a, on_error: dead_letter}",
-            "step ask (http.request): on_error: dead_letter keeps",
+            "step ask (http.request): `on_error: dead_letter` cannot be used",
         ),
     ],
 )
@@ -59,7 +63,7 @@ def test_a_step_that_leaves_or_keeps_something_is_refused(step: str, fault: str)
 def test_a_step_is_refused_however_deep_it_stands(block: str) -> None:
     step = "{id: ask, type: http.request, connection: desk, method: POST, path: /a}"
     found = told(with_steps(f"  [{block.replace('STEP', step)}]", OPTIONS).findings)
-    assert any("step b/ask (http.request): has the effect once" in each for each in found), found
+    assert any(f"step b/ask (http.request): {HAS_EFFECT} once" in each for each in found), found
 
 
 def test_a_step_of_a_called_process_is_told_where_the_option_stands() -> None:
@@ -80,7 +84,7 @@ def test_a_step_of_a_called_process_is_told_where_the_option_stands() -> None:
     )
     assert len(found) == 1
     assert found[0].startswith("processes/a.yaml:3:")
-    assert "step c/ask (http.request): has the effect once" in found[0]
+    assert f"step c/ask (http.request): {HAS_EFFECT} once" in found[0]
 
 
 @pytest.mark.parametrize(
@@ -104,7 +108,7 @@ def test_a_step_of_a_called_process_is_told_where_the_option_stands() -> None:
 def test_an_option_that_needs_a_record_is_refused(option: str) -> None:
     found = told(with_steps(READS, f"{{durability: volatile, {option}}}").findings)
     name = option.partition(":")[0]
-    assert any(f"options.{name}: has no effect with durability: volatile" in one for one in found)
+    assert any(f"options.{name}: has no effect with `durability: volatile`" in one for one in found)
 
 
 @pytest.mark.parametrize(

@@ -99,10 +99,14 @@ def test_a_function_that_changes_gives_another_version_and_an_unused_one_does_no
         (
             "gross",
             b"function($a) {\n  $eval($a)\n}",
-            "functions/gross.jsonata:2:3 $eval is refused",
+            "functions/gross.jsonata:2:3 $eval is not allowed",
         ),
         ("gross", b"function($a, $a) { $a }", "two parameters with the same name"),
-        ("gross", b"function($a) { '\xff' }", "functions/gross.jsonata:1:1 not UTF-8"),
+        (
+            "gross",
+            b"function($a) { '\xff' }",
+            "functions/gross.jsonata:1:1 the file is not valid UTF-8",
+        ),
         ("sum", b"function($a) { $a }", "functions/sum.jsonata:1:1 $sum is already a built-in"),
         ("trigger", b"function($a) { $a }", "$trigger is already a built-in"),
         ("add", b"function($a) { $a }", "$add is already a built-in"),
@@ -122,7 +126,7 @@ def test_a_faulty_function_is_told_once_and_not_by_who_calls_it() -> None:
 
 def test_a_call_with_the_wrong_number_of_arguments_is_told_where_it_stands() -> None:
     found = told(built("$gross(price)", gross=GROSS, tax=TAX).findings)
-    assert found == ["processes/prices.yaml:7:33 steps[0].to: $gross takes 2 arguments, not 1"]
+    assert found == ["processes/prices.yaml:7:33 steps[0].to: $gross takes 2 arguments, but got 1"]
 
 
 def test_an_error_inside_names_the_function_its_file_and_its_line() -> None:
@@ -154,7 +158,9 @@ def test_a_version_keeps_its_function_when_a_later_release_takes_the_name() -> N
     newer = [Function("twice", 1, 1, source="function($a) { 0 }")]
     later = replace(REGISTRY, expressions=REGISTRY.expressions.with_functions(newer))
     assert mapped(made, {"price": 4}, later) == 8
-    assert "$twice is there already" in str(built("1", later, twice=b"function() { 1 }").findings)
+    assert "$twice is already a built-in" in str(
+        built("1", later, twice=b"function() { 1 }").findings
+    )
 
 
 @both_engines

@@ -48,7 +48,8 @@ def test_an_alias_bomb_is_refused_at_its_first_anchor() -> None:
 
 def test_fifty_thousand_brackets_are_refused_not_crashed_on() -> None:
     (fault,) = faults("[" * 50_000)
-    assert fault.what == f"nested more than {LIMITS.yaml_depth_max} levels deep"
+    limit = f"{LIMITS.yaml_depth_max} levels (yaml_depth_max)"
+    assert fault.what == f"the YAML is nested deeper than the limit of {limit}"
 
 
 def test_nesting_up_to_the_bound_is_taken() -> None:

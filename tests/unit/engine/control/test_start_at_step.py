@@ -309,5 +309,5 @@ def test_a_called_process_whose_result_becomes_a_field_is_begun_only_as_a_whole(
     steps = "steps: [{id: other, type: call, process: inner, into: told}]"
     process = a_process(steps, called=CALLED)
     asked = RedriveRequest("other/bad", "other/bad", "other/bad", "permanent", "permanent", True)
-    with pytest.raises(InvalidInput, match="begin at other"):
+    with pytest.raises(InvalidInput, match="start at other"):
         start_at_step.check_redrive(process.definition, asked)

@@ -48,9 +48,11 @@ def test_a_library_without_a_private_name_is_refused_by_that_name() -> None:
 
 
 def test_one_file_imports_the_library_and_none_imports_pickle() -> None:
-    by_file = {path.name: imports(path) for path in FOLDER.glob("*.py")}
+    by_file = {str(path.relative_to(FOLDER)): imports(path) for path in FOLDER.rglob("*.py")}
 
-    assert [name for name, found in by_file.items() if "pysyncobj" in found] == ["library.py"]
+    assert [name for name, found in by_file.items() if "pysyncobj" in found] == [
+        "core/pysyncobj_adapter.py"
+    ]
     assert not [name for name, found in by_file.items() if found & {"pickle", "dill", "marshal"}]
 
 
