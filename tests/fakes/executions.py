@@ -262,7 +262,7 @@ class Execution:
             choices = [item for item in waiting if not self._is_deadline(item)] or waiting
             chosen = self.choose(choices)
             waiting.remove(chosen)
-            event = self._execute(chosen)
+            event = self._obey(chosen)
         raise AssertionError
 
     def facts(self) -> ExecutionFacts:
@@ -357,7 +357,7 @@ class Execution:
 
     def _commit(self, item: Commit) -> None:
         kept = self.kept
-        kept.keywords += 1
+        kept.words += 1
         self._confirm(item)
         self._checkpoint(item)
         for intent in item.intents:
@@ -394,7 +394,7 @@ class Execution:
 
     def _finish(self, item: Finish) -> Finish:
         self._point("before", item)
-        self.kept.keywords += 1
+        self.kept.words += 1
         self._confirm(item)
         self._checkpoint(item)
         if item.checkpoint is None:

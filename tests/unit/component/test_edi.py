@@ -288,16 +288,19 @@ def test_numbers_have_the_decimal_mark_that_is_declared_and_hold_no_delimiter() 
         (HEADERS, "segments: must be a list of segments"),
         (HEADERS | {"segment": []}, "segment: unknown key; valid keys are group, interchange"),
         (segments(3), r"segments\[0\]: must be a segment"),
-        (segments({"tag": "beg"}), r"segments\[0\].tag: must be a segment tag of .*, got 'beg'",),
+        (segments({"tag": "beg"}), r"segments\[0\].tag: must be a segment tag of .*, got 'beg'"),
         (segments({"tag": "BEG", "e0": "x"}), r"segments\[0\].e0: unknown key; expected e1, e2"),
         (segments({"tag": "BEG", "e1": {"e1": ""}}), r"segments\[0\].e1.e1: unknown key"),
         (segments({"tag": "BEG", "e1": "a~b"}), r"segments\[0\].e1.c1: contains the delimiter '~'"),
-        (segments({"tag": "BEG", "e1": 0.1 + 0.2}), r"segments\[0\].e1.c1: .* more than 15 significant digits"),
+        (
+            segments({"tag": "BEG", "e1": 0.1 + 0.2}),
+            r"segments\[0\].e1.c1: .* more than 15 significant digits",
+        ),
         (segments() | {"message": {"tag": "GS"}}, "message.tag: must be ST"),
         (segments() | {"group": {"e1": "PO"}}, "group.e6: the control number is required"),
         (
             segments() | {"interchange": {"e5": "ZZ", "e7": "ZZ", "e9": "260301", "e12": "00501"}},
-            r"interchange: missing required elements: e10 \(time, .*\), e13 \(control number\), e15 \(.*P.* T for",
+            r"interchange: missing .*: e10 \(time, .*\), e13 \(control number\), e15 \(.*P.* T for",
         ),
         (
             segments() | {"interchange": HEADERS["interchange"] | {"e9": "20260301"}},

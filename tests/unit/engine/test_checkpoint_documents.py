@@ -60,7 +60,7 @@ def test_blocks_that_become_one_hold_their_own_documents(monkeypatch: pytest.Mon
     given = documents(*("x" * (900 if number < 26 else 1) for number in range(16 * 256)))
     blocks = DocumentList(given).blocks()
     for block in blocks:
-        block.let_go()
+        block.release_content()
     assert documents_of(blocks) == list(given)
     assert all(block.reference in (None, reference_of(block.content)) for block in blocks)
 

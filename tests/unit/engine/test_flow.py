@@ -230,4 +230,4 @@ steps:
 
     execution = Slow(process, documents(*({"n": n} for n in range(8))))
     execution.run()
-    assert execution.kept.keywords == 8
+    assert execution.kept.words == 8

@@ -81,7 +81,7 @@ def test_a_long_list_has_few_blocks_that_hold_nothing_once_they_are_stored() -> 
         grown.append(document)
         if not len(grown) % 1_000:
             for block in grown.blocks():
-                block.let_go()
+                block.release_content()
     assert [one.reference for one in grown.blocks()] == [one.reference for one in listed.blocks()]
     assert b"".join(block.content for block in grown.blocks()) == whole
 

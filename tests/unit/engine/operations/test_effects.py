@@ -42,14 +42,14 @@ class Watched(Execution):
 def test_an_execution_without_effects_says_only_its_end() -> None:
     execution = Execution(a_process(LATE_FLIGHTS), documents({"minutes": 3}))
     assert execution.run().state is ExecutionState.COMPLETED
-    assert execution.kept.keywords == 1
+    assert execution.kept.words == 1
 
 
 def test_a_checkpoint_and_the_next_intent_ride_in_one_word() -> None:
     execution = Watched(a_process(LATE_FLIGHTS), documents({"minutes": 42}))
     finish = execution.run()
     assert execution.order == ["send late/store", "commit late/tell", "send late/tell"]
-    assert execution.kept.keywords == 2
+    assert execution.kept.words == 2
     assert [(c.effect_key, c.how) for c in finish.confirmations] == [("e1/late/tell/0", "sent")]
 
 
@@ -129,7 +129,7 @@ steps: [{id: each, type: foreach, at_once: 4, steps: [{id: tell, type: target.te
     execution = Watched(process, documents(*range(4)), seed=1)
     execution.run()
     assert len(execution.kept.intents_ever) == 4
-    assert execution.kept.keywords < 5
+    assert execution.kept.words < 5
 
 
 def test_the_effect_key_names_origin_step_and_document() -> None:

@@ -353,7 +353,7 @@ def test_documents_that_cannot_wait_fail_beside_those_that_do() -> None:
 def test_what_waits_says_so_in_its_last_word_only() -> None:
     execution = an_execution("  - {id: rest, type: wait, for: 1h}")
     execution.attempt()
-    assert execution.kept.keywords == 1
+    assert execution.kept.words == 1
     finish = execution.finishes[0]
     assert isinstance(finish, Finish)
     assert finish.checkpoint is not None
