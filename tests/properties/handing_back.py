@@ -32,18 +32,18 @@ class HandedBack(Execution):
                 return self._leave(interpreter, waiting)
             chosen = self.choose(waiting)
             waiting.remove(chosen)
-            event = self._execute(chosen)  # type: ignore[assignment]
+            event = self._obey(chosen)  # type: ignore[assignment]
 
     def _leave(self, interpreter: Interpreter, waiting: list[Instruction]) -> Finish:
         under_way: list[Instruction] = [
             item for item in waiting if isinstance(item, Commit | PerformRequest)
         ]
-        is_hasty = self._rng.random() < 0.5
+        is_hasty = self._chance.random() < 0.5
         while under_way:
             item = self.choose(under_way)
             under_way.remove(item)
             if is_hasty:
-                if self._rng.random() < 0.5:
+                if self._chance.random() < 0.5:
                     self._event(item)  # the event happened, but this owner never sees it
                 continue
             if isinstance(item, Commit) and item not in waiting:
@@ -51,7 +51,7 @@ class HandedBack(Execution):
             for found in interpreter.handle(self._event(item)):
                 if isinstance(found, Finish):
                     return self._finish(found)
-                if isinstance(found, Commit) or self._is_transfer(found):
+                if isinstance(found, Commit) or self._is_announced(found):
                     under_way.append(found)
         for last in interpreter.pause():
             if isinstance(last, Finish):

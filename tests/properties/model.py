@@ -229,7 +229,7 @@ class Model(KeyWords):
         self._give(run, said.node)
         return True
 
-    def _holder(self, said: Any) -> Run | None:
+    def _find_owner(self, said: Any) -> Run | None:
         run = self.find(said.execution)
         if run and run.state == "ASSIGNED" and run.token == said.token:
             return run
@@ -254,7 +254,7 @@ class Model(KeyWords):
         run.effects = {
             key: effect
             for key, effect in run.effects.items()
-            if effect.open and (effect.try_join or effect.step not in passed)
+            if effect.open and (effect.once or effect.step not in passed)
         }
         return True
 
@@ -266,7 +266,7 @@ class Model(KeyWords):
             known = run.effects.get(asked.effect_key)
             if known and known.known in ("done", "fail"):
                 return False
-            if known and known.try_join and known.open and known.token != run.token:
+            if known and known.once and known.open and known.token != run.token:
                 return False
         for asked in said.intents:
             known = run.effects.get(asked.effect_key)
@@ -336,7 +336,7 @@ class Model(KeyWords):
             return False
         for item in said.answers:
             known = run.effects.get(item.effect_key)
-            if known is None or not (known.try_join and known.open):
+            if known is None or not (known.once and known.open):
                 return False
             if item.answer in ("not_done", "ask") and self.time < known.deadline + self.hold_ms:
                 return False
@@ -344,7 +344,7 @@ class Model(KeyWords):
                 return False
         for item in said.answers:
             run.effects[item.effect_key].known = item.answer
-        once = [effect for effect in run.effects.values() if effect.try_join]
+        once = [effect for effect in run.effects.values() if effect.once]
         if not any(effect.known == "" for effect in once):
             failed = run.only_ends or all(e.known == "fail" for e in once)
             self._set(run, "FAILED" if failed else "PENDING")

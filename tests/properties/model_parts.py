@@ -87,7 +87,7 @@ class Run:
 
     @property
     def doubts(self) -> list[Effect]:
-        return [effect for effect in self.effects.values() if effect.try_join and effect.open]
+        return [effect for effect in self.effects.values() if effect.once and effect.open]
 
 
 @dataclass

@@ -59,7 +59,7 @@ class Shop:
         """Fill every free slot."""
         state = self.machine.state
         liveness = Liveness()
-        liveness.notice(state, now_ms=0)
+        liveness.track_nodes(state, now_ms=0)
         moment = Moment(0, state.time_ms)
         for item in plan(state, liveness, moment, timing=Timing(), limits=Limits()):
             started = ExecutionId(item.command.assign_execution.execution)

@@ -20,8 +20,8 @@ KEY = "plane"
 class Story:
     """Executions of one key come, fail in part, and are mended in any order."""
 
-    def __init__(self, chance: random.Random, limit: int) -> None:
-        self.chance = chance
+    def __init__(self, rng: random.Random, limit: int) -> None:
+        self.rng = rng
         self.limit = limit
         self.replica = Replica(nodes=1, slots=9)
         options: dict[str, Any] = {
@@ -99,12 +99,12 @@ class Story:
 @settings(max_examples=100, deadline=None)
 @given(seed=st.integers(0, 2**32), limit=st.integers(1, 3))
 def test_nobody_overtakes_an_open_letter_and_all_come_to_their_end(seed: int, limit: int) -> None:
-    chance = random.Random(seed)
-    story = Story(chance, limit)
+    rng = random.Random(seed)
+    story = Story(rng, limit)
     state = story.replica.state
     does = (story.submits, story.redrives, story.discards, story.starts, story.ends)
     for _ in range(60):
-        chance.choices(does, weights=(3, 3, 1, 6, 6))[0]()
+        rng.choices(does, weights=(3, 3, 1, 6, 6))[0]()
         assert state_checks.violations(state) == []
         assert len(story.held()) <= limit
     machine = story.replica.machine

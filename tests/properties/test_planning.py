@@ -29,7 +29,7 @@ def a_state(seed: int, *, spoiled: bool) -> StateMachine:
 
 def a_round(machine: StateMachine, *, limits: Limits) -> list[PlannedCommand]:
     liveness = Liveness()
-    liveness.notice(machine.state, now_ms=0)
+    liveness.track_nodes(machine.state, now_ms=0)
     moment = Moment(0, machine.state.time_ms + 3_000)
     return plan(machine.state, liveness, moment, timing=Timing(), limits=limits)
 

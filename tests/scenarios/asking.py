@@ -16,8 +16,8 @@ class Asking(ProcessVerbs):
 
         `leader=none`: asked of a voter that knows of none.
         """
-        name, *wanted = command.keywords
-        told = self._connect_with_cause(
+        name, *wanted = command.words
+        told = self._explained(
             name, leader=command.options.get("leader", self.world.leader)
         )
         for answer in told["answers"]:
@@ -33,7 +33,7 @@ class Asking(ProcessVerbs):
         told = next(
             view
             for view in core_views.list_failover_reports(self.world.state)
-            if view["node"] == command.keywords[0]
+            if view["node"] == command.words[0]
         )
         executions = [f"{one['execution']}->{one['became']}" for one in told.pop("executions")]
         shown = {name: value for name, value in told.items() if not name.endswith("at_ms")}

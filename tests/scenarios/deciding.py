@@ -14,7 +14,7 @@ class Deciding(Waiting):
 
     def do_decide(self, command: Command) -> None:
         """decide e1 approve by=ann: decide the approval of the step `ok`."""
-        execution, choice = command.keywords
+        execution, choice = command.words
         by = command.options.get("by", "ann")
         signal = wire.SignalExecution(
             execution=execution,

@@ -73,17 +73,17 @@ class GateVerbs(Parked):
         failed = [name for name in wrong.split(",") if name]
         said = wire.RecordCalls(
             environment=ENVIRONMENT,
-            connection=command.keywords[0],
+            connection=command.words[0],
             failures=command.number("failures", 0) + len(failed),
             succeeded=[name for name in well.split(",") if name],
             failed=failed,
         )
         self.world.propose(record_calls=said)
-        self._show(command.keywords[0])
+        self._show(command.words[0])
 
     def do_permits(self, command: Command) -> None:
         """permits crm 5 for=e1,e2: request five permits, admitted executions first."""
-        name, count = command.keywords
+        name, count = command.words
         through = command.options.get("for", "")
         said = wire.TakePermits(
             environment=ENVIRONMENT,
@@ -97,7 +97,7 @@ class GateVerbs(Parked):
 
     def do_gate(self, command: Command) -> None:
         """gate crm: print the state of the gate."""
-        self._show(command.keywords[0])
+        self._show(command.words[0])
 
     def _show(self, name: str) -> None:
         state = self.world.state

@@ -29,7 +29,7 @@ class Parked:
 
     def do_worker_died(self, command: Command) -> None:
         """worker_died n2 e1:store e2: with the step that ran, if any."""
-        node, *held = command.keywords
+        node, *held = command.words
         words = [word.partition(":") for word in held]
         self._propose(
             report_worker_death=wire.ReportWorkerDeath(
@@ -63,23 +63,23 @@ class Parked:
         if execution is None:
             return False
         version = run_queues.version_of(self.world.state, execution)
-        return bool(execution.is_alone or version.isolation == "process")
+        return bool(execution.is_isolated or version.isolation == "process")
 
     def do_let_go(self, command: Command) -> None:
         """let_go e1: a person releases a parked execution."""
-        said = wire.ReleaseParked(execution=command.keywords[0], actor=_ANN, reason="looked at it")
+        said = wire.ReleaseParked(execution=command.words[0], actor=_ANN, reason="looked at it")
         self._propose(release_parked=said)
 
     def do_give_up(self, command: Command) -> None:
         """give_up e1: a person fails a parked execution."""
-        self._propose(fail_parked=wire.FailParked(execution=command.keywords[0], actor=_ANN))
+        self._propose(fail_parked=wire.FailParked(execution=command.words[0], actor=_ANN))
 
     def do_end_hold(self, command: Command) -> None:
         """end_hold e1 token=1: a leader command that may be stale."""
         self._propose(
             end_hold=wire.EndHold(
                 epoch=self.world.state.epoch,
-                execution=command.keywords[0],
+                execution=command.words[0],
                 token=command.number("token", 0),
             )
         )

@@ -12,7 +12,7 @@ class ProcessVerbs(Parked):
 
     def do_process(self, command: Command) -> None:
         """process orders failover=restart limit=1 timeout=30s crash_budget=2 require=disk:fast."""
-        self.deploy(command.keywords[0], command.options)
+        self.deploy(command.words[0], command.options)
 
     def deploy(self, name: str, options: dict[str, str]) -> None:
         """A version of the process is active from now on."""
@@ -36,11 +36,11 @@ class ProcessVerbs(Parked):
 
     def do_pause(self, command: Command) -> None:
         """pause orders: start no more executions."""
-        self._pause(command.keywords[0], paused=True)
+        self._pause(command.words[0], paused=True)
 
     def do_resume(self, command: Command) -> None:
         """resume orders: it starts again."""
-        self._pause(command.keywords[0], paused=False)
+        self._pause(command.words[0], paused=False)
 
     def _pause(self, process: str, *, paused: bool) -> None:
         said = wire.PauseProcess(
@@ -53,7 +53,7 @@ class ProcessVerbs(Parked):
 
     def do_settle_key(self, command: Command) -> None:
         """settle_key orders plane: release a key that dead letters hold."""
-        process, key = command.keywords
+        process, key = command.words
         self._propose(
             settle_key=wire.SettleKey(environment=ENVIRONMENT, process=process, concurrency_key=key)
         )
@@ -61,7 +61,7 @@ class ProcessVerbs(Parked):
     def do_discard(self, command: Command) -> None:
         """discard e1/0 by=plane: discard the first dead letter of e1."""
         actor = wire.Actor(kind="user", name="ann")
-        letter = self._letter(command.keywords[0], command)
+        letter = self._letter(command.words[0], command)
         self._propose(discard_letter=wire.DiscardLetter(letter=letter, actor=actor))
 
     def redrive(self, command: Command) -> wire.Redrive | None:

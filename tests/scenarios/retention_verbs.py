@@ -17,7 +17,7 @@ class RetentionVerbs(Parked):
             epoch=command.number("epoch", state.epoch),
             slice_max=command.number("slice", 10),
             horizons=[
-                wire.Horizon(retention_class=name, before_ms=before_ms) for name in command.keywords
+                wire.Horizon(retention_class=name, before_ms=before_ms) for name in command.words
             ],
         )
         self._propose(purge_ended=word)

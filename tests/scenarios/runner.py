@@ -65,7 +65,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         """leader n2 lease=60s: a new leader claims."""
         lease_ms = command.duration_ms("lease", "2500ms")
         self.world.timing = self.world.timing.model_copy(update={"lease_ms": lease_ms})
-        self.world.lead(command.keywords[0])
+        self.world.lead(command.words[0])
 
     def do_hold(self, _command: Command) -> None:
         """hold: print how long the executions of a silent owner are left in place."""
@@ -73,24 +73,24 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_cut(self, command: Command) -> None:
         """cut n2: partition the node."""
-        for name in command.keywords:
+        for name in command.words:
             self.world.agents[name].is_cut = True
             if name == self.world.leader:
                 self.world.leader = ""
 
     def do_heal(self, command: Command) -> None:
         """heal n2: it is reachable again."""
-        for name in command.keywords:
+        for name in command.words:
             self.world.agents[name].is_cut = False
         self.world.beat()
 
     def do_advance(self, command: Command) -> None:
         """advance 30s: time passes."""
-        self.world.advance(milliseconds(command.keywords[0]))
+        self.world.advance(milliseconds(command.words[0]))
 
     def do_dead(self, command: Command) -> None:
         """dead n2: its supervisor reports that the node died."""
-        agent = self.world.agents[command.keywords[0]]
+        agent = self.world.agents[command.words[0]]
         agent.is_dead = True
         agent.holds.clear()
         self._propose(
@@ -101,7 +101,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_restart(self, command: Command) -> None:
         """restart n2: register a new incarnation without a death report for the old one."""
-        agent = self.world.agents[command.keywords[0]]
+        agent = self.world.agents[command.words[0]]
         agent.life += 1
         agent.holds.clear()
         node = self.world.state.nodes[agent.name]
@@ -109,7 +109,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_drain(self, command: Command) -> None:
         """drain n2 timeout=30s, or stopping=yes to drain only this incarnation."""
-        agent = self.world.agents[command.keywords[0]]
+        agent = self.world.agents[command.words[0]]
         self._propose(
             drain_node=wire.DrainNode(
                 node=agent.name,
@@ -121,13 +121,13 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_undrain(self, command: Command) -> None:
         """undrain n2: it takes work again."""
-        self._propose(undrain_node=wire.UndrainNode(node=command.keywords[0]))
+        self._propose(undrain_node=wire.UndrainNode(node=command.words[0]))
 
     # -- executions
 
     def do_submit(self, command: Command) -> None:
         """submit e1 process=orders key=k1 body=b1 by=plane hint=n2 group=g letter=e0/0."""
-        name = command.keywords[0]
+        name = command.words[0]
         process = command.options.get("process", "orders")
         if (ENVIRONMENT, process) not in self.world.state.deployments:
             self.deploy(process, {})
@@ -157,7 +157,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         """cancel e1."""
         self._propose(
             cancel_execution=wire.CancelExecution(
-                execution=command.keywords[0], actor=wire.Actor(kind="user", name="ann")
+                execution=command.words[0], actor=wire.Actor(kind="user", name="ann")
             )
         )
 
@@ -168,7 +168,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         ]
         self._propose(
             resolve_effects=wire.ResolveEffects(
-                execution=command.keywords[0],
+                execution=command.words[0],
                 answers=answers,
                 actor=wire.Actor(kind="user", name="ann"),
             )
@@ -176,7 +176,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_assign(self, command: Command) -> None:
         """assign e1 n2 epoch=1: a leader command that may be stale."""
-        name, node = command.keywords
+        name, node = command.words
         self._propose(
             assign_execution=wire.AssignExecution(
                 epoch=command.number("epoch", self.world.state.epoch),
@@ -188,7 +188,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_expire(self, command: Command) -> None:
         """expire n2 epoch=1: a lease expiry that may be stale."""
-        node = command.keywords[0]
+        node = command.words[0]
         self._propose(
             expire_node=wire.ExpireNode(
                 epoch=command.number("epoch", self.world.state.epoch),
@@ -202,7 +202,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         self._propose(
             release_execution=wire.ReleaseExecution(
                 epoch=self.world.state.epoch,
-                execution=command.keywords[0],
+                execution=command.words[0],
                 wait_number=command.number("wait", 1),
             )
         )
@@ -211,7 +211,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_say(self, command: Command) -> None:
         """say n2 complete e1 token=1: a command from the current or a former owner."""
-        node, verb, name = command.keywords
+        node, verb, name = command.words
         if self.world.agents[node].is_cut or not self.world.leader:
             self.world.output.append(f"{node} is cut off")
             return
@@ -283,14 +283,14 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         """group g token=3 through=10 closed=yes process=files."""
         self._propose(
             record_group=wire.RecordGroup(
-                group=command.keywords[0],
+                group=command.words[0],
                 environment=ENVIRONMENT,
                 process=command.options.get("process", "files"),
                 trigger_token=command.number("token", 0),
                 through=command.number("through", 0),
                 closed=command.options.get("closed") == "yes",
                 rejected=command.number("rejected", 0),
-                name=command.keywords[0],
+                name=command.words[0],
             )
         )
 
@@ -298,7 +298,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         """settle g token=3."""
         self._propose(
             settle_group=wire.SettleGroup(
-                group=command.keywords[0], trigger_token=command.number("token", 0)
+                group=command.words[0], trigger_token=command.number("token", 0)
             )
         )
 
@@ -306,13 +306,13 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_show(self, command: Command) -> None:
         """show e1 state node attempts: fields of the view of an execution."""
-        name, *fields = command.keywords
+        name, *fields = command.words
         view = self.world.view(name)
         self.world.output.append(" ".join([name, *(f"{field}={view[field]}" for field in fields)]))
 
     def do_effects(self, command: Command) -> None:
         """effects e1: print the started effects that the owner receives."""
-        execution = self.world.state.executions[ExecutionId(command.keywords[0])]
+        execution = self.world.state.executions[ExecutionId(command.words[0])]
         for intent in execution.intents.values():
             self.world.output.append(
                 f"{intent.effect_key} {intent.effect} begun_under={intent.token}"
@@ -321,7 +321,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_timeline(self, command: Command) -> None:
         """timeline e1 refused: the lines of one kind, or the kinds of all lines."""
-        name, *kinds = command.keywords
+        name, *kinds = command.words
         rows = [row for row in self.world.timeline if row.execution == name]
         if not kinds:
             self.world.output.append(" ".join(row.kind for row in rows))
@@ -336,7 +336,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
         if token and not fencing.may_act(self.world.state, token):
             self.world.output.append("refused stale_token")
             return
-        group = self.world.state.groups.get(GroupId(command.keywords[0]))
+        group = self.world.state.groups.get(GroupId(command.words[0]))
         if group is None:
             self.world.output.append("no such group")
             return
@@ -353,11 +353,11 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
 
     def do_activate(self, command: Command) -> None:
         """activate files trigger=off: switch a trigger."""
-        deployment = self.world.state.deployments[ENVIRONMENT, ProcessName(command.keywords[0])]
+        deployment = self.world.state.deployments[ENVIRONMENT, ProcessName(command.words[0])]
         self._propose(
             activate_version=wire.ActivateVersion(
                 environment=ENVIRONMENT,
-                process=command.keywords[0],
+                process=command.words[0],
                 version=deployment.version,
                 trigger_on=command.options["trigger"] == "on",
             )

@@ -23,10 +23,10 @@ TOKEN_CHECKS = {
     "may_collect": "collected_once",
     "may_use_queues": "queued_once",
     "may_confirm": "late_intent_and_confirmation",
-    "may_take_place": "concurrency_limit",
+    "may_take_slot": "concurrency_limit",
     "may_end": "handed_back",
     "may_write": "node_partitioned",
-    "may_charge": "worker_death_and_quarantine",
+    "may_record_crash": "worker_death_and_quarantine",
     "may_fire": "trigger_moves",
     "may_act": "trigger_moves",
 }

@@ -12,7 +12,7 @@ class Waiting(Parked):
 
     def do_signal(self, command: Command) -> None:
         """signal e1 approved key=s1 body=yes for=order-7: send a signal."""
-        execution, name = command.keywords
+        execution, name = command.words
         self._propose(
             signal_execution=wire.SignalExecution(
                 execution=execution,

@@ -141,7 +141,7 @@ class World:
             reached = self.leader and not agent.is_cut and not agent.is_dead
             if reached:
                 agent.lease_until_ms = self.now_ms + self.timing.lease_ms
-                self.liveness.hear(
+                self.liveness.record_heartbeat(
                     NodeId(agent.name), Incarnation(agent.incarnation), now_ms=self.now_ms
                 )
                 self._reregister(agent)
@@ -156,7 +156,7 @@ class World:
         """Plan and deliver until there is nothing left to plan."""
         self._deliver()
         while self.leader:
-            self.liveness.notice(self.state, now_ms=self.now_ms)
+            self.liveness.track_nodes(self.state, now_ms=self.now_ms)
             moment = Moment(self.now_ms, START_MS + self.now_ms)
             planned = plan(
                 self.state, self.liveness, moment, timing=self.timing, limits=self.limits

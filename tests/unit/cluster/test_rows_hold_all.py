@@ -1,7 +1,7 @@
 """Every field of what the state keeps is in its row: none is lost by a restart or a snapshot.
 
 Values are made from the types of the fields, so that a new field is asked about by itself. What is
-left out on purpose stands in `_MADE_ANEW`.
+left out on purpose stands in `_REBUILT`.
 """
 
 import collections
@@ -36,15 +36,15 @@ from molecule.cluster.state import (
 )
 from molecule.model.runtime.retention_classes import RetentionClass
 
-_MADE_ANEW: Final = {"held", "waiting", "lines"}
+_REBUILT: Final = {"held", "waiting", "waiting_by_process"}
 """Indexes of `Node` and `Connection`."""
 _NOT_IN_THE_HEADER: Final = {
-    *("index", "turn"),  # the mark of the store tells the one, turns begin anew
-    *("alerts", "steering"),  # they have tables
+    *("index", "turn"),  # the store records the index, and turns restart
+    *("alerts", "controls"),  # they have tables
     *("waits", "deadlines", "holds", "expiries", "straggler_ends", "parked", "ended"),
-    "settled_letters",
+    "resolved_letters",
 }
-_SAID: Final[Mapping[str, Any]] = {
+_FIXED_VALUES: Final[Mapping[str, Any]] = {
     # Where not every text or number makes sense.
     "at": "03:00",
     "states": ("CANCELLED", "FAILED"),
@@ -61,8 +61,8 @@ class _Maker:
 
     def of(self, kind: Any, name: str = "") -> Any:
         origin, inside = get_origin(kind), get_args(kind)
-        if name in _SAID and (origin is tuple or not inside):
-            return _SAID[name]
+        if name in _FIXED_VALUES and (origin is tuple or not inside):
+            return _FIXED_VALUES[name]
         if isinstance(kind, NewType):
             return self.of(kind.__supertype__, name)
         if origin in (Union, types.UnionType):
@@ -92,7 +92,7 @@ class _Maker:
             return list(kind)[-1]
         hints = get_type_hints(kind)
         names = [one.name for one in fields(kind)] if is_dataclass(kind) else list(hints)
-        return kind(**{one: self.of(hints[one], one) for one in names if one not in _MADE_ANEW})
+        return kind(**{one: self.of(hints[one], one) for one in names if one not in _REBUILT})
 
 
 def _place(known: cluster_state.ClusterState, table: str) -> dict[Any, Any]:

@@ -39,7 +39,7 @@ class Overload:
         for node in self.behind_ms:
             self.behind_ms[node] += COMMAND_MS * costs
         if self.slow_start is not None:
-            self.slow_start.note(self.replica.state, result.changes)
+            self.slow_start.record(self.replica.state, result.changes)
 
     def run(self, seconds: int, *, processor: float) -> None:
         """Simulate `seconds`; `processor` is the fraction of a CPU that each machine has."""
@@ -51,7 +51,7 @@ class Overload:
 
     def plan(self) -> None:
         state, liveness = self.replica.state, Liveness()
-        liveness.notice(state, now_ms=0)
+        liveness.track_nodes(state, now_ms=0)
         moment = Moment(0, self.replica.at_ms)
         planned = plan(
             state,

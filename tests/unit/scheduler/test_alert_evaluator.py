@@ -25,13 +25,13 @@ class Leader:
     def look(self, seen: ReadingsByNode) -> None:
         at_s = self.minute * 60.0
         found = self.alerting.evaluate(seen, self.state, now_s=at_s, wall_s=at_s)
-        for one in found.began:
+        for one in found.started:
             since_ms = int(at_s * 1000)
             self.state[one.id] = AlertInstance(
                 one.id, one.alert.name, one.alert.severity, dict(one.labels), one.text, since_ms
             )
             self.told.append((self.minute, one.alert.name, "firing"))
-        for id_ in found.over:
+        for id_ in found.resolved:
             self.told.append((self.minute, self.state.pop(id_).name, "resolved"))
         self.minute += 1
 
@@ -130,10 +130,10 @@ def test_what_a_voter_saw_before_it_led_counts_at_once() -> None:
     alerting = AlertEvaluator()
     for minute in range(7):
         changes = Reading("molecule_raft_leader_changes_total", (), float(minute))
-        alerting.note({"n1": [changes]}, now_s=minute * 60)
+        alerting.record({"n1": [changes]}, now_s=minute * 60)
     seen_now = {"n1": [Reading("molecule_raft_leader_changes_total", (), 7.0)]}
     found = alerting.evaluate(seen_now, {}, now_s=420, wall_s=420)
-    assert [one.alert.name for one in found.began] == ["LeaderFlapping"]
+    assert [one.alert.name for one in found.started] == ["LeaderFlapping"]
 
 
 def test_a_disk_that_is_measured_late_was_not_empty_before() -> None:
@@ -149,7 +149,7 @@ def test_a_test_goes_on_until_routes_that_gather_have_sent_it() -> None:
     """It was over after ten seconds once, and routes that gather for ten seconds sent nothing."""
     alerting = AlertEvaluator()
     told = {"1": AlertInstance("1", "Test", "ticket", {}, "hello", 0, told=FIRING)}
-    over = [alerting.evaluate({}, told, now_s=at_s, wall_s=at_s).over for at_s in range(0, 70, 10)]
+    over = [alerting.evaluate({}, told, now_s=at_s, wall_s=at_s).resolved for at_s in range(0, 70, 10)]
     assert over == [*[[]] * 6, ["1"]]
 
 

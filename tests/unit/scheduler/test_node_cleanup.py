@@ -25,7 +25,7 @@ def lost(**fields: Any) -> Replica:
 
 def forgotten(replica: Replica, *, later_ms: int = HOUR_MS) -> list[wire.Command]:
     liveness = Liveness()
-    liveness.notice(replica.state, now_ms=0)
+    liveness.track_nodes(replica.state, now_ms=0)
     moment = Moment(0, replica.state.time_ms + later_ms)
     planned = plan(replica.state, liveness, moment, timing=Timing(), limits=Limits())
     return [each.command for each in planned if each.command.WhichOneof("kind") == "forget_node"]

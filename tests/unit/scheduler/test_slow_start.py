@@ -36,14 +36,14 @@ class Cluster:
 
     @property
     def room(self) -> int:
-        return self.slow_start.room(self.node, time_ms=self.replica.at_ms)
+        return self.slow_start.limit(self.node, time_ms=self.replica.at_ms)
 
     def say(self, **kind: Any) -> None:
-        self.slow_start.note(self.replica.state, self.replica.result(**kind).changes)
+        self.slow_start.record(self.replica.state, self.replica.result(**kind).changes)
 
     def plan(self) -> None:
         liveness = Liveness()
-        liveness.notice(self.replica.state, now_ms=0)
+        liveness.track_nodes(self.replica.state, now_ms=0)
         planned = plan(
             self.replica.state,
             liveness,
@@ -54,7 +54,7 @@ class Cluster:
         )
         if planned:
             result = self.replica.commit(*(one.command for one in planned))
-            self.slow_start.note(self.replica.state, result.changes)
+            self.slow_start.record(self.replica.state, result.changes)
 
     def lose_lease(self, *, after_ms: int = 10_000) -> None:
         """The leader gives the node up, and it comes back a moment later."""

@@ -32,7 +32,7 @@ class Watched:
     def look(
         self, sync_us: Mapping[NodeId, int] | None = None, following: frozenset[NodeId] = ALL
     ) -> TransferLeadership | DrainStalledNode | None:
-        return self.dog.look(
+        return self.dog.check(
             self.replica.state, VoterStatus(following, sync_us or {}), now_ms=self.now_ms
         )
 

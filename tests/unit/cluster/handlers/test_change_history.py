@@ -76,8 +76,8 @@ def test_a_restore_and_who_let_a_process_go_are_told() -> None:
     for _ in range(2):
         replica.say(release_process=released)
     assert lines(replica, 2) == [
-        ("restore", "cluster", "restored from a backup; active executions are held"),
-        ("restore", "process test/orders", "released; assumption about its effects: verify"),
+        ("restore", "cluster", "goes on from a backup: what was active is held"),
+        ("restore", "process test/orders", "released, assumed of its effects: verify"),
     ]
 
 
@@ -91,8 +91,8 @@ def test_rows_and_purges_of_people_are_told_once_with_a_count() -> None:
         said = wire.PurgeEnded(epoch=epoch, horizons=[horizon], slice_max=5, actor=actor)
         replica.say(purge_ended=said)
     assert lines(replica, 2) == [
-        ("table", "table test/rates", "row written"),
-        ("purge", "cluster", "purged data of finished executions: failed documents"),
+        ("table", "table test/rates", "row put"),
+        ("purge", "cluster", "purged of what had ended: failed documents"),
     ]
     assert [one.times for one in replica.state.controls.history.values()][-2:] == [3, 2]
 

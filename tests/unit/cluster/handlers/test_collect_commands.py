@@ -43,7 +43,7 @@ def input_of(result: EntryResult) -> list[bytes]:
 def planned(replica: Replica) -> list[wire.Command]:
     """What a leader would do about lists now."""
     liveness = Liveness()
-    liveness.notice(replica.state, now_ms=0)
+    liveness.track_nodes(replica.state, now_ms=0)
     moment = Moment(0, replica.at_ms)
     found = plan(replica.state, liveness, moment, timing=Timing(), limits=Limits())
     return [one.command for one in found if one.reason == "collected"]

@@ -180,7 +180,7 @@ def test_why_tells_who_holds_the_calls_back_and_that_few_go_first_afterwards() -
     steer(replica, "pause", reason="the desk moves")
     hold(replica, "e1")
     held, _ = wait_causes.gate_causes(replica.state, "e1")
-    assert "held back by user:anna: the desk moves" in held.text
+    assert "blocked by user:anna: the desk moves" in held.text
     assert held.index == crm(replica).levers["pause"].index > 0
     steer(replica, "resume")
     let_go, _ = wait_causes.gate_causes(replica.state, "e1")

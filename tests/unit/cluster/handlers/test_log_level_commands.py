@@ -78,5 +78,5 @@ def test_workers_of_every_node_hear_of_it_with_their_lease() -> None:
     agent.worker_ready("w1", now_us=0)
     reply = a_reply(beat(agent, 1_000_000))
     reply.heartbeat.log_levels.extend(told)
-    ((_, order),) = agent.heard_leader(reply, now_us=1_100_000).to_workers
+    ((_, order),) = agent.handle_leader_message(reply, now_us=1_100_000).to_workers
     assert list(order.lease.log_levels) == list(told)

@@ -109,7 +109,7 @@ def test_worker_death_is_told_with_its_evidence() -> None:
         "signal 9",
         True,
     )
-    assert replica.execution("e1").is_alone
+    assert replica.execution("e1").is_isolated
 
 
 def test_worker_death_on_an_unknown_node_is_refused() -> None:

@@ -198,7 +198,7 @@ def test_triggers_stay_off_until_somebody_says_so() -> None:
     def planned() -> list[str]:
         heard = Liveness()
         node = replica.state.nodes["n9"]  # type: ignore[index]  # a NodeId
-        heard.hear(node.id, node.incarnation, now_ms=0)
+        heard.record_heartbeat(node.id, node.incarnation, now_ms=0)
         found = plan_triggers(replica.state, heard, now_ms=0, timing=Timing())
         return [one.process for one in found]
 
@@ -240,7 +240,7 @@ def test_what_people_had_asked_for_is_not_done_a_second_time() -> None:
     replica.say(create_join_token=wire.CreateJoinToken(digest="t", role="voter", lifetime_ms=9))
     begin(replica)
     steering = replica.state.controls
-    assert [(one.is_over, one.stopped_by) for one in steering.bulks.values()] == [
+    assert [(one.is_finished, one.stopped_by) for one in steering.bulks.values()] == [
         (True, "restored")
     ]
     assert [order.fire for order in steering.orders.values()] == [0]

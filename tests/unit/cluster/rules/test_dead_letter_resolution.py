@@ -231,14 +231,14 @@ def test_a_settled_letter_is_kept_for_its_time_and_then_purged_with_its_document
     (letter,) = left(replica, "e1", payload=stored("the letter"))
     redrive(replica, "e3", letter, "e1", edited=True, input=stored("the edit"))
     replica.at_ms += 10
-    assert purge(replica, NOW_MS).changes.letters_gone == []
+    assert purge(replica, NOW_MS).changes.purged_dead_letters == []
     outcome = replica.assign("e3")
     assert isinstance(outcome, Applied)
     replica.end("e3", outcome.value)
     assert sorted(replica.state.documents) == ["the edit", "the letter"]
     changes = purge(replica, replica.at_ms).changes
     index, _, number = letter.partition(".")
-    assert changes.letters_gone == [(int(index), int(number))]
+    assert changes.purged_dead_letters == [(int(index), int(number))]
     assert (f"letter/{letter}", "edit", None) in changes.payloads
     # It is still the input of what was accepted instead.
     assert {name: use.count for name, use in replica.state.documents.items()} == {"the edit": 1}

@@ -22,7 +22,7 @@ def planned(replica: Replica) -> list[str]:
     """What the leader would commit now."""
     moment = planner.Moment(now_ms=0, time_ms=replica.at_ms)
     liveness = Liveness()
-    liveness.notice(replica.state, now_ms=0)
+    liveness.track_nodes(replica.state, now_ms=0)
     found = planner.plan(replica.state, liveness, moment, timing=Timing(), limits=Limits())
     return [str(one.command.WhichOneof("kind")) for one in found]
 

@@ -1,5 +1,7 @@
 """Replicated strings are stored unchanged and reworded for display."""
 
+from typing import Literal
+
 import pytest
 
 from molecule.cluster.views import display_text, override_views
@@ -39,7 +41,7 @@ def test_the_view_of_a_change_differs_from_its_stored_text() -> None:
         ("alert", "orders gave an odd number of documents (2 times)"),
     ],
 )
-def test_only_deadline_notifications_are_reworded(kind: str, displayed: str) -> None:
+def test_only_deadline_notifications_are_reworded(kind: Literal["deadline", "alert"], displayed: str) -> None:
     stored = Notification(
         id="n",
         kind=kind,
