@@ -1,4 +1,4 @@
-"""The command line before a cluster in memory: a real application over a fake door, no network."""
+"""Fixtures that run the CLI against the real REST application and a fake gateway service."""
 
 import asyncio
 import json
@@ -18,10 +18,13 @@ from tests.fakes.patience import VirtualTime
 
 
 class Nodes(httpx2.BaseTransport):
-    """Two nodes that answer with one application. `silent` ones raise instead."""
+    """An HTTP transport for two nodes that share one application.
 
-    def __init__(self, door: FakeDoor) -> None:
-        self._app = build(door, Limits(), retry_timing=VirtualTime().retry_timing())
+    Requests to a host listed in `silent` raise that host's exception instead.
+    """
+
+    def __init__(self, service: FakeDoor) -> None:
+        self._app = build(service, Limits(), retry_timing=VirtualTime().retry_timing())
         self.silent: dict[str, Callable[[httpx2.Request], Exception]] = {}
         self.asked: list[tuple[str, str]] = []
         self.keys: list[str] = []
@@ -46,7 +49,7 @@ class Nodes(httpx2.BaseTransport):
 
 @dataclass
 class Said:
-    """What a command said and ended with."""
+    """The exit code and output of a command."""
 
     code: int
     out: str
@@ -55,7 +58,7 @@ class Said:
 
 @dataclass
 class Shell:
-    """Runs `molecule …` in a folder that holds a context."""
+    """Runs `molecule` commands in a folder that contains a cluster context."""
 
     folder: Path
     nodes: Nodes
@@ -71,18 +74,18 @@ class Shell:
 
 
 @pytest.fixture
-def door() -> FakeDoor:
+def service() -> FakeDoor:
     return FakeDoor()
 
 
 @pytest.fixture
 def shell(
-    door: FakeDoor,
+    service: FakeDoor,
     tmp_path: Path,
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
 ) -> Shell:
-    nodes = Nodes(door)
+    nodes = Nodes(service)
     (tmp_path / ".molecule").mkdir()
     (tmp_path / ".molecule" / "token").write_text(f"{TOKEN}\n")
     context = {"urls": ["https://n1:1", "https://n2:1"], "ca": "ca.pem", "token_file": "token"}

@@ -1,4 +1,4 @@
-"""A healthy cluster of three as `doctor` and `top` see it, to be spoiled by tests."""
+"""A healthy three-node cluster as `doctor` and `top` see it, for tests to modify."""
 
 import copy
 from typing import Any
@@ -47,7 +47,10 @@ CONNECTION = {
 
 
 class Healthy:
-    """Three voters, n1 leads. Change `metrics`, `nodes` and `cluster`, then take `seen`."""
+    """Three voters with n1 as the leader.
+
+    Modify `metrics`, `nodes` and `cluster`, then call `snapshot`.
+    """
 
     def __init__(self) -> None:
         names = ("n1", "n2", "n3")

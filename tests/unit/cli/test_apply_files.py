@@ -8,7 +8,7 @@ from tests.unit.cli.conftest import Shell
 
 @pytest.mark.parametrize("folder", ["..", "../../.repo"])
 def test_apply_finds_the_files_wherever_their_folder_is(
-    shell: Shell, door: FakeDoor, monkeypatch: pytest.MonkeyPatch, folder: str
+    shell: Shell, service: FakeDoor, monkeypatch: pytest.MonkeyPatch, folder: str
 ) -> None:
     names = ["environments/dev.yaml", "processes/a.yaml"]
     for name in names:
@@ -16,6 +16,6 @@ def test_apply_finds_the_files_wherever_their_folder_is(
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(name)
     monkeypatch.chdir(shell.folder / ".repo" / "processes")
-    door.resources["apply/dev"] = {"environment": "dev", "processes": [], "warnings": []}
+    service.resources["apply/dev"] = {"environment": "dev", "processes": [], "warnings": []}
     assert shell.run("apply", "-f", folder, "--environment", "dev").code == 0
-    assert sorted(door.calls[0].files) == names
+    assert sorted(service.calls[0].files) == names

@@ -19,31 +19,31 @@ def _at_once(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_a_backup_that_failed_behind_the_answer_is_not_waited_for(
-    shell: Shell, door: FakeDoor
+    shell: Shell, service: FakeDoor
 ) -> None:
     """A large one on a disk that is full, say: nothing tells but the log of its node."""
-    door.resources |= {"last_backup/": LAST, "backup/": {**LAST, "under_way": True}}
+    service.resources |= {"last_backup/": LAST, "backup/": {**LAST, "under_way": True}}
     said = shell.run("cluster", "backup", "--timeout", "60s")
     assert said.code == 1
     assert said.talk.startswith("error: the backup failed\n")
 
 
-def test_a_backup_that_some_node_still_makes_is_waited_for(shell: Shell, door: FakeDoor) -> None:
+def test_a_backup_that_some_node_still_makes_is_waited_for(shell: Shell, service: FakeDoor) -> None:
     busy = {**LAST, "under_way": True}
-    door.resources |= {"last_backup/": busy, "backup/": busy}
+    service.resources |= {"last_backup/": busy, "backup/": busy}
     said = shell.run("cluster", "backup", "--timeout", "300ms")
     assert said.talk.startswith("error: the backup has not finished yet\n")
 
 
 def test_behind_one_address_the_node_that_makes_it_may_answer_seldom(
-    shell: Shell, door: FakeDoor, monkeypatch: pytest.MonkeyPatch
+    shell: Shell, service: FakeDoor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    door.resources |= {"last_backup/": LAST, "backup/": {**LAST, "under_way": True}}
+    service.resources |= {"last_backup/": LAST, "backup/": {**LAST, "under_way": True}}
     looks = iter(range(1_000))
 
     def of_another_node(_: object) -> bool:
         if next(looks) == 40:
-            door.resources["last_backup/"] = {**LAST, "name": "molecule-2.backup"}
+            service.resources["last_backup/"] = {**LAST, "name": "molecule-2.backup"}
         return False
 
     monkeypatch.setattr(backup, "_is_backup_running", of_another_node)
@@ -52,19 +52,19 @@ def test_behind_one_address_the_node_that_makes_it_may_answer_seldom(
 
 @pytest.mark.parametrize("words", [("cluster", "backup"), ("node", "drain", "n1")])
 def test_what_goes_on_when_nobody_can_be_asked_did_not_fail(
-    shell: Shell, door: FakeDoor, monkeypatch: pytest.MonkeyPatch, words: tuple[str, ...]
+    shell: Shell, service: FakeDoor, monkeypatch: pytest.MonkeyPatch, words: tuple[str, ...]
 ) -> None:
     async def begin(_request: ActRequest, *, timeout_s: float) -> ReadReply:
         assert timeout_s
-        begun = len(door.calls) > 1 or words[0] == "node"
-        door.calls.append(None)
-        if len(door.calls) > 2:
+        begun = len(service.calls) > 1 or words[0] == "node"
+        service.calls.append(None)
+        if len(service.calls) > 2:
             raise NoLeader("electing")
         return ReadReply(json=orjson.dumps({**DRAINING, **LAST, "under_way": begun}))
 
-    monkeypatch.setattr(door, "act", begin)
+    monkeypatch.setattr(service, "act", begin)
     monkeypatch.setattr(backup, "_is_backup_running", lambda _: True)
-    door.down = NoLeader("electing")
+    service.down = NoLeader("electing")
     said = shell.run(*words, "--timeout", "60s")
     assert (
         said.code,

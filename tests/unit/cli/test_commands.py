@@ -63,17 +63,17 @@ def test_documents_of_a_result_are_printed_as_json_lines(shell: Shell) -> None:
 
 
 def test_submit_that_is_not_over_in_time_ends_with_3_and_says_how_to_go_on(
-    shell: Shell, door: FakeDoor
+    shell: Shell, service: FakeDoor
 ) -> None:
-    door.ends = False
+    service.ends = False
     said = shell.run("execution", "submit", "echo", "--wait", "1s")
 
     assert said.code == 3
     assert said.talk == "still ASSIGNED: molecule execution follow e1\n"
 
 
-def test_long_wait_is_made_of_several_calls(shell: Shell, door: FakeDoor) -> None:
-    door.ends = False
+def test_long_wait_is_made_of_several_calls(shell: Shell, service: FakeDoor) -> None:
+    service.ends = False
     said = shell.run("execution", "submit", "echo", "--wait", "70s")
 
     assert said.code == 3
@@ -84,16 +84,16 @@ def test_long_wait_is_made_of_several_calls(shell: Shell, door: FakeDoor) -> Non
     ]
 
 
-def test_submit_each_makes_one_execution_per_line(shell: Shell, door: FakeDoor) -> None:
+def test_submit_each_makes_one_execution_per_line(shell: Shell, service: FakeDoor) -> None:
     Path("flights.jsonl").write_text('{"a": 1}\n\n{"a": 2}\n')
     said = shell.run("execution", "submit", "echo", "-f", "flights.jsonl", "--each", "--key", "k")
 
     told = "accepted       2\nknown_already  0\nrefused        0\nkey            k\n"
     assert (said.code, said.out) == (0, told)
-    assert sorted(door.keys) == ["k/0", "k/1"]
+    assert sorted(service.keys) == ["k/0", "k/1"]
 
 
-def test_submit_each_that_is_refused_in_part_ends_with_1(shell: Shell, door: FakeDoor) -> None:
+def test_submit_each_that_is_refused_in_part_ends_with_1(shell: Shell, service: FakeDoor) -> None:
     shell.run("execution", "submit", "echo", "--input", "0", "--key", "k/1")
     Path("two.json").write_text("[1, 2]")
     said = shell.run("execution", "submit", "echo", "-f", "two.json", "--each", "--key", "k")
@@ -102,8 +102,8 @@ def test_submit_each_that_is_refused_in_part_ends_with_1(shell: Shell, door: Fak
     assert said.talk == "k/1: key k/1 was used with another body\n"
 
 
-def test_list_prints_a_table_and_where_the_next_page_begins(shell: Shell, door: FakeDoor) -> None:
-    door.resources["executions"] = {"items": [an_execution()], "next": "active:4"}
+def test_list_prints_a_table_and_where_the_next_page_begins(shell: Shell, service: FakeDoor) -> None:
+    service.resources["executions"] = {"items": [an_execution()], "next": "active:4"}
     said = shell.run("execution", "list", "--state", "completed", "--track", "plane=N14228")
 
     heading, _, row = said.out.splitlines()
@@ -114,32 +114,32 @@ def test_list_prints_a_table_and_where_the_next_page_begins(shell: Shell, door: 
         "-",
     ]
     assert said.talk == "more results are available; add --cursor active:4\n"
-    assert dict(door.calls[0].query) == {
+    assert dict(service.calls[0].query) == {
         "state": "COMPLETED",
         "track.plane": "N14228",
         "limit": "50",
     }
 
 
-def test_list_of_nothing_says_none_on_stderr(shell: Shell, door: FakeDoor) -> None:
-    door.resources["executions"] = {"items": [], "next": None}
+def test_list_of_nothing_says_none_on_stderr(shell: Shell, service: FakeDoor) -> None:
+    service.resources["executions"] = {"items": [], "next": None}
     said = shell.run("execution", "list", "--part-of", "e1")
     assert (said.code, said.out, said.talk) == (0, "", "none\n")
-    assert dict(door.calls[0].query) == {"part_of": "e1", "limit": "50"}
+    assert dict(service.calls[0].query) == {"part_of": "e1", "limit": "50"}
 
 
-def test_show_prints_yaml(shell: Shell, door: FakeDoor) -> None:
-    door.resources["execution/e1"] = an_execution()
+def test_show_prints_yaml(shell: Shell, service: FakeDoor) -> None:
+    service.resources["execution/e1"] = an_execution()
     said = shell.run("execution", "show", "e1", "-o", "yaml")
 
     assert yaml.safe_load(said.out) == an_execution()
 
 
-def test_follow_ends_with_the_execution(shell: Shell, door: FakeDoor) -> None:
+def test_follow_ends_with_the_execution(shell: Shell, service: FakeDoor) -> None:
     shell.run("execution", "submit", "echo")
     row = {"index": 5, "number": 0, "at_ms": 0, "kind": "ended", "node": ""}
     row |= {"token": 0, "attempt": 1}
-    door.resources["timeline/e1"] = {"items": [row], "next": None}
+    service.resources["timeline/e1"] = {"items": [row], "next": None}
     said = shell.run("execution", "follow", "e1")
 
     assert said.code == 0
@@ -149,7 +149,7 @@ def test_follow_ends_with_the_execution(shell: Shell, door: FakeDoor) -> None:
     assert yaml.safe_load(shell.run("execution", "follow", "e1", "-o", "yaml").out) == [row]
 
 
-def test_cancel_needs_yes_when_nobody_can_be_asked(shell: Shell, door: FakeDoor) -> None:
+def test_cancel_needs_yes_when_nobody_can_be_asked(shell: Shell, service: FakeDoor) -> None:
     said = shell.run("execution", "cancel", "e1")
 
     assert said.code == 2
@@ -157,39 +157,39 @@ def test_cancel_needs_yes_when_nobody_can_be_asked(shell: Shell, door: FakeDoor)
         "error: Cancel e1? What it has done outside stays done. Nobody can be asked here\n"
         "  next: add --yes to do it without asking\n"
     )
-    assert door.calls == []
+    assert service.calls == []
 
 
 @pytest.mark.parametrize("action", ["release", "fail"])
 def test_what_is_parked_is_let_go_or_given_up_with_a_reason(
-    shell: Shell, door: FakeDoor, action: str
+    shell: Shell, service: FakeDoor, action: str
 ) -> None:
-    door.resources[f"{action}/e1"] = an_execution(state="PENDING")
+    service.resources[f"{action}/e1"] = an_execution(state="PENDING")
     unsure = shell.run("execution", action, "e1")
     said = shell.run("execution", action, "e1", "--reason", "mended the target", "--yes")
 
     assert (unsure.code, said.code) == (2, 0)
-    (call,) = door.calls
+    (call,) = service.calls
     assert (call.action, json.loads(call.json)) == (action, {"reason": "mended the target"})
 
 
-def test_retry_submits_a_new_execution_under_a_key(shell: Shell, door: FakeDoor) -> None:
+def test_retry_submits_a_new_execution_under_a_key(shell: Shell, service: FakeDoor) -> None:
     said = shell.run("execution", "retry", "e7", "--key", "again")
 
     assert said.code == 0
-    (call,) = door.calls
+    (call,) = service.calls
     assert (call.retry_of, call.submissions[0].idempotency_key) == ("e7", "again")
 
 
-def test_resolve_sends_the_answers(shell: Shell, door: FakeDoor) -> None:
-    door.resources["resolve/e1"] = an_execution(state="PENDING")
+def test_resolve_sends_the_answers(shell: Shell, service: FakeDoor) -> None:
+    service.resources["resolve/e1"] = an_execution(state="PENDING")
     said = shell.run(
         *("execution", "resolve", "e1", "--answer", "e1/tell/0=done"),
         *("--answer", "e1/tell/1=not_done", "--reason", "asked them", "--yes"),
     )
 
     assert said.code == 0
-    assert json.loads(door.calls[0].json) == {
+    assert json.loads(service.calls[0].json) == {
         "answers": [
             {"effect": "e1/tell/0", "answer": "done"},
             {"effect": "e1/tell/1", "answer": "not_done"},
@@ -198,8 +198,8 @@ def test_resolve_sends_the_answers(shell: Shell, door: FakeDoor) -> None:
     }
 
 
-def test_signal_sends_the_payload_under_a_key(shell: Shell, door: FakeDoor) -> None:
-    door.resources["signal/e1"] = {"execution": "e1", "signal": "approved"}
+def test_signal_sends_the_payload_under_a_key(shell: Shell, service: FakeDoor) -> None:
+    service.resources["signal/e1"] = {"execution": "e1", "signal": "approved"}
     said = shell.run(
         *("execution", "signal", "e1", "approved", "--input", '{"by": "ann"}'),
         *("--correlation", "order-7", "--key", "k9"),
@@ -207,27 +207,27 @@ def test_signal_sends_the_payload_under_a_key(shell: Shell, door: FakeDoor) -> N
 
     assert said.code == 0
     named = {"name": "approved", "key": "k9", "correlation": "order-7"}
-    assert json.loads(door.calls[0].json) == {**named, "value": {"by": "ann"}}
+    assert json.loads(service.calls[0].json) == {**named, "value": {"by": "ann"}}
 
 
-def test_signal_without_a_payload_tells_null(shell: Shell, door: FakeDoor) -> None:
-    door.resources["signal/e1"] = {"execution": "e1", "signal": "go"}
+def test_signal_without_a_payload_tells_null(shell: Shell, service: FakeDoor) -> None:
+    service.resources["signal/e1"] = {"execution": "e1", "signal": "go"}
     assert shell.run("execution", "signal", "e1", "go").code == 0
-    assert json.loads(door.calls[0].json)["value"] is None
+    assert json.loads(service.calls[0].json)["value"] is None
 
 
 @pytest.mark.parametrize("option", ["-f", "--file"])
 def test_a_lonely_hyphen_is_standard_input(
-    shell: Shell, door: FakeDoor, monkeypatch: pytest.MonkeyPatch, option: str
+    shell: Shell, service: FakeDoor, monkeypatch: pytest.MonkeyPatch, option: str
 ) -> None:
-    door.resources["signal/e1"] = {"execution": "e1", "signal": "go"}
+    service.resources["signal/e1"] = {"execution": "e1", "signal": "go"}
     for command in (["execution", "submit", "echo"], ["execution", "signal", "e1", "go"]):
         monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(b'{"from": "a pipe"}')))
         assert shell.run(*command, option, "-").code == 0
-    assert json.loads(door.calls[-1].json)["value"] == {"from": "a pipe"}
+    assert json.loads(service.calls[-1].json)["value"] == {"from": "a pipe"}
 
 
-def test_apply_sends_the_files_of_one_environment(shell: Shell, door: FakeDoor) -> None:
+def test_apply_sends_the_files_of_one_environment(shell: Shell, service: FakeDoor) -> None:
     kept = ("processes/ops/a.yaml", "tables/t.csv", "functions/f.jsonata", "environments/dev.yaml")
     for name in (*kept, "README.md"):
         path = shell.folder / "repo" / name
@@ -236,7 +236,7 @@ def test_apply_sends_the_files_of_one_environment(shell: Shell, door: FakeDoor) 
     (shell.folder / "repo/environments/prod.yaml").write_text("no")
     (shell.folder / "repo/processes/.a.yaml.swp").write_text("no")
     (shell.folder / "repo/tables/latin.csv").write_bytes(b"\xe9")
-    door.resources["apply/dev"] = {
+    service.resources["apply/dev"] = {
         "environment": "dev",
         "index": 4,
         "processes": [
@@ -248,14 +248,14 @@ def test_apply_sends_the_files_of_one_environment(shell: Shell, door: FakeDoor) 
     assert said.out.splitlines()[2].split() == ["a", "abababababab", "off"]
     assert said.talk.startswith("warning: processes/ops/a.yaml:3:1 no owner\n1 trigger off")
     assert said.talk.endswith("write in environments/dev.yaml: triggers: {a: on}\n")
-    assert dict(door.calls[0].files) == {
+    assert dict(service.calls[0].files) == {
         **{name: name.encode() for name in kept},
         "tables/latin.csv": b"\xe9",
     }
 
 
-def test_cluster_status_says_what_may_be_lost(shell: Shell, door: FakeDoor) -> None:
-    door.resources["cluster"] = {
+def test_cluster_status_says_what_may_be_lost(shell: Shell, service: FakeDoor) -> None:
+    service.resources["cluster"] = {
         "cluster": "local",
         "leader": "n1",
         "epoch": 2,
@@ -305,17 +305,17 @@ def test_cluster_status_says_what_may_be_lost(shell: Shell, door: FakeDoor) -> N
     ],
 )
 def test_looking_commands_print_the_answer_of_rest(
-    shell: Shell, door: FakeDoor, tokens: tuple[str, ...], resource: str
+    shell: Shell, service: FakeDoor, tokens: tuple[str, ...], resource: str
 ) -> None:
-    door.resources[resource] = {"items": [NODE], "next": None}
+    service.resources[resource] = {"items": [NODE], "next": None}
     said = shell.run(*tokens, "-o", "json")
 
-    assert json.loads(said.out) == door.resources[resource]
+    assert json.loads(said.out) == service.resources[resource]
 
 
-def test_drain_waits_until_the_node_holds_nothing(shell: Shell, door: FakeDoor) -> None:
-    door.resources["drain/n1"] = {**NODE, "draining": True}
-    door.resources["node/n1"] = {**NODE, "draining": True, "drained": True, "held": 0}
+def test_drain_waits_until_the_node_holds_nothing(shell: Shell, service: FakeDoor) -> None:
+    service.resources["drain/n1"] = {**NODE, "draining": True}
+    service.resources["node/n1"] = {**NODE, "draining": True, "drained": True, "held": 0}
     said = shell.run("node", "drain", "n1", "--timeout", "5s", "-o", "json")
 
     assert said.code == 0
@@ -323,17 +323,17 @@ def test_drain_waits_until_the_node_holds_nothing(shell: Shell, door: FakeDoor) 
     assert "n1 still holds 4 executions" in said.talk
 
 
-def test_drain_of_a_node_that_is_lost_meanwhile_fails(shell: Shell, door: FakeDoor) -> None:
-    door.resources["drain/n1"] = {**NODE, "draining": True, "up": False}
+def test_drain_of_a_node_that_is_lost_meanwhile_fails(shell: Shell, service: FakeDoor) -> None:
+    service.resources["drain/n1"] = {**NODE, "draining": True, "up": False}
     said = shell.run("node", "drain", "n1")
 
     assert said.code == 1
     assert "it is lost now" in said.talk
 
 
-def test_plan_of_a_drain_is_a_table_of_moves(shell: Shell, door: FakeDoor) -> None:
+def test_plan_of_a_drain_is_a_table_of_moves(shell: Shell, service: FakeDoor) -> None:
     move = {"execution": "e1", "environment": "dev", "process": "echo", "goes_to": "n2", "why": "-"}
-    door.resources["plan_drain/n1"] = {
+    service.resources["plan_drain/n1"] = {
         "node": "n1",
         "refused": False,
         "refusals": [],
@@ -348,8 +348,8 @@ def test_plan_of_a_drain_is_a_table_of_moves(shell: Shell, door: FakeDoor) -> No
     assert said.out.splitlines()[-1].split()[:4] == ["e1", "dev", "echo", "n2"]
 
 
-def test_undrain_prints_the_node(shell: Shell, door: FakeDoor) -> None:
-    door.resources["undrain/n1"] = NODE
+def test_undrain_prints_the_node(shell: Shell, service: FakeDoor) -> None:
+    service.resources["undrain/n1"] = NODE
     said = shell.run("node", "undrain", "n1", "-o", "json")
 
     assert json.loads(said.out) == NODE
@@ -379,15 +379,15 @@ def test_call_goes_to_the_next_node_with_the_same_key_when_one_is_silent(shell: 
     assert shell.nodes.keys[0]
 
 
-def test_process_is_paused_with_its_reason_and_resumed(shell: Shell, door: FakeDoor) -> None:
+def test_process_is_paused_with_its_reason_and_resumed(shell: Shell, service: FakeDoor) -> None:
     stands = {"process": "echo", "deployments": [], "versions": [], "held_keys": []}
-    door.resources |= {f"{verb}/echo": stands for verb in ("pause", "resume", "settle_key")}
+    service.resources |= {f"{verb}/echo": stands for verb in ("pause", "resume", "settle_key")}
 
     assert shell.run("process", "pause", "echo", "--reason", "a fault there").code == 0
     assert shell.run("process", "resume", "echo", "--environment", "dev").code == 0
     assert shell.run("process", "settle-key", "echo", "N14228").code == 0
 
-    told = [(call.action, json.loads(call.json)) for call in door.calls]
+    told = [(call.action, json.loads(call.json)) for call in service.calls]
     assert told == [
         ("pause", {"environment": "", "reason": "a fault there"}),
         ("resume", {"environment": "dev", "reason": ""}),
@@ -395,6 +395,6 @@ def test_process_is_paused_with_its_reason_and_resumed(shell: Shell, door: FakeD
     ]
 
 
-def test_submission_brings_its_priority(shell: Shell, door: FakeDoor) -> None:
+def test_submission_brings_its_priority(shell: Shell, service: FakeDoor) -> None:
     assert shell.run("execution", "submit", "echo", "--priority", "7").code == 0
-    assert [item.priority for item in door.calls[0].submissions] == [7]
+    assert [item.priority for item in service.calls[0].submissions] == [7]

@@ -11,14 +11,14 @@ from tests.unit.cli.conftest import Shell
 
 
 @pytest.mark.parametrize("is_ours", [True, False])
-def test_a_namesake_of_another_cluster_stays(shell: Shell, door: FakeDoor, is_ours: bool) -> None:
+def test_a_namesake_of_another_cluster_stays(shell: Shell, service: FakeDoor, is_ours: bool) -> None:
     made = [
         cluster_folder.create(shell.folder / name, Layout(nodes=3)) for name in ("here", "there")
     ]
     context = shell.folder / ".molecule" / "context.json"
     told = json.loads(context.read_text())
     context.write_text(json.dumps({**told, "ca": str(made[0 if is_ours else 1].ca)}))
-    door.resources["leave/n2"] = {"node": "n2", "left": True}
+    service.resources["leave/n2"] = {"node": "n2", "left": True}
     said = shell.run("cluster", "leave", "n2", "--dead", "--yes", "--folder", "here")
     assert said.code == 0, said.talk
     left = [node.id for node in cluster_folder.load(made[0].folder).nodes]

@@ -12,8 +12,8 @@ from tests.unit.cli.conftest import Shell
 PLAN = {"action": "cancel", "items": 2, "matching": 2, "effects": ["2 run now"], "kinds": []}
 
 
-def acted(door: FakeDoor) -> list[tuple[str, str, Any]]:
-    found = [call for call in door.calls if hasattr(call, "action")]
+def acted(service: FakeDoor) -> list[tuple[str, str, Any]]:
+    found = [call for call in service.calls if hasattr(call, "action")]
     return [(call.action, call.id, json.loads(call.json)) for call in found]
 
 
@@ -22,52 +22,52 @@ def bulk(state: str, **fields: Any) -> dict[str, Any]:
 
 
 def test_many_are_planned_asked_for_begun_and_followed(
-    shell: Shell, door: FakeDoor, monkeypatch: pytest.MonkeyPatch
+    shell: Shell, service: FakeDoor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    door.resources["begin_bulk/"] = PLAN
+    service.resources["begin_bulk/"] = PLAN
     looks = []
 
     def works(_: float) -> None:
         looks.append(1)
-        name = acted(door)[-1][2]["id"]
-        door.resources[f"bulk/{name}"] = bulk("done", done=1, refused=1, open=0)
+        name = acted(service)[-1][2]["id"]
+        service.resources[f"bulk/{name}"] = bulk("done", done=1, refused=1, open=0)
 
     monkeypatch.setattr(bulk_actions, "pause", works)
     monkeypatch.setattr("molecule.cli.client.bulk_actions.secrets.token_hex", lambda _: "aa")
     monkeypatch.setattr("molecule.cli.client.bulk_actions.time.time_ns", lambda: 7_000_000)
-    door.resources["bulk/cancel-7-aa"] = bulk("running", open=2)
+    service.resources["bulk/cancel-7-aa"] = bulk("running", open=2)
     said = shell.run(
         *("execution", "cancel", "--process", "echo", "--error", "no route", "--reason", "wrong"),
         *("--max", "2", "--yes", "-o", "json"),
     )
     assert (said.code, looks, json.loads(said.out)["refused"]) == (1, [1], 1)
     assert "- 2 run now" in said.talk
-    (_, _, plan), (_, _, begun) = acted(door)
+    (_, _, plan), (_, _, begun) = acted(service)
     assert (plan["plan"], begun["plan"], begun["id"]) == (True, False, "cancel-7-aa")
     assert begun["filter"] == {"process": "echo", "error": "no route"}
     assert (begun["max"], begun["reason"]) == (2, "wrong")
 
 
-def test_no_more_are_done_than_the_person_was_asked_about(shell: Shell, door: FakeDoor) -> None:
+def test_no_more_are_done_than_the_person_was_asked_about(shell: Shell, service: FakeDoor) -> None:
     """More may have come while the question stood there."""
-    door.resources["begin_bulk/"] = {**PLAN, **bulk("running", open=2), "items": 2}
+    service.resources["begin_bulk/"] = {**PLAN, **bulk("running", open=2), "items": 2}
     shell.run("execution", "cancel", "--process", "echo", "--yes", "--no-wait")
-    (_, _, plan), (_, _, begun) = acted(door)
+    (_, _, plan), (_, _, begun) = acted(service)
     assert (plan["max"], begun["max"]) == (None, 2)
 
 
-def test_what_became_of_many_is_told_in_words(shell: Shell, door: FakeDoor) -> None:
-    door.resources["bulk/cancel-7-aa"] = bulk("done", done=2, open=0)
+def test_what_became_of_many_is_told_in_words(shell: Shell, service: FakeDoor) -> None:
+    service.resources["bulk/cancel-7-aa"] = bulk("done", done=2, open=0)
     said = shell.run("bulk", "follow", "cancel-7-aa")
     assert (said.code, said.out.splitlines()[1]) == (0, "items    2")
 
 
-def test_a_plan_tells_numbers_and_effects_and_begins_nothing(shell: Shell, door: FakeDoor) -> None:
-    door.resources["begin_bulk/"] = {**PLAN, "samples": [{"id": "e1", "state": "ASSIGNED"}]}
+def test_a_plan_tells_numbers_and_effects_and_begins_nothing(shell: Shell, service: FakeDoor) -> None:
+    service.resources["begin_bulk/"] = {**PLAN, "samples": [{"id": "e1", "state": "ASSIGNED"}]}
     said = shell.run("execution", "cancel", "--process", "echo", "--plan")
     assert "- 2 run now" in said.out
     assert "e1" in said.out
-    assert [fields["plan"] for _, _, fields in acted(door)] == [True]
+    assert [fields["plan"] for _, _, fields in acted(service)] == [True]
 
 
 @pytest.mark.parametrize("verb", ["cancel", "retry", "release", "fail", "resolve"])
@@ -78,45 +78,45 @@ def test_one_or_many_but_not_both(shell: Shell, verb: str) -> None:
 
 @pytest.mark.parametrize("verb", ["execution cancel", "deadletter discard"])
 def test_empty_filter_does_not_find_more_than_is_meant(
-    shell: Shell, door: FakeDoor, verb: str
+    shell: Shell, service: FakeDoor, verb: str
 ) -> None:
     given = ("--environment", "dev", "--process", "", "--reason", "old", "--yes")
     said = shell.run(*verb.split(), *given)
     assert (said.code, said.talk.splitlines()[0]) == (2, "error: --process is empty")
-    assert acted(door) == []
+    assert acted(service) == []
 
 
-def test_empty_filter_of_a_list_is_none(shell: Shell, door: FakeDoor) -> None:
-    door.resources["deadletters"] = {"items": [], "next": None}
+def test_empty_filter_of_a_list_is_none(shell: Shell, service: FakeDoor) -> None:
+    service.resources["deadletters"] = {"items": [], "next": None}
 
     assert shell.run("deadletter", "list", "--process", "", "--since", "").code == 0
 
 
 @pytest.mark.parametrize("verb", ["execution cancel", "deadletter discard"])
 def test_time_of_many_may_be_written_as_tables_show_it(
-    shell: Shell, door: FakeDoor, verb: str
+    shell: Shell, service: FakeDoor, verb: str
 ) -> None:
-    door.resources["begin_bulk/"] = {**PLAN, "items": 0}
+    service.resources["begin_bulk/"] = {**PLAN, "items": 0}
     shell.run(*verb.split(), "--since", "2026-01-31 12:00:00.001Z", "--reason", "old", "--yes")
-    assert acted(door)[0][2]["filter"] == {"since": "1769860800001"}
+    assert acted(service)[0][2]["filter"] == {"since": "1769860800001"}
 
 
 def test_a_lever_on_a_process_tells_what_it_changed_and_no_more(
-    shell: Shell, door: FakeDoor
+    shell: Shell, service: FakeDoor
 ) -> None:
     deployed = {"process": "late", "environment": "dev", "pause_mode": "freeze", "share": 1}
-    door.resources["freeze/late"] = {"process": "late", "deployments": [deployed]}
+    service.resources["freeze/late"] = {"process": "late", "deployments": [deployed]}
     said = shell.run("process", "freeze", "late")
     assert said.out.splitlines()[-1].split()[:3] == ["late", "dev", "freeze"]
     assert "share" not in said.out
     assert "share" in shell.run("process", "freeze", "late", "-o", "json").out
 
 
-def test_levers_are_sent_with_their_reason(shell: Shell, door: FakeDoor) -> None:
+def test_levers_are_sent_with_their_reason(shell: Shell, service: FakeDoor) -> None:
     verbs = ("pause", "resume", "fire", "rewind")
-    door.resources.update({f"{verb}_trigger/dev/late": {"state": "paused"} for verb in verbs})
-    door.resources.update({f"{verb}_queue/dev/parcels": {} for verb in ("pause", "purge")})
-    door.resources.update({f"{verb}/late": {} for verb in ("freeze", "log_level", "stop")})
+    service.resources.update({f"{verb}_trigger/dev/late": {"state": "paused"} for verb in verbs})
+    service.resources.update({f"{verb}_queue/dev/parcels": {} for verb in ("pause", "purge")})
+    service.resources.update({f"{verb}/late": {} for verb in ("freeze", "log_level", "stop")})
     for tokens in (
         ("trigger", "pause", "late", "--reason", "calm"),
         ("trigger", "fire", "late"),
@@ -128,14 +128,14 @@ def test_levers_are_sent_with_their_reason(shell: Shell, door: FakeDoor) -> None
         ("process", "stop", "late", "--now", "--cancel", "--yes"),
     ):
         assert shell.run(*tokens).code == 0, tokens
-    sent = [(verb, name) for verb, name, _ in acted(door)]
+    sent = [(verb, name) for verb, name, _ in acted(service)]
     assert sent == [
         *(("pause_trigger", "dev/late"), ("fire_trigger", "dev/late")),
         *(("rewind_trigger", "dev/late"), ("pause_queue", "dev/parcels")),
         *(("purge_queue", "dev/parcels"), ("freeze", "late")),
         *(("log_level", "late"), ("stop", "late")),
     ]
-    fields = [fields for _, _, fields in acted(door)]
+    fields = [fields for _, _, fields in acted(service)]
     assert (fields[-2]["level"], fields[-2]["for_ms"]) == ("debug", 300_000)
     assert (fields[0]["reason"], fields[2]["to"], fields[-1]["cancel"]) == (
         "calm",
@@ -144,25 +144,25 @@ def test_levers_are_sent_with_their_reason(shell: Shell, door: FakeDoor) -> None
     )
 
 
-def test_maintenance_and_changes(shell: Shell, door: FakeDoor) -> None:
+def test_maintenance_and_changes(shell: Shell, service: FakeDoor) -> None:
     told = {"maintenance": {"mode": "refuse", "reason": "new switches"}}
-    door.resources["maintenance/"] = told
+    service.resources["maintenance/"] = told
     said = shell.run(
         *("cluster", "maintenance", "on", "--mode", "refuse", "--for", "30m", "--reason", "x"),
         *("-o", "json"),
     )
     assert json.loads(said.out) == told["maintenance"]
-    assert acted(door)[0][2] == {"mode": "refuse", "for_ms": 1_800_000, "reason": "x"}
+    assert acted(service)[0][2] == {"mode": "refuse", "for_ms": 1_800_000, "reason": "x"}
     line = {"at_ms": 5, "kind": "lever", "subject": "process dev/late", "text": "paused"}
-    door.resources["changes"] = {"items": [line], "next": None}
+    service.resources["changes"] = {"items": [line], "next": None}
     assert "process dev/late" in shell.run("cluster", "changes", "--since", "2h").out
 
 
 def test_status_tells_why_no_voter_may_be_lost_and_that_the_cluster_rests(
-    shell: Shell, door: FakeDoor
+    shell: Shell, service: FakeDoor
 ) -> None:
     rests = {"mode": "refuse", "until_ms": 0, "actor": "token:admin", "reason": "new switches"}
-    door.resources["cluster"] = {
+    service.resources["cluster"] = {
         "cluster": "local",
         "leader": "n1",
         "epoch": 2,
@@ -196,9 +196,9 @@ def test_status_tells_why_no_voter_may_be_lost_and_that_the_cluster_rests(
     ],
 )
 def test_what_takes_a_lever_back_says_why(
-    shell: Shell, door: FakeDoor, action: str, words: str
+    shell: Shell, service: FakeDoor, action: str, words: str
 ) -> None:
-    door.resources[action] = {"process": "late", "warnings": [], "deployments": []}
+    service.resources[action] = {"process": "late", "warnings": [], "deployments": []}
     shell.run(*words.split(), "--reason", "it is mended")
-    ((verb, name, fields),) = acted(door)
+    ((verb, name, fields),) = acted(service)
     assert (f"{verb}/{name}", fields["reason"]) == (action, "it is mended")

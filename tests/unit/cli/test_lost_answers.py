@@ -14,10 +14,10 @@ def _broken(request: httpx2.Request) -> Exception:
 
 @pytest.mark.parametrize("refusal", [Overloaded("too many requests"), NoLeader("electing")])
 def test_a_refusal_of_another_node_does_not_undo_what_the_first_may_have_done(
-    shell: Shell, door: FakeDoor, refusal: MoleculeError
+    shell: Shell, service: FakeDoor, refusal: MoleculeError
 ) -> None:
     shell.nodes.silent["n1"] = _broken
-    door.down = refusal
+    service.down = refusal
     said = shell.run("execution", "submit", "echo", "--key", "k1")
 
     assert said.code == 3
@@ -75,10 +75,10 @@ def test_what_a_gateway_does_not_repeat_the_command_line_does_not_either(
     ],
 )
 def test_accepted_work_that_nobody_can_ask_for_any_more_has_not_failed(
-    shell: Shell, door: FakeDoor, monkeypatch: pytest.MonkeyPatch, command: str, again: str
+    shell: Shell, service: FakeDoor, monkeypatch: pytest.MonkeyPatch, command: str, again: str
 ) -> None:
-    door.ends = False
-    door.resources["begin_bulk/"] = {"items": 1, "effects": []}
+    service.ends = False
+    service.resources["begin_bulk/"] = {"items": 1, "effects": []}
     answers = shell.nodes.handle_request
 
     def only_posts(request: httpx2.Request) -> httpx2.Response:
@@ -94,7 +94,7 @@ def test_accepted_work_that_nobody_can_ask_for_any_more_has_not_failed(
 
 
 def test_who_stops_a_submission_hears_how_to_find_it(
-    shell: Shell, door: FakeDoor, monkeypatch: pytest.MonkeyPatch
+    shell: Shell, service: FakeDoor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Submitted anew without its key it would run twice."""
 
@@ -104,7 +104,7 @@ def test_who_stops_a_submission_hears_how_to_find_it(
     def answer(request: httpx2.Request) -> httpx2.Response:
         return next(answers)(request)
 
-    door.ends = False
+    service.ends = False
     answers = iter([shell.nodes.handle_request, stop, stop])
     monkeypatch.setattr(shell.nodes, "handle_request", answer)
     said = shell.run("execution", "submit", "echo", "--key", "k1", "--wait", "5m")

@@ -81,10 +81,10 @@ def test_report_may_stand_in_the_folder_of_the_demo_and_in_a_file_that_is_there(
     assert begun == [Path(".molecule/demo")]
 
 
-def test_apply_without_an_answer_may_be_repeated(shell: Shell, door: FakeDoor) -> None:
+def test_apply_without_an_answer_may_be_repeated(shell: Shell, service: FakeDoor) -> None:
     (shell.folder / "environments").mkdir()
     (shell.folder / "environments" / "dev.yaml").write_text("environment: dev")
-    door.down = OutcomeUnknown("the node process did not answer in time")
+    service.down = OutcomeUnknown("the node process did not answer in time")
     said = shell.run("apply", "-f", ".", "--environment", "dev")
 
     assert said.code == 3
@@ -126,9 +126,9 @@ def test_folder_of_a_cluster_may_be_moved(shell: Shell) -> None:
     assert "no node n1" in shell.run("node", "show", "n1").talk
 
 
-def test_nothing_to_tell_is_json_too(shell: Shell, door: FakeDoor) -> None:
-    door.resources["postmortems"] = {"items": [], "next": None}
-    door.resources["last_backup/"] = {"name": "", "under_way": False}
+def test_nothing_to_tell_is_json_too(shell: Shell, service: FakeDoor) -> None:
+    service.resources["postmortems"] = {"items": [], "next": None}
+    service.resources["last_backup/"] = {"name": "", "under_way": False}
     lost = shell.run("cluster", "postmortem", "--last", "-o", "json")
     saved = shell.run("cluster", "backup", "--last", "-o", "json")
 

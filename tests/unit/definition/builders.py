@@ -1,4 +1,4 @@
-"""Processes for tests of the checks: only what a test is about stands in it."""
+"""Builders of minimal processes for validation tests."""
 
 from molecule.component.registry import Registry, discover
 from molecule.config import Limits
@@ -11,7 +11,7 @@ CONNECTIONS = {"desk": "http", "warehouse": "sql", "inbox": "file", "key": "data
 
 
 def parse(text: str, limits: Limits | None = None) -> ParseResult:
-    """The process, in a repository with four connections and one table."""
+    """Parse a process in a repository that has four connections and one table."""
     return parse_process(
         text.encode(),
         "p.yaml",
@@ -23,17 +23,17 @@ def parse(text: str, limits: Limits | None = None) -> ParseResult:
 
 
 def with_steps(steps: str, options: str = "{}") -> ParseResult:
-    """A process with these steps, given as one flow list from line 5 on."""
+    """Parse a process with these steps, which start on line 5."""
     return parse(f"molecule: 1\nprocess: p\noptions: {options}\nsteps:\n{steps}\n")
 
 
 def sound(parsed: ParseResult) -> ProcessDefinition:
-    """The definition, which must have no findings."""
+    """Return the definition, asserting that it has no findings."""
     assert parsed.findings == ()
     assert parsed.definition is not None
     return parsed.definition
 
 
 def told(findings: tuple[Finding, ...]) -> list[str]:
-    """As people read them."""
+    """Return the findings as the user sees them."""
     return [str(finding) for finding in findings]

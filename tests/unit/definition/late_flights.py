@@ -1,4 +1,4 @@
-# ruff: noqa: E501 - the text stands as its author would write it
+# ruff: noqa: E501 - the YAML is kept as a user would write it
 """The late-flights repository, as a user writes it."""
 
 PROCESS = """\

@@ -37,6 +37,6 @@ def test_the_picture_is_drawn_before_the_first_look() -> None:
 def test_without_a_terminal_each_sentence_is_printed_once() -> None:
     out = io.StringIO()
     with LiveView(plain=True, console=Console(file=out, width=100)) as view:
-        view.say("n1 was killed")
+        view.add_message("n1 was killed")
         view.show(work=100, seconds=1.0, cluster=VIEW)
     assert out.getvalue() == "n1 was killed\n"

@@ -261,7 +261,7 @@ steps:
     for seed in range(4):
         target = Target(failures={"each/which/tell": [(UNKNOWN, True)]})
         execution = Execution(process, documents(*({"n": n} for n in range(5))), target=target)
-        execution._rng.seed(seed)
+        execution._chance.seed(seed)
         assert execution.run().state is IN_DOUBT
         (key,) = execution.kept.intents
         execution.answer(key, "done")

@@ -1,10 +1,10 @@
-"""A disk in memory that forgets what was not synced."""
+"""An in-memory disk that loses unsynced writes on a simulated power failure."""
 
 import random
 
 
 class MemoryFiles:
-    """The `Files` of one voter: what is visible and what would survive a power cut."""
+    """The files of one voter, both as currently visible and as last synced."""
 
     def __init__(self) -> None:
         self.visible: dict[str, bytearray] = {}
@@ -42,7 +42,7 @@ class MemoryFiles:
         self.durable.pop(name, None)
 
     def lose_power(self, chance: random.Random | None = None) -> None:
-        """Back to what was synced; with chance, some blocks of what was not landed on disk too."""
+        """Revert to the synced contents. With `rng`, some unsynced blocks survive at random."""
         for name, durable in self.durable.items():
             after = bytearray(durable)
             visible = self.visible[name]

@@ -5,7 +5,7 @@ from molecule.raft.protocol.keepalive import KeepAliveRounds
 
 def a_leader(*others: str, now: float = 0.0) -> KeepAliveRounds:
     rounds = KeepAliveRounds(others)
-    rounds.lead(now)
+    rounds.become_leader(now)
     return rounds
 
 
@@ -52,7 +52,7 @@ def test_an_answer_proves_the_moment_of_the_question_not_of_its_arrival() -> Non
 def test_an_answer_to_an_earlier_leadership_proves_nothing() -> None:
     rounds = a_leader("b", "c")
     old = rounds.begin(1.0)
-    rounds.lead(5.0)
+    rounds.become_leader(5.0)
 
     rounds.answered("b", old)
 

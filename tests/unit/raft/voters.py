@@ -1,4 +1,4 @@
-"""A few replicas on one virtual clock, with links that deliver in order and at once unless cut."""
+"""Replicas on a shared virtual clock, connected by ordered links that tests can cut."""
 
 from collections import deque
 from dataclasses import dataclass, field
@@ -32,7 +32,7 @@ STEP = 0.001
 
 @dataclass
 class Voter:
-    """One replica and all that came out of it."""
+    """One replica and all of its output so far."""
 
     files: MemoryFiles
     replica: Replica
@@ -49,7 +49,7 @@ class Voter:
 
 
 class Voters:
-    """Drives replicas round by round; every message takes one step."""
+    """Drives a group of replicas step by step. Each message takes one step to arrive."""
 
     def __init__(
         self,
@@ -89,14 +89,14 @@ class Voters:
         )
 
     def newcomer(self, name: str) -> None:
-        """A node with an empty folder that was told of nobody; linked to all."""
+        """Add a node with an empty data directory and no configuration, linked to all others."""
         files = MemoryFiles()
         journal = Journal.create(files, bounds=self.bounds)
         self.voters[name] = Voter(files, self._replica(name, journal, None))
         self.connect(name)
 
     def change(self, change: Change, *, at: str, ticket: int = 900) -> None:
-        """Propose a change and run until it is committed."""
+        """Propose a membership change and run until it is committed."""
         replica, settled = self[at].replica, self[at].settled
         if not replica.change(change, ticket, self.now):
             return
@@ -109,13 +109,13 @@ class Voters:
         raise AssertionError("never settled")
 
     def join(self, name: str, *, at: str) -> None:
-        """Let a newcomer become a voter."""
+        """Add a new node as a learner and promote it to a voter."""
         self.newcomer(name)
         self.change(AddLearner(Member(name, f"{name}:1", f"{name}1")), at=at)
         self.promote(name, at=at)
 
     def promote(self, name: str, *, at: str) -> None:
-        """As soon as it has everything."""
+        """Promote a learner as soon as it has caught up."""
         for _ in range(3000):
             self.step()
             if any(learner.answers_in_time for learner in self[at].replica.learners(self.now)):
@@ -126,7 +126,7 @@ class Voters:
         return self.voters[name]
 
     def connect(self, name: str) -> None:
-        """Open all links of a voter that are not open."""
+        """Open every closed link of a voter."""
         for other in self.voters:
             if other != name and (name, other) not in self.links:
                 self.connection += 1
@@ -135,7 +135,7 @@ class Voters:
                 self[other].replica.link_up(name, self.connection, self.now)
 
     def cut(self, name: str) -> None:
-        """Break all links of a voter."""
+        """Close every link of a voter."""
         for other in self.voters:
             connection = self.links.pop((name, other), None)
             if connection is not None:
@@ -144,7 +144,7 @@ class Voters:
                 self[other].replica.link_down(name, connection, self.now)
 
     def restart(self, name: str, *, snapshot: SnapshotMark | None = None) -> None:
-        """Power cut and start of one voter; its links come up again."""
+        """Restart a voter after a power failure, and reopen its links."""
         self.cut(name)
         files = self[name].files
         files.lose_power()
@@ -153,7 +153,7 @@ class Voters:
         self.connect(name)
 
     def step(self) -> None:
-        """One millisecond: every voter hears what was sent to it before, then does its round."""
+        """Advance one millisecond: each voter receives its pending frames and runs one tick."""
         self.now += STEP
         for name, voter in self.voters.items():
             if voter.is_deaf:
@@ -196,12 +196,12 @@ class Voters:
                 self[frame.peer].frames.append((name, frame.connection, frame.data))
 
     def run(self, seconds: float) -> None:
-        """Many steps."""
+        """Advance the clock by `seconds`, step by step."""
         for _ in range(round(seconds / STEP)):
             self.step()
 
     def leader(self, *, among: str | None = None, within: float = 6.0) -> str:
-        """Run until one of these voters leads and has committed in its term; its name."""
+        """Run until one of these voters leads and has committed in its term; return its name."""
         for _ in range(round(within / STEP)):
             self.step()
             for name in among or self.voters:
@@ -213,7 +213,7 @@ class Voters:
         raise AssertionError("no leader")
 
     def commit(self, data: bytes, *, at: str, ticket: int = 1) -> ProposalResult:
-        """Propose and run until it is settled."""
+        """Propose a command and run until its result is known."""
         self[at].replica.propose(data, ticket, self.now)
         before = len(self[at].settled)
         for _ in range(5000):
@@ -223,5 +223,5 @@ class Voters:
         raise AssertionError("never settled")
 
     def data(self, name: str) -> list[bytes]:
-        """Commands committed at a voter, in order."""
+        """Return the commands committed at a voter, in order."""
         return [entry.data for entry in self[name].committed if entry.data]

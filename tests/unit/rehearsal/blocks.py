@@ -1,4 +1,4 @@
-"""A process with every kind of block, and its case: effects inside of all of them."""
+"""A process with effects inside every kind of block, and its test case."""
 
 SUB = """\
 molecule: 1

@@ -1,4 +1,4 @@
-"""Cases over one process, tried in this process."""
+"""Run a test case against a single process, without a cluster."""
 
 import asyncio
 from collections.abc import Mapping
@@ -23,7 +23,7 @@ def report(
     everywhere: bool = False,
     files: Mapping[str, str] | None = None,
 ) -> suite.Report:
-    """The report of one case over a process `orders` with these steps, all of it YAML."""
+    """Run one test case against a process `orders`. The steps and the case are YAML."""
     process = f"molecule: 1\nprocess: orders\n{dedent(head)}steps:\n{indent(dedent(steps), '  ')}"
     cases = f"process: orders\ncases:\n  - name: it\n{indent(dedent(case), '    ')}"
     given = {path: text.encode() for path, text in (files or {}).items()}
@@ -37,8 +37,9 @@ def report(
 
 
 def problems(steps: str, case: str, **more: object) -> list[str]:
-    """What is wrong with the one case; its files are sound."""
-    found = report(steps, case, **more)  # type: ignore[arg-type]  # as `report` has them
+    """Return the problems of the test case, asserting that its files are valid."""
+    # `more` holds keyword arguments of `report`
+    found = report(steps, case, **more)  # type: ignore[arg-type]
     assert found.findings == (), [str(finding) for finding in found.findings]
     (result,) = found.results
     return list(result.problems)

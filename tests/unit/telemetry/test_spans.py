@@ -169,7 +169,7 @@ def test_lost_spans_of_workers_and_gateways_are_in_the_metrics() -> None:
     def tell(message: w.FromWorker) -> None:
         metrics.workers.add("w1", message.measured)
 
-    WorkerMetrics(tell, spans=a_lossy_one()).tell()
+    WorkerMetrics(tell, spans=a_lossy_one()).report()
     assert figure(metrics.registry, "telemetry_dropped_total", kind="span") == 2
     gateway = GatewayMetrics((), a_lossy_one())
     gateway.written("", MetricsFormat.TEXT)

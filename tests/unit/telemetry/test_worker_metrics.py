@@ -107,7 +107,7 @@ def test_a_node_without_a_port_gathers_until_its_next_heartbeat(metrics: NodeMet
     assert told is not None
     assert len(told.series) == 2
     assert relay.take() is None
-    relay.give_back(told)
+    relay.restore(told)
     again = relay.take()
     assert again is not None
     assert [one.metric for one in again.series] == [metric_families.STEP_DURATION.name]
@@ -133,7 +133,7 @@ def test_a_gauge_that_went_while_the_session_broke_is_not_shown_for_ever(
     relay.add("w1", taken(tally))
     metrics.workers.add_from_node("n4", relay.take() or w.Measured())
     relay.gone("w1")
-    relay.give_back(relay.take() or w.Measured())
+    relay.restore(relay.take() or w.Measured())
     relay.new_session()
     metrics.workers.add_from_node("n4", relay.take() or w.Measured())
     desk = {"environment": "prod", "connection": "desk", "state": "used"}
@@ -152,7 +152,7 @@ def test_whether_a_target_is_reached_is_told_by_who_asked_it_last(metrics: NodeM
 
     def reached(name: str, is_reached: bool) -> float | None:
         workers[name].reached("prod", "desk", is_reached=is_reached)
-        workers[name].tell()
+        workers[name].report()
         for message in told[name]:
             metrics.workers.add(name, message.measured)
         told[name].clear()
@@ -170,8 +170,8 @@ def test_whether_a_target_is_reached_is_told_by_who_asked_it_last(metrics: NodeM
     now_s += 1
     assert reached("w2", False) == 0
     now_s += 26 * 3_600 + 1
-    workers["w1"].tell()
-    workers["w2"].tell()
+    workers["w1"].report()
+    workers["w2"].report()
     for name, (message,) in told.items():
         metrics.workers.add(name, message.measured)
     assert figure(metrics.registry, "connection_reachable", **desk) is None

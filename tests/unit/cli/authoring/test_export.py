@@ -12,9 +12,9 @@ FILES = {"environments/dev.yaml": "environment: dev\n", "processes/a/p.yaml": "p
 
 
 @pytest.fixture(autouse=True)
-def active(door: FakeDoor) -> None:
-    door.resources["sources/dev"] = {"environment": "dev", "files": FILES}
-    door.resources["plan_apply/dev"] = NOTHING
+def active(service: FakeDoor) -> None:
+    service.resources["sources/dev"] = {"environment": "dev", "files": FILES}
+    service.resources["plan_apply/dev"] = NOTHING
 
 
 def export(shell: Shell, *options: str) -> Any:
@@ -43,8 +43,8 @@ def test_nothing_is_overwritten_without_being_told(shell: Shell) -> None:
     assert "out also contains files that are not active in dev: processes/a/q.yaml" in said.talk
 
 
-def test_what_would_not_be_the_same_again_is_not_written(shell: Shell, door: FakeDoor) -> None:
-    door.resources["plan_apply/dev"] = NOTHING | {"changes": True}
+def test_what_would_not_be_the_same_again_is_not_written(shell: Shell, service: FakeDoor) -> None:
+    service.resources["plan_apply/dev"] = NOTHING | {"changes": True}
     said = export(shell)
     assert (said.code, (shell.folder / "out").exists()) == (1, False)
     assert "changed during the export" in said.talk

@@ -50,10 +50,10 @@ def repository(shell: Shell) -> Shell:
     return shell
 
 
-def test_plan_tells_changes_effects_and_what_is_missing(repository: Shell, door: FakeDoor) -> None:
+def test_plan_tells_changes_effects_and_what_is_missing(repository: Shell, service: FakeDoor) -> None:
     settings = [{"name": "values.site", "was": None, "becomes": "A"}]
     some = {"changes": True, "processes": [ORDERS], "settings": settings, "left_alone": ["old"]}
-    door.resources["plan_apply/dev"] = NOTHING | some
+    service.resources["plan_apply/dev"] = NOTHING | some
     said = repository.run("apply", "-f", ".", "--environment", "dev", "--plan")
     assert said.code == 4
     lines = [" ".join(line.split()) for line in said.out.splitlines()]
@@ -65,26 +65,26 @@ def test_plan_tells_changes_effects_and_what_is_missing(repository: Shell, door:
     assert "orders: the credential env:DESK does not exist on node n1" in lines
     assert "not in this folder, will stay active: old" in lines
     assert said.talk == "apply would change environment dev\n"
-    assert [call.action for call in door.calls] == ["plan_apply"]
+    assert [call.action for call in service.calls] == ["plan_apply"]
 
 
-def test_plan_without_changes_ends_with_0(repository: Shell, door: FakeDoor) -> None:
-    door.resources["plan_apply/dev"] = NOTHING
+def test_plan_without_changes_ends_with_0(repository: Shell, service: FakeDoor) -> None:
+    service.resources["plan_apply/dev"] = NOTHING
     said = repository.run("apply", "-f", ".", "--environment", "dev", "--plan")
     assert (said.code, said.talk) == (0, "apply would change nothing in environment dev\n")
     assert "http.request" not in said.out
 
 
-def test_programs_get_the_plan_as_rest_gives_it(repository: Shell, door: FakeDoor) -> None:
-    door.resources["plan_apply/dev"] = NOTHING | {"changes": True}
+def test_programs_get_the_plan_as_rest_gives_it(repository: Shell, service: FakeDoor) -> None:
+    service.resources["plan_apply/dev"] = NOTHING | {"changes": True}
     said = repository.run("apply", "-f", ".", "--environment", "dev", "--plan", "-o", "json")
     assert (said.code, json.loads(said.out)) == (4, NOTHING | {"changes": True})
 
 
-def test_settings_alone_are_asked_for_by_name(repository: Shell, door: FakeDoor) -> None:
+def test_settings_alone_are_asked_for_by_name(repository: Shell, service: FakeDoor) -> None:
     applied = {"environment": "dev", "index": 4, "processes": [], "warnings": []}
-    door.resources |= {"apply/dev": applied, "plan_apply/dev": NOTHING}
+    service.resources |= {"apply/dev": applied, "plan_apply/dev": NOTHING}
     for options in (["--settings-only"], ["--settings-only", "--plan"], []):
         assert repository.run("apply", "-f", ".", "--environment", "dev", *options).code == 0
-    asked = [(call.action, json.loads(call.json)["settings_only"]) for call in door.calls]
+    asked = [(call.action, json.loads(call.json)["settings_only"]) for call in service.calls]
     assert asked == [("apply", True), ("plan_apply", True), ("apply", False)]

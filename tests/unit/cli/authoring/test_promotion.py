@@ -25,13 +25,13 @@ ROLLBACK = ("process", "rollback", "orders", "--environment", "prod")
 
 
 def test_promote_names_both_environments_and_the_version_that_was_seen(
-    shell: Shell, door: FakeDoor
+    shell: Shell, service: FakeDoor
 ) -> None:
-    door.resources["promote/orders"] = DONE
+    service.resources["promote/orders"] = DONE
     said = shell.run(*PROMOTE, "--version", "ababab")
     assert (said.code, said.talk) == (0, "")
     assert "version      abababababab\n" in said.out
-    assert json.loads(door.calls[-1].json) == {
+    assert json.loads(service.calls[-1].json) == {
         "from_environment": "dev",
         "environment": "prod",
         "version": "ababab",
@@ -39,9 +39,9 @@ def test_promote_names_both_environments_and_the_version_that_was_seen(
     }
 
 
-def test_rollback_tells_what_still_needs_a_hand(shell: Shell, door: FakeDoor) -> None:
+def test_rollback_tells_what_still_needs_a_hand(shell: Shell, service: FakeDoor) -> None:
     warning = "the credential env:DESK does not exist on node n1"
-    door.resources["rollback/orders"] = DONE | {"trigger_on": False, "warnings": [warning]}
+    service.resources["rollback/orders"] = DONE | {"trigger_on": False, "warnings": [warning]}
     said = shell.run(*ROLLBACK, "--to", "ababab")
     assert said.talk.splitlines() == [
         f"warning: {warning}",
@@ -50,37 +50,37 @@ def test_rollback_tells_what_still_needs_a_hand(shell: Shell, door: FakeDoor) ->
             "run `molecule apply`"
         ),
     ]
-    door.resources["rollback/orders"] = DONE | {"replaced": DONE["version"]}
+    service.resources["rollback/orders"] = DONE | {"replaced": DONE["version"]}
     assert shell.run(*ROLLBACK).talk == "this version of orders was already active in prod\n"
 
 
 @pytest.mark.parametrize("command", [PROMOTE, ROLLBACK])
 def test_an_unknown_outcome_is_never_asked_again(
-    shell: Shell, door: FakeDoor, command: tuple[str, ...]
+    shell: Shell, service: FakeDoor, command: tuple[str, ...]
 ) -> None:
-    door.down = OutcomeUnknown("the leader went away")
+    service.down = OutcomeUnknown("the leader went away")
     said = shell.run(*command)
-    assert (said.code, len(door.calls)) == (3, 1)
+    assert (said.code, len(service.calls)) == (3, 1)
     shell.nodes.silent["n1"] = lambda request: httpx2.ReadTimeout("no answer", request=request)
     said = shell.run(*command)
-    assert (said.code, len(door.calls)) == (3, 1)
+    assert (said.code, len(service.calls)) == (3, 1)
     assert "check whether the command took effect before you retry it" in said.talk
 
 
 def test_a_version_that_is_none_is_refused_before_a_node_is_asked(
-    shell: Shell, door: FakeDoor
+    shell: Shell, service: FakeDoor
 ) -> None:
     said = shell.run(*ROLLBACK, "--to", "last")
-    assert (said.code, door.calls) == (2, [])
+    assert (said.code, service.calls) == (2, [])
     assert "last is not a valid version" in said.talk
 
 
 def test_what_an_environment_lacks_is_told_with_the_way_to_set_it(
-    shell: Shell, door: FakeDoor
+    shell: Shell, service: FakeDoor
 ) -> None:
     where = "connections.desk"
     lacking = Finding("environments/prod.yaml", 1, 1, where, "base_url is missing")
-    door.down = InvalidProcess((lacking,))
+    service.down = InvalidProcess((lacking,))
     said = shell.run(*PROMOTE)
     assert said.code == 1
     assert "environments/prod.yaml:1:1 connections.desk: base_url is missing" in said.talk

@@ -30,10 +30,10 @@ def kept(version: str, text: str) -> dict[str, Any]:
 
 
 @pytest.fixture(autouse=True)
-def orders(door: FakeDoor) -> None:
+def orders(service: FakeDoor) -> None:
     """Active in two environments, in another version each."""
     places = {"dev": NEW, "prod": OLD}
-    door.resources["process/orders"] = {
+    service.resources["process/orders"] = {
         "process": "orders",
         "deployments": [
             {"environment": name, "version": version, "replaced": OLD if name == "dev" else ""}
@@ -41,8 +41,8 @@ def orders(door: FakeDoor) -> None:
         ],
         "versions": [{"version": version} for version in (OLD, NEW)],
     }
-    door.resources[f"version/orders/{OLD}"] = kept(OLD, LOOKS)
-    door.resources[f"version/orders/{NEW}"] = kept(NEW, KEEPS)
+    service.resources[f"version/orders/{OLD}"] = kept(OLD, LOOKS)
+    service.resources[f"version/orders/{NEW}"] = kept(NEW, KEEPS)
 
 
 @pytest.mark.parametrize(("from_", "to"), [("prod", "dev"), ("abab", "cdcdcd")])

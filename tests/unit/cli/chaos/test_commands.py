@@ -40,8 +40,8 @@ HOOK = {"begin": ["true", "{node}"], "end": ["true", "{node}"]}
 
 
 @pytest.fixture(autouse=True)
-def status(door: FakeDoor) -> None:
-    door.resources["cluster"] = STATUS
+def status(service: FakeDoor) -> None:
+    service.resources["cluster"] = STATUS
 
 
 def context(shell: Shell, **fields: Any) -> None:
@@ -107,9 +107,9 @@ def test_wrong_usage_is_refused_before_anything_is_broken(
     assert not list(shell.folder.glob("chaos-*"))
 
 
-def test_a_process_is_refused_where_it_is_not_deployed(shell: Shell, door: FakeDoor) -> None:
+def test_a_process_is_refused_where_it_is_not_deployed(shell: Shell, service: FakeDoor) -> None:
     context(shell, chaos={"hooks": {"kill": HOOK}})
-    door.resources["process/orders"] = {"deployments": [{"environment": "staging"}]}
+    service.resources["process/orders"] = {"deployments": [{"environment": "staging"}]}
 
     said = shell.run("chaos", "run", "--process", "orders", "--environment", "stagin")
 

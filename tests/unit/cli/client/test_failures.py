@@ -160,8 +160,8 @@ def test_cancel_is_not_repeated_at_another_node_when_it_may_have_happened(shell:
     assert len(shell.nodes.asked) == 1
 
 
-def test_submit_without_answer_in_time_says_the_key(shell: Shell, door: FakeDoor) -> None:
-    door.down = NoLeader("no node leads")
+def test_submit_without_answer_in_time_says_the_key(shell: Shell, service: FakeDoor) -> None:
+    service.down = NoLeader("no node leads")
     said = shell.run("execution", "submit", "echo", "--key", "k1")
 
     assert said.code == 3
@@ -197,10 +197,10 @@ def test_unknown_process_says_where_to_look(shell: Shell) -> None:
     )
 
 
-def test_faults_of_a_repository_are_listed_with_their_places(shell: Shell, door: FakeDoor) -> None:
+def test_faults_of_a_repository_are_listed_with_their_places(shell: Shell, service: FakeDoor) -> None:
     (shell.folder / "environments").mkdir()
     (shell.folder / "environments/dev.yaml").write_text("environment: dev")
-    door.down = InvalidProcess(
+    service.down = InvalidProcess(
         (
             Finding("processes/a.yaml", 3, 5, "steps[0].type", "unknown step mapp", "map?"),
             Finding("processes/a.yaml", 9, 1, "", "a key is given twice"),

@@ -24,18 +24,18 @@ def test_a_file_given_as_other_programs_take_it_is_told_how_to_give(shell: Shell
     "command", ["execution submit echo", "execution signal e1 go", "deadletter redrive 7.0"]
 )
 def test_variable_that_was_not_set_is_no_document(
-    shell: Shell, door: FakeDoor, command: str
+    shell: Shell, service: FakeDoor, command: str
 ) -> None:
     said = shell.run(*command.split(), "--input", "")
 
     assert (said.code, said.talk.splitlines()[0]) == (2, "error: --input is empty")
-    assert door.calls == []
+    assert service.calls == []
 
 
-def test_each_is_submitted_without_waiting_and_that_is_told(shell: Shell, door: FakeDoor) -> None:
+def test_each_is_submitted_without_waiting_and_that_is_told(shell: Shell, service: FakeDoor) -> None:
     said = shell.run("execution", "submit", "echo", "--input", "1", "--each", "--wait", "5s")
 
-    assert (said.code, len(door.calls)) == (0, 1)
+    assert (said.code, len(service.calls)) == (0, 1)
     assert said.talk.startswith("--wait is ignored with --each")
 
 

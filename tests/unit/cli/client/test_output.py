@@ -112,8 +112,8 @@ def test_part_with_many_facts_has_a_line_for_each(capsys: pytest.CaptureFixture[
     ]
 
 
-def test_show_leaves_out_what_is_empty(shell: Shell, door: FakeDoor) -> None:
-    door.resources["execution/e1"] = an_execution()
+def test_show_leaves_out_what_is_empty(shell: Shell, service: FakeDoor) -> None:
+    service.resources["execution/e1"] = an_execution()
     told = shell.run("execution", "show", "e1").out.splitlines()
     assert len(told) > 5
     assert not [line for line in told if line.endswith("  -")]
@@ -184,12 +184,12 @@ def test_advice_names_a_command_for_what_was_asked(code: str, path: str, then: s
     ids=lambda command: command[1],
 )
 def test_empty_key_is_refused_because_it_would_be_no_key(
-    shell: Shell, door: FakeDoor, command: list[str]
+    shell: Shell, service: FakeDoor, command: list[str]
 ) -> None:
     said = shell.run(*command)
     assert said.code == ExitCode.WRONG_USAGE
     assert "--key is empty" in said.talk
-    assert not door.calls
+    assert not service.calls
 
 
 @pytest.mark.parametrize("name", ["bad id", "../n4", "N4", "-n4", "n" * 64, "n4\n"])

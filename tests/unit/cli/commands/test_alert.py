@@ -11,9 +11,9 @@ from tests.unit.cli.conftest import Shell
 SILENCE = {"id": "s1", "name": "*", "labels": {}, "until_ms": 1, "actor": "token:admin"}
 
 
-def test_list_shows_what_fires_and_what_is_silent(shell: Shell, door: FakeDoor) -> None:
+def test_list_shows_what_fires_and_what_is_silent(shell: Shell, service: FakeDoor) -> None:
     alert = {"id": "a1", "name": "NoLeader", "severity": "page", "text": "nobody leads"}
-    door.resources["alerts"] = {"items": [alert], "silences": [SILENCE], "next": None}
+    service.resources["alerts"] = {"items": [alert], "silences": [SILENCE], "next": None}
     said = shell.run("alert", "list")
     assert said.code == 0
     assert "nobody leads" in said.out
@@ -21,14 +21,14 @@ def test_list_shows_what_fires_and_what_is_silent(shell: Shell, door: FakeDoor) 
     assert json.loads(shell.run("alert", "list", "-o", "json").out)["items"] == [alert]
 
 
-def test_a_silence_has_labels_and_an_end(shell: Shell, door: FakeDoor) -> None:
-    door.resources["alert_silence/PendingOldest"] = {"id": "s1", "silent": True}
+def test_a_silence_has_labels_and_an_end(shell: Shell, service: FakeDoor) -> None:
+    service.resources["alert_silence/PendingOldest"] = {"id": "s1", "silent": True}
     said = shell.run(
         *("alert", "silence", "PendingOldest", "--for", "2h"),
         *("--label", "process=orders", "--reason", "we load"),
     )
     assert said.code == 0, said.talk
-    sent = json.loads(door.calls[-1].json)
+    sent = json.loads(service.calls[-1].json)
     assert sent == {"labels": {"process": "orders"}, "for_ms": 7_200_000, "reason": "we load"}
     assert shell.run("alert", "silence", "x", "--for", "2h", "--label", "process").code == 2
 
@@ -41,7 +41,7 @@ def test_rules_are_those_of_prometheus_and_may_be_faster(shell: Shell) -> None:
     assert shell.run("alert", "rules", "--faster", "0").code == 2
 
 
-def test_cluster_status_names_what_fires(shell: Shell, door: FakeDoor) -> None:
+def test_cluster_status_names_what_fires(shell: Shell, service: FakeDoor) -> None:
     told = {
         **dict.fromkeys(("cluster", "leader", "epoch", "index", "accepted", "conservation_gap"), 1),
         "voters": ["n1"],
@@ -51,7 +51,7 @@ def test_cluster_status_names_what_fires(shell: Shell, door: FakeDoor) -> None:
         "counts": {},
     }
     firing = {"name": "PendingOldest", "labels": {"process": "orders"}}
-    door.resources["cluster"] = {**told, "alerts": [firing, {"name": "QuorumAtRisk", "labels": {}}]}
+    service.resources["cluster"] = {**told, "alerts": [firing, {"name": "QuorumAtRisk", "labels": {}}]}
     assert (
         "PendingOldest process=orders, QuorumAtRisk; see: molecule alert list"
         in shell.run("cluster", "status").out

@@ -6,16 +6,16 @@ from tests.fakes.door import FakeDoor
 from tests.unit.cli.conftest import Shell
 
 
-def test_levers_of_a_connection_are_moved(shell: Shell, door: FakeDoor) -> None:
+def test_levers_of_a_connection_are_moved(shell: Shell, service: FakeDoor) -> None:
     stands = {"environment": "dev", "connection": "crm", "breaker_state": "open"}
-    door.resources |= {"steer/dev/crm": stands, "steer/prod/crm": stands}
+    service.resources |= {"steer/dev/crm": stands, "steer/prod/crm": stands}
 
     assert shell.run("connection", "pause", "crm", "--reason", "it moves").code == 0
     for lever in ("resume", "trip", "reset"):
         assert shell.run("connection", lever, "crm", "--environment", "prod").code == 0
     assert shell.run("connection", "limit", "crm", "5", "--per", "1m").code == 0
 
-    told = [(call.action, call.id, json.loads(call.json)) for call in door.calls]
+    told = [(call.action, call.id, json.loads(call.json)) for call in service.calls]
     assert told == [
         ("steer", "dev/crm", {"lever": "pause", "reason": "it moves"}),
         *(
@@ -27,14 +27,14 @@ def test_levers_of_a_connection_are_moved(shell: Shell, door: FakeDoor) -> None:
 
 
 def test_each_node_has_a_line_and_one_that_fails_ends_the_command(
-    shell: Shell, door: FakeDoor
+    shell: Shell, service: FakeDoor
 ) -> None:
     def told(node: str, code: str) -> dict[str, object]:
         line = {"node": node, "seen": "", "error_code": code, "error": "", "duration_us": 1200}
         return line | {"result": "failed" if code else "ok"}
 
     works = {"items": [told("n1", ""), told("n2", "")], "next": None}
-    door.resources["test_connection/dev/crm"] = works
+    service.resources["test_connection/dev/crm"] = works
     said = shell.run("connection", "test", "crm")
     assert (said.code, said.out.count(" ok ")) == (0, 2)
 

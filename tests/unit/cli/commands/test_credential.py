@@ -14,40 +14,40 @@ TOLD = {"environment": "dev", "credential": "crm-token", "version": 1, "master_k
 
 
 def test_a_value_comes_from_a_file_without_the_end_of_its_line(
-    shell: Shell, door: FakeDoor, tmp_path: Path
+    shell: Shell, service: FakeDoor, tmp_path: Path
 ) -> None:
-    door.resources["credential_set/dev/crm-token"] = TOLD
+    service.resources["credential_set/dev/crm-token"] = TOLD
     (tmp_path / "token").write_text(" hidden-value \n", encoding="utf-8-sig")  # as of Windows
     for verb, condition in (("set", "always"), ("rotate", "present")):
         said = shell.run("credential", verb, "crm-token", "--file", str(tmp_path / "token"))
         assert said.code == 0, said.talk
-        assert json.loads(door.calls[-1].json) == {"value": " hidden-value ", "if": condition}
+        assert json.loads(service.calls[-1].json) == {"value": " hidden-value ", "if": condition}
         assert "hidden-value" not in said.out + said.talk
 
 
 def test_a_value_comes_from_stdin(
-    shell: Shell, door: FakeDoor, monkeypatch: pytest.MonkeyPatch
+    shell: Shell, service: FakeDoor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    door.resources["credential_set/dev/crm-token"] = TOLD
+    service.resources["credential_set/dev/crm-token"] = TOLD
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(b"piped\n")))
     assert shell.run("credential", "set", "crm-token", "--file", "-").code == 0
-    assert json.loads(door.calls[-1].json)["value"] == "piped"
+    assert json.loads(service.calls[-1].json)["value"] == "piped"
 
 
 def test_a_value_is_asked_for_without_showing_it(
-    shell: Shell, door: FakeDoor, monkeypatch: pytest.MonkeyPatch
+    shell: Shell, service: FakeDoor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    door.resources["credential_set/dev/crm-token"] = TOLD
+    service.resources["credential_set/dev/crm-token"] = TOLD
     terminal = io.StringIO()
     monkeypatch.setattr(terminal, "isatty", lambda: True)
     monkeypatch.setattr(sys, "stdin", terminal)
     monkeypatch.setattr("getpass.getpass", lambda asked: f"typed after {asked}")
     assert shell.run("credential", "set", "crm-token").code == 0
-    assert json.loads(door.calls[-1].json)["value"] == "typed after crm-token: "
+    assert json.loads(service.calls[-1].json)["value"] == "typed after crm-token: "
 
 
 def test_without_a_terminal_or_a_file_nothing_is_sent(
-    shell: Shell, door: FakeDoor, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    shell: Shell, service: FakeDoor, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(sys, "stdin", io.StringIO())
     said = shell.run("credential", "set", "crm-token")
@@ -58,25 +58,25 @@ def test_without_a_terminal_or_a_file_nothing_is_sent(
     (tmp_path / "binary").write_bytes(b"\xff\xfe")
     said = shell.run("credential", "set", "crm-token", "--file", str(tmp_path / "binary"))
     assert (said.code, "is no text" in said.talk) == (2, True)
-    assert not door.calls
+    assert not service.calls
 
 
-def test_a_value_as_an_argument_is_refused(shell: Shell, door: FakeDoor) -> None:
+def test_a_value_as_an_argument_is_refused(shell: Shell, service: FakeDoor) -> None:
     assert shell.run("credential", "set", "crm-token", "hidden-value").code == 2
-    assert not door.calls
+    assert not service.calls
 
 
 def test_the_master_key_is_rotated_for_all_or_one_credential_by_name(
-    shell: Shell, door: FakeDoor
+    shell: Shell, service: FakeDoor
 ) -> None:
-    door.resources["credential_wrap/"] = {"master_key": "k2", "wrapped": 3}
+    service.resources["credential_wrap/"] = {"master_key": "k2", "wrapped": 3}
     said = shell.run("credential", "rotate", "--master", "-o", "json")
     assert json.loads(said.out) == {"master_key": "k2", "wrapped": 3}
     for wrong in ((), ("crm-token", "--master")):
         assert shell.run("credential", "rotate", *wrong).code == 2
 
 
-def test_deleting_asks_before(shell: Shell, door: FakeDoor) -> None:
-    door.resources["credential_delete/dev/crm-token"] = {**TOLD, "set_at_ms": 1, "actor": "a"}
+def test_deleting_asks_before(shell: Shell, service: FakeDoor) -> None:
+    service.resources["credential_delete/dev/crm-token"] = {**TOLD, "set_at_ms": 1, "actor": "a"}
     assert shell.run("credential", "delete", "crm-token").code == 2
     assert shell.run("credential", "delete", "crm-token", "--yes").code == 0

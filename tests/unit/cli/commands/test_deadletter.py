@@ -8,52 +8,52 @@ from tests.fakes.door import FakeDoor
 from tests.unit.cli.conftest import Shell
 
 
-def letters(door: FakeDoor, *names: str, action: str = "discard") -> None:
+def letters(service: FakeDoor, *names: str, action: str = "discard") -> None:
     """These are open, newest first."""
     heads = [
         {"id": name, "process": "echo", "step": "tell", "error_class": "data", "error_code": "v"}
         for name in names
     ]
-    door.resources["deadletters"] = {"items": heads, "next": None}
+    service.resources["deadletters"] = {"items": heads, "next": None}
     for head in heads:
-        door.resources[f"deadletter/{head['id']}"] = head
-        door.resources[f"{action}/{head['id']}"] = {**head, "state": "settled"}
+        service.resources[f"deadletter/{head['id']}"] = head
+        service.resources[f"{action}/{head['id']}"] = {**head, "state": "settled"}
 
 
-def acted(door: FakeDoor) -> list[tuple[str, str, Any]]:
-    found = [call for call in door.calls if hasattr(call, "action")]
+def acted(service: FakeDoor) -> list[tuple[str, str, Any]]:
+    found = [call for call in service.calls if hasattr(call, "action")]
     return [(call.action, call.id, json.loads(call.json)) for call in found]
 
 
-def test_one_letter_is_discarded_with_a_reason(shell: Shell, door: FakeDoor) -> None:
-    letters(door, "7.0")
+def test_one_letter_is_discarded_with_a_reason(shell: Shell, service: FakeDoor) -> None:
+    letters(service, "7.0")
     said = shell.run("deadletter", "discard", "7.0", "--reason", "it is old", "--yes")
     assert said.code == 0
-    assert acted(door) == [("discard", "7.0", {"reason": "it is old"})]
+    assert acted(service) == [("discard", "7.0", {"reason": "it is old"})]
     assert shell.run("deadletter", "discard", "7.0", "--yes").code == 2
 
 
-def test_an_edited_document_goes_on_from_a_step(shell: Shell, door: FakeDoor) -> None:
-    letters(door, "7.0", action="redrive")
+def test_an_edited_document_goes_on_from_a_step(shell: Shell, service: FakeDoor) -> None:
+    letters(service, "7.0", action="redrive")
     said = shell.run(
         *("deadletter", "redrive", "7.0", "--input", '{"n": null}', "--from", "each/tell"),
         *("--repeat", "--reason", "mended"),
     )
     assert said.code == 0
     body = {"document": {"n": None}, "from": "each/tell", "repeat": True, "reason": "mended"}
-    assert acted(door) == [("redrive", "7.0", body)]
+    assert acted(service) == [("redrive", "7.0", body)]
 
 
-def test_a_document_may_become_null(shell: Shell, door: FakeDoor) -> None:
-    letters(door, "7.0", action="redrive")
+def test_a_document_may_become_null(shell: Shell, service: FakeDoor) -> None:
+    letters(service, "7.0", action="redrive")
     shell.run("deadletter", "redrive", "7.0", "--input", "null")
-    assert acted(door) == [("redrive", "7.0", {"document": None})]
+    assert acted(service) == [("redrive", "7.0", {"document": None})]
 
 
 def test_many_are_named_by_what_they_are_and_settled_by_the_cluster(
-    shell: Shell, door: FakeDoor
+    shell: Shell, service: FakeDoor
 ) -> None:
-    door.resources["begin_bulk/"] = {
+    service.resources["begin_bulk/"] = {
         "action": "redrive",
         "items": 3,
         "effects": ["each goes on"],
@@ -66,43 +66,43 @@ def test_many_are_named_by_what_they_are_and_settled_by_the_cluster(
         *("--since", "5", "--yes", "--no-wait", "--from", "tell", "--rate", "10/s", "-o", "json"),
     )
     assert (said.code, json.loads(said.out)["done"]) == (0, 3)
-    plan, begun = [fields for _, _, fields in acted(door)]
+    plan, begun = [fields for _, _, fields in acted(service)]
     assert (plan["plan"], begun["plan"]) == (True, False)
     filters = {"process": "echo", "error_code": "http_503", "key": "N1", "since": "5"}
     assert (begun["filter"], begun["options"], begun["rate"]) == (filters, {"from": "tell"}, "10/s")
 
 
-def test_a_plan_counts_and_does_nothing(shell: Shell, door: FakeDoor) -> None:
-    letters(door, "9.0", "8.0")
+def test_a_plan_counts_and_does_nothing(shell: Shell, service: FakeDoor) -> None:
+    letters(service, "9.0", "8.0")
     said = shell.run(
         *("deadletter", "discard", "--cause", "data", "--reason", "old", "--plan", "-o", "json")
     )
     (kind,) = json.loads(said.out)["items"]
     assert (kind["process"], kind["step"], kind["letters"]) == ("echo", "tell", 2)
-    assert acted(door) == []
+    assert acted(service) == []
 
 
 def test_a_plan_asks_for_one_letter_of_each_kind_where_it_would_begin(
-    shell: Shell, door: FakeDoor
+    shell: Shell, service: FakeDoor
 ) -> None:
-    letters(door, "9.0", "8.0", action="redrive")
-    door.resources["redrive/8.0"]["plan"] = {"refused": "", "begins_at": "tell", "version": "ab"}
+    letters(service, "9.0", "8.0", action="redrive")
+    service.resources["redrive/8.0"]["plan"] = {"refused": "", "begins_at": "tell", "version": "ab"}
     said = shell.run("deadletter", "redrive", "--process", "echo", "--plan", "-o", "json")
     (kind,) = json.loads(said.out)["items"]
     assert (kind["letters"], kind["begins_at"], kind["refused"]) == (2, "tell", "")
-    assert acted(door) == [("redrive", "8.0", {"plan": True})]
+    assert acted(service) == [("redrive", "8.0", {"plan": True})]
 
 
-def test_many_ask_first_and_need_a_filter(shell: Shell, door: FakeDoor) -> None:
-    door.resources["begin_bulk/"] = {"action": "redrive", "items": 1, "effects": []}
+def test_many_ask_first_and_need_a_filter(shell: Shell, service: FakeDoor) -> None:
+    service.resources["begin_bulk/"] = {"action": "redrive", "items": 1, "effects": []}
     assert "add --yes" in shell.run("deadletter", "redrive", "--process", "echo").talk
     assert shell.run("deadletter", "redrive", "--yes").code == 2
     assert shell.run("deadletter", "redrive", "--process", "echo", "--input", "1").code == 2
-    assert all(fields["plan"] for _, _, fields in acted(door))
+    assert all(fields["plan"] for _, _, fields in acted(service))
 
 
-def test_a_refusal_tells_what_to_agree_to(shell: Shell, door: FakeDoor) -> None:
-    door.troubles.append(Conflict("it would happen again: pay", steps="pay"))
+def test_a_refusal_tells_what_to_agree_to(shell: Shell, service: FakeDoor) -> None:
+    service.troubles.append(Conflict("it would happen again: pay", steps="pay"))
     said = shell.run("deadletter", "redrive", "7.0")
     assert said.code == 1
     assert "it would happen again: pay" in said.talk

@@ -10,9 +10,9 @@ from tests.unit.cli.conftest import Shell
 
 @pytest.mark.parametrize(("more", "asks"), [((), True), (("--yes",), False), (("--plan",), False)])
 def test_a_purge_asks_first(
-    shell: Shell, door: FakeDoor, more: tuple[str, ...], *, asks: bool
+    shell: Shell, service: FakeDoor, more: tuple[str, ...], *, asks: bool
 ) -> None:
-    door.resources["retention"] = {}
+    service.resources["retention"] = {}
     said = shell.run("retention", "purge", "--class", "history", *more)
     assert (not shell.nodes.asked) == asks
     assert ("add --yes" in said.talk) == asks
@@ -30,9 +30,9 @@ def test_disks_are_those_that_any_node_knows() -> None:
 
 @pytest.mark.parametrize("option", ["--class", "--older-than"])
 def test_a_variable_that_was_not_set_purges_nothing(
-    shell: Shell, door: FakeDoor, option: str
+    shell: Shell, service: FakeDoor, option: str
 ) -> None:
     said = shell.run("retention", "purge", option, "", "--yes")
 
     assert (said.code, said.talk.splitlines()[0]) == (2, f"error: {option} is empty")
-    assert door.calls == []
+    assert service.calls == []

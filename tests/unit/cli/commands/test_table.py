@@ -10,15 +10,15 @@ from tests.fakes.door import FakeDoor
 from tests.unit.cli.conftest import Shell
 
 
-def test_a_row_is_put_with_its_condition_and_taken_out(shell: Shell, door: FakeDoor) -> None:
+def test_a_row_is_put_with_its_condition_and_taken_out(shell: Shell, service: FakeDoor) -> None:
     row = {"key": "a/1", "value": {"n": 1}, "unique": {"ref": "X"}, "changed_at_ms": 5}
-    door.resources["table_put/dev/orders/a/1"] = door.resources["table_delete/dev/orders/a/1"] = row
+    service.resources["table_put/dev/orders/a/1"] = service.resources["table_delete/dev/orders/a/1"] = row
     said = shell.run(
         *("table", "put", "orders", "a/1", '{"n": 1}', "--if", "absent", "--unique", "ref=X"),
         *("-o", "json"),
     )
     assert (said.code, json.loads(said.out)) == (0, row)
-    asked = json.loads(door.calls[-1].json)
+    asked = json.loads(service.calls[-1].json)
     assert (asked["value"], asked["if"], asked["unique"]) == ({"n": 1}, "absent", {"ref": "X"})
 
     assert json.loads(shell.run("table", "delete", "orders", "a/1", "-o", "json").out) == row
@@ -32,9 +32,9 @@ def test_a_row_without_a_value_or_with_a_wrong_unique_key_is_not_sent(shell: She
 
 
 def test_a_value_comes_from_stdin(
-    shell: Shell, door: FakeDoor, monkeypatch: pytest.MonkeyPatch
+    shell: Shell, service: FakeDoor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    door.resources["table_put/dev/orders/1"] = {"key": "1"}
+    service.resources["table_put/dev/orders/1"] = {"key": "1"}
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(b'{"n": 1}')))
     assert shell.run("table", "put", "orders", "1", "--file", "-").code == 0
-    assert json.loads(door.calls[-1].json)["value"] == {"n": 1}
+    assert json.loads(service.calls[-1].json)["value"] == {"n": 1}

@@ -16,20 +16,20 @@ def answered(*, ok: bool | None) -> dict[str, object]:
 
 @pytest.mark.parametrize(("ok", "code"), [(True, 0), (None, 0), (False, 1)])
 def test_preflight_ends_with_1_when_a_check_failed(
-    shell: Shell, door: FakeDoor, ok: bool | None, code: int
+    shell: Shell, service: FakeDoor, ok: bool | None, code: int
 ) -> None:
-    door.resources["upgrade_preflight/"] = answered(ok=ok)
+    service.resources["upgrade_preflight/"] = answered(ok=ok)
     said = shell.run("upgrade", "preflight")
     assert said.code == code
     assert "disk" in said.out
     assert ("the cluster is not ready for an upgrade" in said.talk) is (ok is False)
 
 
-def test_status_shows_the_nodes_and_what_waits(shell: Shell, door: FakeDoor) -> None:
+def test_status_shows_the_nodes_and_what_waits(shell: Shell, service: FakeDoor) -> None:
     node = {"id": "n2", "software": "0.1.0", "rules": 5, "up": True, "voter": True}
     told = {"rules": 5, "newest_rules": 6, "waits_for": ["n2"], "nodes": [node], "upgrades": []}
     told["switches_on"] = ["Awaited.notify", "begin_bulk", "pause_queue"]
-    door.resources["upgrade_status/"] = told
+    service.resources["upgrade_status/"] = told
     said = shell.run("upgrade", "status")
     assert said.code == 0
     assert "0.1.0" in said.out
@@ -39,10 +39,10 @@ def test_status_shows_the_nodes_and_what_waits(shell: Shell, door: FakeDoor) -> 
 
 @pytest.mark.parametrize(("old", "code"), [(["n1"], 0), (["n1", "n2"], 1)])
 def test_a_node_of_the_old_version_sends_nobody_away(
-    shell: Shell, door: FakeDoor, monkeypatch: pytest.MonkeyPatch, old: list[str], code: int
+    shell: Shell, service: FakeDoor, monkeypatch: pytest.MonkeyPatch, old: list[str], code: int
 ) -> None:
     """0.1.0 has no such path; the first node of a context may be the last one to be upgraded."""
-    door.resources["upgrade_status/"] = {"nodes": [], "switches_on": []}
+    service.resources["upgrade_status/"] = {"nodes": [], "switches_on": []}
     detail = "nothing is served at /api/v1/upgrade; see /api/openapi.json"
     unknown = {"code": "not_found", "title": "not found", "detail": detail, "definite": True}
     answer = shell.nodes.handle_request
@@ -58,9 +58,9 @@ def test_a_node_of_the_old_version_sends_nobody_away(
 
 @pytest.mark.parametrize("sure", [True, False])
 def test_finalize_asks_first_for_there_is_no_way_back(
-    shell: Shell, door: FakeDoor, *, sure: bool
+    shell: Shell, service: FakeDoor, *, sure: bool
 ) -> None:
-    door.resources["upgrade_finalize/"] = {"rules": 6, "repeated": False}
+    service.resources["upgrade_finalize/"] = {"rules": 6, "repeated": False}
     said = shell.run("upgrade", "finalize", "--reason", "a quiet week", *(["--yes"] * sure))
     assert bool(shell.nodes.asked) is sure
     assert ("add --yes" in said.talk) is not sure

@@ -42,8 +42,8 @@ LISTED = {
 """What waits is listed before what has ended, though it may be older."""
 
 
-def test_why_tells_each_answer_with_its_place_in_the_log(shell: Shell, door: FakeDoor) -> None:
-    door.resources["why/e1"] = TOLD
+def test_why_tells_each_answer_with_its_place_in_the_log(shell: Shell, service: FakeDoor) -> None:
+    service.resources["why/e1"] = TOLD
     said = shell.run("why", "e1")
     assert said.out == (
         "e1 is ASSIGNED\n"
@@ -54,28 +54,28 @@ def test_why_tells_each_answer_with_its_place_in_the_log(shell: Shell, door: Fak
 
 
 def test_what_a_target_or_a_caller_said_does_not_steer_the_terminal(
-    shell: Shell, door: FakeDoor
+    shell: Shell, service: FakeDoor
 ) -> None:
     """It could set the clipboard, or hide lines, of whoever looks."""
     odd = "\x1b]52;c;eA==\x07 \x9b2J"
     answer = {**TOLD["answers"][0], "text": odd}  # type: ignore[index]  # a list of answers
-    door.resources["why/e1"] = {**TOLD, "answers": [answer]}
-    door.resources["execution/e2"] = {"documents": [{"value": odd}], "track": {odd: odd}}
+    service.resources["why/e1"] = {**TOLD, "answers": [answer]}
+    service.resources["execution/e2"] = {"documents": [{"value": odd}], "track": {odd: odd}}
     for words in (("why", "e1"), ("execution", "show", "e2"), ("execution", "show", odd)):
         said = shell.run(*words)
         assert said.out + said.talk
         assert not {"\x1b", "\x07", "\x9b"} & {*said.out, *said.talk}
 
 
-def test_why_as_json_is_the_answer_itself(shell: Shell, door: FakeDoor) -> None:
-    door.resources["why/e1"] = TOLD
+def test_why_as_json_is_the_answer_itself(shell: Shell, service: FakeDoor) -> None:
+    service.resources["why/e1"] = TOLD
     assert json.loads(shell.run("why", "e1", "-o", "json").out) == TOLD
 
 
-def test_why_of_an_empty_name_tells_of_no_other_execution(shell: Shell, door: FakeDoor) -> None:
-    door.resources |= {"executions": LISTED, "why/e1": TOLD}
+def test_why_of_an_empty_name_tells_of_no_other_execution(shell: Shell, service: FakeDoor) -> None:
+    service.resources |= {"executions": LISTED, "why/e1": TOLD}
 
-    assert (shell.run("why", "").code, door.calls) == (2, [])
+    assert (shell.run("why", "").code, service.calls) == (2, [])
 
 
 def test_why_of_an_unknown_execution_fails_in_words(shell: Shell) -> None:
@@ -147,27 +147,27 @@ LOSS = {
 }
 
 
-def test_the_last_post_mortem_is_told_in_words(shell: Shell, door: FakeDoor) -> None:
-    door.resources["postmortems"] = {"items": [LOSS], "next": None}
+def test_the_last_post_mortem_is_told_in_words(shell: Shell, service: FakeDoor) -> None:
+    service.resources["postmortems"] = {"items": [LOSS], "next": None}
     out = shell.run("cluster", "postmortem", "--last").out
     assert "2750 ms" in out
     assert reason_codes.EXPLANATIONS["lease_expired"] in out
     assert "execution=e1" in out
 
 
-def test_one_post_mortem_is_asked_for_by_its_id(shell: Shell, door: FakeDoor) -> None:
-    door.resources["postmortem/n2.2"] = LOSS
+def test_one_post_mortem_is_asked_for_by_its_id(shell: Shell, service: FakeDoor) -> None:
+    service.resources["postmortem/n2.2"] = LOSS
     assert json.loads(shell.run("cluster", "postmortem", "n2.2", "-o", "json").out) == LOSS
 
 
-def test_without_losses_the_last_post_mortem_says_so(shell: Shell, door: FakeDoor) -> None:
-    door.resources["postmortems"] = {"items": [], "next": None}
+def test_without_losses_the_last_post_mortem_says_so(shell: Shell, service: FakeDoor) -> None:
+    service.resources["postmortems"] = {"items": [], "next": None}
     said = shell.run("cluster", "postmortem", "--last")
     assert said.code == 0
     assert "no node has been lost" in said.talk
 
 
-def test_timeline_prints_a_line_for_each_row(shell: Shell, door: FakeDoor) -> None:
+def test_timeline_prints_a_line_for_each_row(shell: Shell, service: FakeDoor) -> None:
     row = {
         "index": 5,
         "number": 0,
@@ -178,7 +178,7 @@ def test_timeline_prints_a_line_for_each_row(shell: Shell, door: FakeDoor) -> No
         "attempt": 1,
         "facts": {"reason": "least loaded", "not_chosen": []},
     }
-    door.resources["timeline/e1"] = {"items": [row], "next": None}
+    service.resources["timeline/e1"] = {"items": [row], "next": None}
     said = shell.run("execution", "timeline", "e1")
 
     assert said.out == (
@@ -187,19 +187,19 @@ def test_timeline_prints_a_line_for_each_row(shell: Shell, door: FakeDoor) -> No
     )
 
 
-def test_why_of_a_process_is_that_of_its_latest_execution(shell: Shell, door: FakeDoor) -> None:
-    door.resources["why/e1"] = TOLD
-    door.resources["executions"] = LISTED
+def test_why_of_a_process_is_that_of_its_latest_execution(shell: Shell, service: FakeDoor) -> None:
+    service.resources["why/e1"] = TOLD
+    service.resources["executions"] = LISTED
     assert json.loads(shell.run("why", "orders", "-o", "json").out) == TOLD
-    states = [dict(one.query).get("state") for one in door.calls if one.resource == "executions"]
+    states = [dict(one.query).get("state") for one in service.calls if one.resource == "executions"]
     assert states == [None, "CANCELLED,COMPLETED,FAILED"]
 
 
 def test_a_process_that_is_called_like_a_code_can_be_asked_about(
-    shell: Shell, door: FakeDoor
+    shell: Shell, service: FakeDoor
 ) -> None:
-    door.resources["why/e1"] = TOLD
-    door.resources["executions"] = LISTED
+    service.resources["why/e1"] = TOLD
+    service.resources["executions"] = LISTED
     said = shell.run("why", "labels", "-o", "json")
     assert json.loads(said.out)["means"] == reason_codes.EXPLANATIONS["labels"]
     assert "molecule why labels --process" in said.talk

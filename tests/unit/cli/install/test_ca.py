@@ -156,9 +156,9 @@ def test_what_root_writes_for_a_node_can_be_read_by_it(
     assert given == [(owner.st_uid, owner.st_gid)]
 
 
-def test_the_status_names_each_node_and_what_is_to_be_done(shell: Shell, door: FakeDoor) -> None:
+def test_the_status_names_each_node_and_what_is_to_be_done(shell: Shell, service: FakeDoor) -> None:
     seen = {"node": "w1", "expires_at_ms": 1, "signed_by": OLD}
-    door.resources |= {
+    service.resources |= {
         "certificates": view("n1", item={"state": "expired"}, problem="no key", seen=[seen]),
         "nodes": {"items": [member("n1", "n1:1"), member("w1")], "next": None},
     }
@@ -174,24 +174,24 @@ def test_the_status_names_each_node_and_what_is_to_be_done(shell: Shell, door: F
 
 @pytest.mark.parametrize("has_key", [True, False])
 def test_certificates_that_nobody_renews_have_no_time_of_renewal(
-    shell: Shell, door: FakeDoor, has_key: bool
+    shell: Shell, service: FakeDoor, has_key: bool
 ) -> None:
-    door.resources["certificates"] = view("n1", has_authority_key=has_key)
-    door.resources["nodes"] = {"items": [member("n1", "n1:1")], "next": None}
+    service.resources["certificates"] = view("n1", has_authority_key=has_key)
+    service.resources["nodes"] = {"items": [member("n1", "n1:1")], "next": None}
     said = shell.run("ca", "status")
     assert ("2029-11-22" in said.out) is has_key
     assert ("install new ones before 2030-03-17" in said.talk) is not has_key
 
 
 def test_an_authority_is_changed_only_while_nobody_is_locked_out(
-    shell: Shell, door: FakeDoor, authority: Path
+    shell: Shell, service: FakeDoor, authority: Path
 ) -> None:
     ca, rotate = (
         authority / "ca.pem",
         ("ca", "rotate", "--yes", "--ca-key", str(authority / "ca.key")),
     )
-    door.resources["nodes"] = {"items": [member("n1", "n1:1"), member("w1")], "next": None}
-    door.resources["certificates"] = view("n1")
+    service.resources["nodes"] = {"items": [member("n1", "n1:1"), member("w1")], "next": None}
+    service.resources["certificates"] = view("n1")
     assert shell.run(*rotate).code == 0
     old, new = (
         certificate_authorities.fingerprint(certificate_authorities.to_pem([one]))
@@ -202,23 +202,23 @@ def test_an_authority_is_changed_only_while_nobody_is_locked_out(
     assert (said.code, "n1 does not trust the same CAs yet" in said.talk) == (1, True)
     assert "no running node has `ca_key`" in said.talk
     assert ca.read_bytes() == before
-    door.resources["certificates"] = view("n1", signed_by=old, trusted=(old, new))
+    service.resources["certificates"] = view("n1", signed_by=old, trusted=(old, new))
     assert shell.run(*rotate).code == 0
-    door.resources["certificates"] = view("n1", signed_by=old, trusted=(new, old))
+    service.resources["certificates"] = view("n1", signed_by=old, trusted=(new, old))
     said = shell.run(*rotate)
     assert "n1 still presents a certificate from the old CA" in said.talk
     assert "worker node w1 has not presented a new certificate yet" in said.talk
     seen = {"node": "w1", "expires_at_ms": 1, "signed_by": new}
-    door.resources["certificates"] = view("n1", signed_by=new, trusted=(new, old), seen=[seen])
+    service.resources["certificates"] = view("n1", signed_by=new, trusted=(new, old), seen=[seen])
     assert shell.run(*rotate).code == 0
     assert certificate_authorities.fingerprint(ca.read_bytes()) == new
 
 
-def test_a_client_takes_over_the_authorities_of_its_cluster(shell: Shell, door: FakeDoor) -> None:
+def test_a_client_takes_over_the_authorities_of_its_cluster(shell: Shell, service: FakeDoor) -> None:
     trusted = shell.folder / ".molecule" / "ca.pem"
     trusted.write_bytes(certificates.create_authority("local").certificate_pem)
     told = certificates.create_authority("local").certificate_pem
-    door.resources["authority/"] = {"cluster": "local", "ca": told.decode()}
+    service.resources["authority/"] = {"cluster": "local", "ca": told.decode()}
     said = shell.run("ca", "trust")
     assert said.code == 0, said.talk
     assert trusted.read_bytes() == told

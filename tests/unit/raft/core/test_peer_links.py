@@ -20,8 +20,8 @@ def links() -> Links:
 
 def test_frames_carry_sender_term_connection_and_sequence() -> None:
     opened = links()
-    opened.say("b", a_frame(), term=3, depends_on=0)
-    opened.say("b", a_frame(), term=3, depends_on=0)
+    opened.enqueue("b", a_frame(), term=3, depends_on=0)
+    opened.enqueue("b", a_frame(), term=3, depends_on=0)
 
     left = [RaftFrame.FromString(frame.data) for frame in opened.take_sendable(3, 0)]
 
@@ -33,7 +33,7 @@ def test_frames_carry_sender_term_connection_and_sequence() -> None:
 
 def test_a_frame_waits_until_what_it_depends_on_is_durable() -> None:
     opened = links()
-    opened.say("b", a_frame(), term=1, depends_on=100)
+    opened.enqueue("b", a_frame(), term=1, depends_on=100)
     assert opened.take_sendable(1, 99) == []
 
     assert len(opened.take_sendable(1, 100)) == 1
@@ -42,7 +42,7 @@ def test_a_frame_waits_until_what_it_depends_on_is_durable() -> None:
 
 def test_a_waiting_frame_is_dropped_with_its_term() -> None:
     opened = links()
-    opened.say("b", a_frame(), term=1, depends_on=100)
+    opened.enqueue("b", a_frame(), term=1, depends_on=100)
     opened.take_sendable(2, 0)
 
     assert opened.take_sendable(2, 100) == []
@@ -50,7 +50,7 @@ def test_a_waiting_frame_is_dropped_with_its_term() -> None:
 
 def test_a_waiting_frame_is_dropped_with_its_link() -> None:
     opened = links()
-    opened.say("b", a_frame(), term=1, depends_on=100)
+    opened.enqueue("b", a_frame(), term=1, depends_on=100)
     opened.down("b", 7)
     opened.up("b", 8)
 

@@ -18,7 +18,7 @@ def a_journal(files: MemoryFiles | None = None) -> Journal:
 
 def fill(journal: Journal, count: int, *, term: int = 1, size_bytes: int = 10) -> None:
     for _ in range(count):
-        if not journal.has_room(size_bytes, 1):
+        if not journal.has_space(size_bytes, 1):
             make_room(journal)
         journal.add((b"\0" + bytes(size_bytes - 1), journal.last_index + 1, term))
 
@@ -131,18 +131,18 @@ def test_a_journal_goes_on_in_the_spare_segment() -> None:
 
 def test_without_a_spare_segment_there_is_no_room_but_for_terms() -> None:
     journal = a_journal()
-    while journal.has_room(100, 1):
+    while journal.has_space(100, 1):
         journal.add((bytes(100), journal.last_index + 1, 1))
 
     journal.set_term(2, None)
 
-    assert not journal.has_room(100, 1)
+    assert not journal.has_space(100, 1)
     assert journal.term == 2
 
 
 def test_an_entry_without_room_breaks_an_invariant_instead_of_a_file() -> None:
     journal = a_journal()
-    while journal.has_room(100, 1):
+    while journal.has_space(100, 1):
         journal.add((bytes(100), journal.last_index + 1, 1))
 
     with pytest.raises(BrokenInvariant, match="no room"):
@@ -256,51 +256,51 @@ def test_what_is_to_be_archived_stays_over_a_restart_and_is_handed_out_once() ->
     files = MemoryFiles()
     journal = a_journal(files)
     make_room(journal)
-    journal.archive_buffer.want(10)
+    journal.archive_buffer.retain_after(10)
     fill(journal, 1500, size_bytes=100)
     sync(journal)
     journal.compact(SnapshotMark(1400, 1))
-    assert journal.archive_buffer.reaches(10)
+    assert journal.archive_buffer.has_entries_after(10)
     assert journal.archive_buffer.size_after(10) > 1400 * 100
 
     after = open_journal(files, bounds=SMALL)
     assert after.start_at_snapshot(SnapshotMark(1400, 1))
-    after.archive_buffer.want(10)
+    after.archive_buffer.retain_after(10)
     make_room(after)
     fill(after, 200, size_bytes=100)
     sync(after)
     after.compact(SnapshotMark(1600, 1))
 
-    assert after.archive_buffer.reaches(10)
+    assert after.archive_buffer.has_entries_after(10)
     index, found = 10, []
     while index < 1650:
-        found += after.archive_buffer.behind(index, until=1650)
+        found += after.archive_buffer.read_after(index, until=1650)
         index = found[-1].index
     assert [entry.index for entry in found] == list(range(11, 1651))
     assert {entry.data for entry in found} == {bytes(99)}
-    after.archive_buffer.want(1650)
+    after.archive_buffer.retain_after(1650)
     after.compact(SnapshotMark(1700, 1))
-    assert not after.archive_buffer.reaches(1640)
+    assert not after.archive_buffer.has_entries_after(1640)
 
 
 def test_whoever_archives_too_slowly_is_told_that_the_log_has_gone() -> None:
     journal = Journal.create(MemoryFiles(), bounds=replace(SMALL, bytes_kept_for_archive=3_000))
-    journal.archive_buffer.want(5)
+    journal.archive_buffer.retain_after(5)
     fill(journal, 20)
     journal.compact(SnapshotMark(20, 1))
-    assert journal.archive_buffer.reaches(5)
+    assert journal.archive_buffer.has_entries_after(5)
     make_room(journal)
     fill(journal, 60, size_bytes=300)
     journal.compact(SnapshotMark(80, 1))
-    assert not journal.archive_buffer.reaches(5)
-    assert journal.archive_buffer.reaches(75)
+    assert not journal.archive_buffer.has_entries_after(5)
+    assert journal.archive_buffer.has_entries_after(75)
 
 
 def test_what_nobody_archives_does_not_grow_with_each_restart() -> None:
     files, bounds = MemoryFiles(), replace(SMALL, bytes_kept_for_archive=100_000)
     journal = Journal.create(files, bounds=bounds)
     for _ in range(6):
-        journal.archive_buffer.want(5)
+        journal.archive_buffer.retain_after(5)
         fill(journal, 500, size_bytes=100)
         sync(journal)
         mark = SnapshotMark(journal.last_index, 1)
@@ -309,6 +309,6 @@ def test_what_nobody_archives_does_not_grow_with_each_restart() -> None:
             make_room(journal)
         journal = open_journal(files, bounds=bounds)
         assert journal.start_at_snapshot(mark)
-    assert not journal.archive_buffer.reaches(mark.index - 1_000)
-    assert journal.archive_buffer.reaches(mark.index - 500)
+    assert not journal.archive_buffer.has_entries_after(mark.index - 1_000)
+    assert journal.archive_buffer.has_entries_after(mark.index - 500)
     assert len(files.names()) <= 5

@@ -19,7 +19,7 @@ class Forming:
                 member.saved()
 
     def tell(self, sender: str, receiver: str) -> None:
-        self.members[receiver].hear(sender, self.members[sender].frame(NOBODY, NOBODY).formation)
+        self.members[receiver].handle_message(sender, self.members[sender].frame(NOBODY, NOBODY).formation)
 
     def tell_all(self) -> None:
         for sender in self.members:
@@ -65,11 +65,11 @@ def test_a_newcomer_that_is_there_first_keeps_nobody_from_forming() -> None:
 
 def test_founders_that_name_different_peers_are_told_so() -> None:
     two = {name: Formation("test", name, ("a", "b"), f"{name}1") for name in "ab"}
-    two["a"].hear("b", two["b"].frame(NOBODY, NOBODY).formation)
+    two["a"].handle_message("b", two["b"].frame(NOBODY, NOBODY).formation)
     two["a"].saved()
     third = a_formation("c")
 
-    third.hear("a", two["a"].frame(NOBODY, NOBODY).formation)
+    third.handle_message("a", two["a"].frame(NOBODY, NOBODY).formation)
 
     assert "forms a cluster of a, b, without c" in (third.refusal or "")
 
@@ -79,7 +79,7 @@ def test_a_founder_of_a_cluster_that_exists_is_told_to_join() -> None:
     alone = Formation("test", "a", ("a",), "a1", {"a": "a1"}, is_formed=True)
     second = a_formation("b")
 
-    second.hear("a", alone.frame(NOBODY, NOBODY).formation)
+    second.handle_message("a", alone.frame(NOBODY, NOBODY).formation)
 
     assert "`join: true`" in (second.refusal or "")
     assert "emptied" not in (second.refusal or "")
@@ -165,7 +165,7 @@ def test_a_promise_survives_a_restart() -> None:
 def test_a_voter_of_another_cluster_is_refused_by_name() -> None:
     member = a_formation("a")
 
-    member.hear("b", a_formation("b", cluster="other").frame(NOBODY, NOBODY).formation)
+    member.handle_message("b", a_formation("b", cluster="other").frame(NOBODY, NOBODY).formation)
 
     assert "'other'" in (member.refusal or "")
 
@@ -193,11 +193,11 @@ def a_member() -> Formation:
 
 def test_a_newcomer_forms_nothing_and_waits_until_a_member_knows_it() -> None:
     newcomer = a_newcomer()
-    newcomer.hear("a", a_member().frame(NOBODY, NOBODY).formation)
+    newcomer.handle_message("a", a_member().frame(NOBODY, NOBODY).formation)
     assert not newcomer.take_unsaved()
     assert "does not list this node" in (newcomer.join_wait_reason or "")
 
-    newcomer.hear("a", a_member().frame(GROWN, NOBODY).formation)
+    newcomer.handle_message("a", a_member().frame(GROWN, NOBODY).formation)
     assert newcomer.take_unsaved()
     newcomer.saved()
 
@@ -209,7 +209,7 @@ def test_a_newcomer_that_a_member_knows_with_another_folder_waits_and_says_why()
     # The member may have missed that the old one was replaced, so this is no refusal.
     newcomer = a_newcomer("d2")
 
-    newcomer.hear("a", a_member().frame(GROWN, GROWN).formation)
+    newcomer.handle_message("a", a_member().frame(GROWN, GROWN).formation)
 
     assert newcomer.stop_reason is None
     assert "a different data directory" in (newcomer.join_wait_reason or "")
@@ -217,13 +217,13 @@ def test_a_newcomer_that_a_member_knows_with_another_folder_waits_and_says_why()
 
 def test_whoever_was_removed_stops_however_long_it_took_part() -> None:
     newcomer = a_newcomer()
-    newcomer.hear("a", a_member().frame(GROWN, GROWN).formation)
+    newcomer.handle_message("a", a_member().frame(GROWN, GROWN).formation)
     newcomer.saved()
     shrunk = GROWN.without("d", removed_kept=9)
 
-    newcomer.hear("a", a_member().frame(shrunk, GROWN).formation)
+    newcomer.handle_message("a", a_member().frame(shrunk, GROWN).formation)
     assert newcomer.stop_reason is None, "a removal that may be undone is no removal"
-    newcomer.hear("a", a_member().frame(shrunk, shrunk).formation)
+    newcomer.handle_message("a", a_member().frame(shrunk, shrunk).formation)
 
     assert "was removed" in (newcomer.stop_reason or "")
 
@@ -233,7 +233,7 @@ def test_the_same_node_returns_with_another_folder() -> None:
     again = shrunk.with_learner(Member("d", "d:1", "d2"))
     newcomer = a_newcomer("d2")
 
-    newcomer.hear("a", a_member().frame(again, again).formation)
+    newcomer.handle_message("a", a_member().frame(again, again).formation)
     newcomer.saved()
 
     assert newcomer.is_formed
@@ -247,7 +247,7 @@ def test_a_founder_of_one_that_was_emptied_stops_once_it_hears_a_member() -> Non
     assert emptied.is_formed
     other = Formation(cluster="test", me="d", voters=("a",), birth="d1", is_formed=True)
 
-    emptied.hear("d", other.frame(GROWN, GROWN).formation)
+    emptied.handle_message("d", other.frame(GROWN, GROWN).formation)
 
     assert "emptied" in (emptied.stop_reason or "")
 
@@ -282,7 +282,7 @@ def test_a_member_that_is_itself_again_contradicts_no_more() -> None:
     forming = formed()
     member = forming.members["a"]
     for name, knows in (("b", of_another_cluster("b")), ("b", forming.members["b"])):
-        member.hear(name, knows.frame(NOBODY, NOBODY).formation)
-    member.hear("c", of_another_cluster("c").frame(NOBODY, NOBODY).formation)
+        member.handle_message(name, knows.frame(NOBODY, NOBODY).formation)
+    member.handle_message("c", of_another_cluster("c").frame(NOBODY, NOBODY).formation)
 
     assert not member.stop_reason

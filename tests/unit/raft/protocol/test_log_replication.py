@@ -62,7 +62,7 @@ def test_only_news_is_left_of_an_append(
 ) -> None:
     part = trim_append(log, append)
 
-    assert (part.is_joined, part.previous_index) == (joined, previous)
+    assert (part.previous_matches, part.previous_index) == (joined, previous)
     assert [index for _, index, _ in part.entries] == news
 
 

@@ -20,27 +20,27 @@ def test_before_the_first_word_there_is_no_time() -> None:
 
 def test_time_goes_on_between_two_words() -> None:
     machine = Machine()
-    machine.clock.hear(5_000)
+    machine.clock.update(5_000)
     machine.passes(0.25)
     assert machine.clock.now_ms() == 5_250
 
 
 def test_a_clock_that_is_fast_stays_ahead_by_no_more_than_between_two_words() -> None:
     machine = Machine()
-    machine.clock.hear(5_000)
+    machine.clock.update(5_000)
     for word in range(1, 1_001):
         machine.passes(0.26)  # and the leader counts a quarter of a second
-        machine.clock.hear(5_000 + 250 * word)
+        machine.clock.update(5_000 + 250 * word)
     machine.passes(0.25)
     assert abs(machine.clock.now_ms() - (5_000 + 250 * 1_001)) <= 10
 
 
 def test_time_never_goes_back() -> None:
     machine = Machine()
-    machine.clock.hear(5_000)
+    machine.clock.update(5_000)
     machine.passes(1.0)
     assert machine.clock.now_ms() == 6_000
-    machine.clock.hear(5_500)  # it was long on its way
+    machine.clock.update(5_500)  # it was long on its way
     assert machine.clock.now_ms() == 6_000
     machine.passes(0.25)
     assert machine.clock.now_ms() == 6_000
