@@ -210,11 +210,10 @@ class MockTargets:
             number = self._taken.get(step.path, 0)
             if number >= len(configured):
                 problem = (
-                    f"{step.id} is called {number + 1} times but has only {len(configured)} answers"
+                    f"{step.id} makes call {number + 1} ({item.request.target}), beyond the "
+                    f"{len(configured)} listed in `answers`"
                 )
-                raise MissingAnswer(
-                    missing_answer_message(item, f"{problem} ({item.request.target})")
-                )
+                raise MissingAnswer(missing_answer_message(item, problem))
             self._taken[step.path] = number + 1
             configured = configured[number]
         return configured

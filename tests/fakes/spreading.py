@@ -48,7 +48,7 @@ class Spreading(Dispatching):
             facts, origin=whole or facts.origin, part_of=whole, part_step=step, spreads=not whole
         )
 
-    async def keep(self, content: bytes, refers_to: Iterable[DocumentRef] = ()) -> c.Payload:
+    async def to_payload(self, content: bytes, refers_to: Iterable[DocumentRef] = ()) -> c.Payload:
         """What a word says of bytes."""
         refs = [c.DocumentRef(digest=one.digest, size_bytes=one.size_bytes) for one in refers_to]
         return c.Payload(inline=content, refers_to=refs)
@@ -69,9 +69,9 @@ class Spreading(Dispatching):
             name for name in self.replica.state.executions if part_ids.parent_of(name) == self.name
         ]
         if not open_:
-            return super()._wait(finish) or self._has_pending_events()
+            return super()._wait(finish) or self._is_told()
         self.run_part(self._order.choice(open_))
-        return self._has_pending_events() or self._wait(finish)
+        return self._is_told() or self._wait(finish)
 
     def run_part(self, name: str) -> Finish:
         """Run a part until it has ended."""

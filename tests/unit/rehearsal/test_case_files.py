@@ -33,7 +33,7 @@ def test_true_is_not_one_and_two_is_two_point_zero() -> None:
 def test_a_case_without_a_state_expects_that_it_completes() -> None:
     steps = "- {id: no, type: raise, code: too_late, message: no}"
     (told,) = problems(steps, "input: [{}]\nexpect: {effects: []}")
-    assert told == "state: expected COMPLETED, is FAILED at no: too_late: no"
+    assert told == "state: expected COMPLETED, got FAILED at no: too_late: no"
     assert problems(steps, "input: [{}]\nexpect: {error: too_late}") == []
     assert problems(steps, "input: [{}]\nexpect: {error: too_early}")
 
@@ -50,7 +50,7 @@ def test_an_operation_without_an_answer_says_what_to_write() -> None:
 def test_one_answer_too_few_is_told_with_their_number() -> None:
     case = "input: [{currency: A}, {currency: B}]\nanswers: {ask: [{status: 200}]}\nexpect: {}"
     (told,) = problems(ASK, case)
-    assert told.startswith("ask is asked 2 times, with 1 answers (GET /rates/B)")
+    assert told.startswith("ask makes call 2 (GET /rates/B), beyond the 1 listed in `answers`")
 
 
 def test_an_answer_goes_through_the_operation_itself() -> None:
@@ -219,7 +219,7 @@ def test_an_input_that_no_door_lets_in_is_told() -> None:
         ("input: [{}]", "expect is missing"),
         ("expect: {effects: [tel]}", "orders has no step tel (did you mean tell?)"),
         ("answers: {tel: []}\nexpect: {}", "orders has no step tel (did you mean tell?)"),
-        ("answers: {note: []}\nexpect: {}", "note is a log, which asks nobody"),
+        ("answers: {note: []}\nexpect: {}", "note is a log step, which makes no external call"),
         ("answers: {tell: [{error: transient}]}\nexpect: {}", "must be one of transient.definite"),
         (
             "crash: {after: tell, before: tell}\nexpect: {}",

@@ -53,7 +53,7 @@ def test_what_verify_is_answered_may_be_fixed() -> None:
 
 def test_without_verify_it_is_told_that_a_person_must_answer() -> None:
     case = "input: [{n: 1}]\nanswers: {tell: {status: 201}}\nexpect: {effects: [tell]}"
-    advice = "the effect is left in doubt and an operator must resolve it; give tell a verify"
+    advice = "the effect is left in doubt and an operator must resolve it; add a `verify` to tell"
     assert problems(TELL, case) == []
     assert problems(TELL, case, everywhere=True) == [
         f"crash before tell, after tell: {advice}",
