@@ -1,4 +1,4 @@
-"""The parts of a voter that its backups need, around a state machine with its log."""
+"""A voter reduced to the parts that backups need, built around a state machine and its log."""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
@@ -28,14 +28,14 @@ from tests.unit.cluster.builders import stored
 
 
 class Voter:
-    """The parts of a node that a backup needs; what is proposed commits at once."""
+    """A voter with a backup runner and a log archive. Proposals commit immediately."""
 
     def __init__(self, settings: BackupSettings | None, folder: Path) -> None:
         self.replica = Logged()
         self.registry = CollectorRegistry()
         self.settings, self.folder = settings, folder
         self.documents_ms = 0
-        """The clock of the document store."""
+        """The current time of the document store's clock."""
 
     async def propose_with_retry(self, commands: Sequence[c.Command], *, within_s: float) -> Any:
         del within_s
@@ -52,7 +52,7 @@ class Voter:
         return config(self.folder).model_copy(update=update)
 
     async def _save(self, store: StateStore) -> None:
-        """As a node does: what was applied is on disk a moment later."""
+        """Flush applied entries to disk periodically, as a real node does."""
         while True:
             await asyncio.sleep(LIMITS.flush_interval_ms / 1000)
             store.stage(storage_rows.snapshot_batch(self.replica.machine.take_dirty()))

@@ -1,4 +1,4 @@
-"""One node with its data in the test's own folder."""
+"""Fixtures for a single node with its data in the test's temporary directory."""
 
 from collections.abc import AsyncIterator
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""A door of the gateway around one node, for tests of what callers may ask of it."""
+"""The gateway service of a single node, for testing the operations that callers can request."""
 
 import hashlib
 from pathlib import Path
@@ -51,14 +51,14 @@ ADMIN = d.Credentials(bearer=TOKEN)
 
 
 class Call:
-    """A call without a deadline."""
+    """A gRPC call context without a deadline."""
 
     def time_remaining(self) -> float | None:
         return None
 
 
 def holders(node: OneNode) -> ReplicaLocator:
-    """The only voter, which has every document."""
+    """Return a replica locator for a single voter that stores every document."""
 
     async def nothing_is_missing(index: int) -> tuple[int, list[str]]:
         return index, []
@@ -76,7 +76,7 @@ def holders(node: OneNode) -> ReplicaLocator:
 
 
 def a_look_at(node: OneNode) -> QueryDispatcher:
-    """What the node shows."""
+    """Return the query dispatcher of the node."""
     return QueryDispatcher(
         config=node.config,
         state=lambda: node.state,
@@ -89,7 +89,10 @@ def a_look_at(node: OneNode) -> QueryDispatcher:
 
 
 class Doors:
-    """The door of a node whose copy is `behind` until somebody catches up."""
+    """A node's gateway service with all its actions, and switches for injecting failures.
+
+    Executions listed in `behind` reach the node's replica only when a read barrier runs.
+    """
 
     leader = "n2"
 
@@ -97,13 +100,13 @@ class Doors:
         self.node = node
         self.behind: list[str] = []
         self.deployed_behind: list[str] = []
-        """Processes that it does not know yet either."""
+        """Processes that reach the replica only when a read barrier runs."""
         self.caught_up = 0
         self.changes: list[p.ChangeRequest] = []
         self.tested: list[w.TestConnection] = []
         self.cut_off = False
         self.change_fails: list[MoleculeError] = []
-        """What changes of members fail with, in order; the last one for ever."""
+        """Errors that successive membership changes raise. The last one repeats forever."""
         limits = node.limits
         submit = Submitter(
             node="n1",
@@ -234,7 +237,7 @@ class Doors:
         )
 
     def upgrades(self, node: OneNode) -> UpgradeActions:
-        """Of a node whose processes raise what `against` says."""
+        """Return upgrade actions whose process check raises the first of `recheck_errors`."""
         self.against: list[MoleculeError] = []
         self.level = DiskPressure.ROOMY
         self.ends: dict[str, CertificateExpiry | None] = {}
@@ -260,12 +263,12 @@ class Doors:
         )
 
     def with_authority(self, ca: KeyPair) -> None:
-        """Give the node the certificate of an authority, without its key."""
+        """Give the node a CA certificate without the CA key."""
         folder = Path(self.node.config.data)
         (folder / "ca.pem").write_bytes(ca.certificate_pem)
 
     async def test_everywhere(self, order: w.TestConnection) -> p.TestReply:
-        """One node answers; what it was asked for is kept."""
+        """Record the connection test and return a reply from one node."""
         self.tested.append(order)
         return p.TestReply(
             nodes=[p.TestReply.OfNode(node="n1", told=w.ConnectionTested(seen="answered"))]
@@ -276,7 +279,7 @@ class Doors:
         return orjson.loads((await self.door.Act(request, Call())).json)
 
     async def retry(self, execution: str) -> str:
-        """Submit the input of an execution again; the new one."""
+        """Resubmit the input of an execution and return the ID of the new execution."""
         again = d.Submission(idempotency_key=f"again {execution}")
         asked = d.SubmitRequest(credentials=ADMIN, retry_of=execution, submissions=[again])
         (told,) = (await self.door.submit(asked, 5.0)).results

@@ -1,7 +1,7 @@
-"""A node that is its own cluster, without network or journal: real state, store and documents.
+"""A single-node cluster with real state and stores, but no network or journal.
 
-What is proposed is applied at once, as the next entry of an invented log. The worker is the only
-part that is made up: it answers what the test laid ready.
+Each proposal is applied immediately as the next log entry. The worker is a fake that returns the
+replies queued by the test.
 """
 
 import asyncio
@@ -39,23 +39,23 @@ WITHIN_S = 60.0
 
 @dataclass
 class OneNode:
-    """Made by `one_node`; already leads, with one process deployed."""
+    """A leader with one deployed process. Create it with `one_node`."""
 
     limits: Limits
     store: StateStore
     documents: DocumentStore
     config: NodeConfig
     replies: list[w.WorkerReply] = field(default_factory=list)
-    """What the worker answers next."""
+    """The replies that the fake worker returns next."""
     asked: list[w.WorkerRequest] = field(default_factory=list)
     at_ms: int = NOW_MS
 
     def now_ms(self) -> int:
-        """The cluster's time."""
+        """Return the cluster time."""
         return self.at_ms
 
     def set_forward_ms(self) -> int:
-        """Nobody sets it but the test."""
+        """Return 0, because only the test moves the clock."""
         return 0
 
     def __post_init__(self) -> None:
@@ -96,7 +96,7 @@ class OneNode:
         return (await self.forwarder.insist([command], within_s=WITHIN_S)).outcomes[0]
 
     async def submit(self, name: str, **fields: object) -> None:
-        """An accepted execution with an empty input."""
+        """Submit an execution with an empty input."""
         submission = c.SubmitExecution(
             execution=name,
             idempotency_key=f"key of {name}",
@@ -109,7 +109,7 @@ class OneNode:
         await self.say(submit_execution=submission)
 
     async def start(self, name: str, **fields: object) -> int:
-        """An execution that this node holds; its token."""
+        """Submit an execution, assign it to this node and return its fencing token."""
         await self.submit(name, **fields)
         node = self.state.nodes[self.state.leader]
         outcome = await self.say(
@@ -161,7 +161,7 @@ def dispatching(
     *,
     room: Callable[..., None] = lambda **_: None,
 ) -> Dispatcher:
-    """What starts executions for those that run at this node."""
+    """Return the dispatcher that starts executions on behalf of this node's workers."""
     submit = Submitter(
         node="n1",
         state=lambda: node.state,
@@ -181,7 +181,7 @@ def dispatching(
 
 @contextlib.asynccontextmanager
 async def one_node(folder: Path, limits: Limits | None = None) -> AsyncIterator[OneNode]:
-    """The node with its data in `folder`, closed at the end."""
+    """Run a node with its data in `folder`, and close it on exit."""
     limits = limits or Limits()
     store = await StateStore.create(folder / "state.db", limits=limits)
     documents = await DocumentStore.open(folder / "documents", limits=limits, clock_ms=lambda: 0)

@@ -1,4 +1,4 @@
-"""One node with a worker that really reads packages: what a user's repository meets."""
+"""A node whose worker really parses packages, for testing the deployment of a repository."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -46,7 +46,7 @@ FILES = {
 
 
 class Site:
-    """Built around a node; `dev` and `prod` are made by `apply`."""
+    """The deploy, plan and version actions of a node. `apply` creates the environments."""
 
     def __init__(self, node: OneNode, forwarder: Any = None) -> None:
         self.node = node
@@ -81,7 +81,7 @@ class Site:
     async def apply(
         self, environment: str = "dev", *, settings_only: bool = False, **changed: str
     ) -> dict[str, str]:
-        """Deploy the repository; the version of each process."""
+        """Deploy the sample repository and return the version of each process."""
         told = await self.deploy.apply(
             ADMIN,
             environment,
@@ -97,20 +97,24 @@ class Site:
         await self.deploy.apply(ADMIN, environment, content, within_s=WITHIN_S)
 
     async def plan_of(self, files: Mapping[str, str], environment: str = "dev") -> Any:
-        """What deploying these files would change."""
+        """Return the changes that deploying these files would make."""
         content = {path: text.encode() for path, text in files.items()}
         return await self.apply_plan.plan(ADMIN, environment, content)
 
     async def plan(
         self, environment: str = "dev", *, settings_only: bool = False, **changed: str
     ) -> Any:
-        """What the same call of `apply` would change."""
+        """Return the changes that `apply` would make with the same arguments."""
         files = repository(environment, changed)
         return await self.apply_plan.plan(ADMIN, environment, files, settings_only=settings_only)
 
 
 def repository(environment: str, changed: Mapping[str, str]) -> dict[str, bytes]:
-    """The files; `orders`, `greet`, `desk` and `settings` may be other texts, or empty: gone."""
+    """Return the files of the sample repository.
+
+    `changed` may replace the content of `orders`, `greet`, `desk` or `settings`. An empty string
+    removes the file.
+    """
     settings = DEV.replace("dev", environment)
     paths = {
         "orders": "processes/orders.yaml",

@@ -191,7 +191,7 @@ async def test_a_test_goes_the_whole_way(doors: Doors) -> None:
 
 
 async def test_what_is_not_there_is_named(doors: Doors) -> None:
-    with pytest.raises(NotFound, match="names are"):
+    with pytest.raises(NotFound, match="valid names"):
         await doors.act("alert_silence", "NoLeade", for_ms=1)
     with pytest.raises(NotFound):
         await doors.act("alert_acknowledge", "NoLeader")

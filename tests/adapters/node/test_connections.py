@@ -21,7 +21,9 @@ async def test_a_connection_is_paused_and_told_with_who_and_why(doors: Doors) ->
 
 
 async def test_what_no_process_uses_has_no_levers(doors: Doors) -> None:
-    with pytest.raises(NotFound, match="no deployed process uses a connection other"):
+    with pytest.raises(
+        NotFound, match="no process deployed in this environment uses the connection other"
+    ):
         await doors.act("steer", f"{ENVIRONMENT}/other", lever="pause")
     await doors.node.deploy("desk", gates=[c.GatePolicy(connection="crm")])
     with pytest.raises(InvalidInput):

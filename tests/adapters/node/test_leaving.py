@@ -113,7 +113,9 @@ async def test_a_voter_without_which_a_document_had_no_majority_does_not_leave(
     node: OneNode, lacks: frozenset[str] | None, endangered: int
 ) -> None:
     cluster = Cluster(node, lacks)
-    with pytest.raises(Conflict, match=f"{endangered} documents would be held by less") as refused:
+    with pytest.raises(
+        Conflict, match=f"{endangered} documents would be stored on less"
+    ) as refused:
         await cluster.leave()
     assert refused.value.facts["documents"] == endangered
     assert cluster.changes == [], "nobody was asked to take it out"
@@ -124,7 +126,7 @@ async def test_a_voter_without_which_a_document_had_no_majority_does_not_leave(
 async def test_a_voter_without_which_a_document_had_no_majority_is_not_drained(
     node: OneNode, lacks: frozenset[str] | None, endangered: int
 ) -> None:
-    with pytest.raises(Conflict, match=f"{endangered} documents would be held by less"):
+    with pytest.raises(Conflict, match=f"{endangered} documents would be stored on less"):
         await Cluster(node, lacks).drain()
     assert not node.state.nodes[NodeId("n2")].is_draining
 

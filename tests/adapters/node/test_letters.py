@@ -201,7 +201,7 @@ async def test_what_cannot_be_re_driven_says_why(doors: Doors) -> None:
     letter = f"{node.state.index}.0"
     with pytest.raises(WrongState, match="e1 is ASSIGNED"):
         await doors.act("discard", letter)
-    with pytest.raises(InvalidInput, match="at which step"):
+    with pytest.raises(InvalidInput, match="specify the step to start from"):
         await doors.act("redrive", letter)
 
 
@@ -218,7 +218,7 @@ async def test_a_letter_whose_execution_is_forgotten_can_only_be_discarded(doors
     )  # a flush by hand
     await node.store.flush()
     await node.store.sweep(node.state.horizons, limit=9)
-    with pytest.raises(Purged, match="submit its document anew"):
+    with pytest.raises(Purged, match="submit the document as a new execution"):
         await doors.act("redrive", letter)
     assert (await doors.act("discard", letter))["state"] == "discarded"
 

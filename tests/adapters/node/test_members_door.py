@@ -131,6 +131,6 @@ async def test_a_change_of_members_that_may_be_done_is_not_called_refused(
     monkeypatch.setattr(membership, "_PAUSE_S", 0.001)
     doors.change_fails = [OutcomeUnknown("the link broke"), NoLeader("none")]
     members, admin = doors.door._actions.members, Actor(ActorKind.TOKEN, "admin")
-    with pytest.raises(OutcomeUnknown, match="the last refusal: none"):
+    with pytest.raises(OutcomeUnknown, match="the last attempt failed with: none"):
         await members.transfer(admin, "n1", within_s=0.2)
     assert len(doors.changes) > 1

@@ -48,7 +48,9 @@ async def test_items_come_in_pages_with_who_has_them(replica: Replica) -> None:
 
 async def test_what_is_not_there_is_told(replica: Replica) -> None:
     reads = QueueQueries(state=lambda: replica.state, page_size_max=100)
-    with pytest.raises(NotFound, match="nothing waits in the queue letters of test"):
+    with pytest.raises(
+        NotFound, match="queue letters in environment test is empty or does not exist"
+    ):
         await reads.items(f"{ENVIRONMENT}/letters", {})
     with pytest.raises(InvalidInput, match="cursor"):
         await reads.items(f"{ENVIRONMENT}/parcels", {"cursor": "x"})

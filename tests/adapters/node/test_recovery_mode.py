@@ -47,7 +47,7 @@ async def test_executions_and_timelines_are_shown_without_a_leader(
 
 async def test_every_change_is_refused_and_says_why(node: OneNode, tmp_path: Path) -> None:
     door = shown(node, tmp_path)
-    with pytest.raises(ReadOnly, match="only shows what its disk knows"):
+    with pytest.raises(ReadOnly, match="read-only recovery mode"):
         await door.submit(d.SubmitRequest(credentials=ADMIN, process="orders"), 1.0)
     with pytest.raises(ReadOnly):
         await door.Act(d.ActRequest(credentials=ADMIN, action="cancel", id="e1"), Call())
@@ -70,8 +70,8 @@ def test_where_there_is_nothing_to_show_no_folder_is_prepared(
     node: OneNode, tmp_path: Path
 ) -> None:
     empty: NodeConfig = node.config.model_copy(update={"data": str(tmp_path / "none")})
-    with pytest.raises(InvalidConfig, match="holds no data of a voter"):
+    with pytest.raises(InvalidConfig, match="contains no voter data"):
         recovery_mode.check_data_exists(empty)
     assert not (tmp_path / "none").exists()
-    with pytest.raises(InvalidConfig, match="a worker node keeps nothing"):
+    with pytest.raises(InvalidConfig, match="not available on a worker node"):
         recovery_mode.check_data_exists(empty.model_copy(update={"role": "worker"}))

@@ -1,4 +1,4 @@
-"""Heartbeats as an agent says them, with defaults."""
+"""A builder for agent heartbeats."""
 
 from molecule.wire.v1 import peer_pb2 as p
 
@@ -13,7 +13,7 @@ def a_beat(
     incarnation: int = 0,
     heard: int | None = None,
 ) -> p.Heartbeat:
-    """A heartbeat of a life that holds these executions under these tokens."""
+    """Return a heartbeat that reports the executions in `held` with their fencing tokens."""
     return p.Heartbeat(
         number=number,
         life=life,

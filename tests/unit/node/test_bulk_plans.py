@@ -18,14 +18,14 @@ def test_a_plan_to_resolve_names_the_processes_whose_targets_can_be_asked() -> N
 
     answers, asking = describe_consequences("resolve", found, {"answer": "ask"})
 
-    assert answers == "7 effects in doubt get the answer ask"
+    assert answers == "7 in-doubt effects get the answer ask"
     assert asking.startswith("4 of them have a `verify` (refunds 4): the answer `ask` is safe")
 
 
 def test_a_plan_to_resolve_says_when_no_target_can_be_asked() -> None:
     told = describe_consequences("resolve", Selection(in_doubt=3), {"answer": "ask"})
 
-    assert told[1] == "none of them has a `verify`: look into their targets yourself"
+    assert told[1] == "none of them has a `verify`: check their target systems manually"
 
 
 async def test_empty_filter_is_refused_and_finds_nothing() -> None:

@@ -104,7 +104,7 @@ class Leading(Parts):
     """A leader that n4 is no member of any more."""
 
     def check_api_sender(self, node: str) -> None:
-        raise Draining(f"{node} is no member of this cluster any more: ask another node")
+        raise Draining(f"{node} is no longer a member of this cluster: use another node")
 
     async def propose_all(self, groups: list[list[c.Command]]) -> list[GroupResult]:
         self.reached += [str(one.WhichOneof("kind")) for group in groups for one in group]
@@ -121,7 +121,7 @@ async def test_a_node_that_left_is_told_so_when_it_registers_and_sends_people_to
     registers = c.Command(register_node=c.RegisterNode(node="n4", life="2"))
     told = await service(parts, gone=True).propose(said(registers))
     assert told.groups[0].outcomes[0].code == "removed"
-    with pytest.raises(Draining, match="ask another node"):
+    with pytest.raises(Draining, match="use another node"):
         await service(parts, gone=True).propose(
             said(c.Command(cancel_execution=c.CancelExecution()))
         )

@@ -1,4 +1,4 @@
-"""A leader that tells people, with a replica; its time, its routes and its receivers are tests'."""
+"""A leader's notifier with a clock, routes and receivers that the test controls."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -36,7 +36,7 @@ def a_notice(id_: str = "a", **fields: Any) -> Notification:
 
 
 class Site:
-    """A leader with a replica; its time, its routes and its receivers are the test's."""
+    """A notifier on top of a replica, with one route and a fake delivery channel."""
 
     def __init__(self, **route: Any) -> None:
         self.replica = Replica()
@@ -45,7 +45,7 @@ class Site:
         self.wall_ms = NOW_MS
         self.arrives = True
         self.refuses: Callable[[w.Delivery], str] = lambda _: ""
-        """Gives the code of an error."""
+        """Returns the error code with which a delivery fails, or an empty string for success."""
         self.has_majority = True
         self.sent: list[w.TestConnection] = []
         self.route = {**ROUTE, **route}
@@ -85,7 +85,7 @@ class Site:
             raise NoLeader("no majority")
 
     async def round(self) -> list[list[str]]:
-        """Ids of the notices in each message that went out."""
+        """Run one pass of the notifier and return the notification IDs of each message sent."""
         before = len(self.sent)
         await asyncio.gather(*await self.notifier.round())
         return [[one.id for one in order.delivery.notices] for order in self.sent[before:]]

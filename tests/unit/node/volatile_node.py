@@ -1,4 +1,4 @@
-"""A node as volatile executions see it: its worker, the other nodes, the way into the log."""
+"""A node for testing volatile executions, with a fake worker, peers and forwarder."""
 
 import asyncio
 from collections.abc import Callable
@@ -26,7 +26,7 @@ ANSWER = w.VolatileSaid(answer=c.HttpAnswer(status=202))
 
 
 class Worker:
-    """Replies to each request with the next thing in `script`: replies, or an error."""
+    """A fake worker that answers each request with the next reply or error in `script`."""
 
     def __init__(self, *script: w.VolatileSaid | Exception) -> None:
         self.script = list(script)
@@ -52,7 +52,7 @@ class Worker:
 
 
 class Links:
-    """The workers of the node: one that is ready, or none yet."""
+    """The node's worker streams: either one ready worker or none yet."""
 
     def __init__(self, worker: Worker | None) -> None:
         self.worker = worker
@@ -68,7 +68,7 @@ class Links:
 
 
 class Others:
-    """The other nodes, by what each does next."""
+    """The other nodes, each with a script of its next replies."""
 
     def __init__(self) -> None:
         self.script: dict[str, list[w.VolatileSaid | Exception]] = {}
@@ -92,7 +92,7 @@ class Others:
 
 
 class Forwarder:
-    """The way into the log."""
+    """A fake forwarder that records the commands proposed to the log."""
 
     def __init__(self) -> None:
         self.said: list[c.Command] = []
@@ -111,7 +111,7 @@ class Identifier:
 
 
 class Node:
-    """n1 of three nodes, with a volatile process and a listener."""
+    """Node n1 of a three-node cluster, with a volatile process and a listener."""
 
     def __init__(self, worker: Worker | None = None, **limits: int) -> None:
         self.limits = Limits(volatile_sample_every=1, **limits)

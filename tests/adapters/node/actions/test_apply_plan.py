@@ -128,7 +128,7 @@ async def test_what_apply_refuses_its_plan_refuses(node: OneNode) -> None:
     await site.apply()
     taken = ORDERS.replace("process: orders", "process: greet")
     on = DEV.replace("orders: on", "greet: on")
-    with pytest.raises(Conflict, match="is taken by process orders"):
+    with pytest.raises(Conflict, match="is already used by process orders"):
         await site.plan(orders="", greet=taken, settings=on)
     with pytest.raises(Unauthenticated):
         await site.apply_plan.plan(ANONYMOUS, "dev", repository("dev", {}))
@@ -143,5 +143,5 @@ async def test_a_version_is_found_by_the_beginning_of_its_hash(node: OneNode) ->
     assert [one["step"] for one in told["effects"]] == ["tell"]
     with pytest.raises(NotFound, match=f"no version 000000; the newest are: .*{version[:12]}"):
         await site.sources.version("orders/000000", {})
-    with pytest.raises(NotFound, match="no process order was ever applied"):
+    with pytest.raises(NotFound, match="process order has never been applied"):
         await site.sources.version("order/000000", {})

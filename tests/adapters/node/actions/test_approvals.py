@@ -104,7 +104,7 @@ async def test_what_cannot_be_decided_is_refused_with_its_reason(node: OneNode) 
         with pytest.raises(NotFound):
             await doors.read("approval", name)
     await node.start("e2")
-    with pytest.raises(Unavailable, match="at work"):
+    with pytest.raises(Unavailable, match="is pending or running"):
         await doors.act("decide", "e2.c1", choice="approve")
 
 

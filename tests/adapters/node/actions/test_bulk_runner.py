@@ -73,7 +73,7 @@ async def test_a_plan_counts_samples_and_warns_and_does_nothing(doors: Doors) ->
         *(("ASSIGNED", 2), ("PENDING", 1)),
     }
     assert planned["samples"][0]["id"] == "e1"
-    assert "2 run now" in planned["effects"][1]
+    assert "2 are running" in planned["effects"][1]
     assert (await doors.read("bulks"))["items"] == []
 
 
@@ -227,11 +227,11 @@ async def test_a_slow_rate_does_one_and_rests(doors: Doors) -> None:
 @pytest.mark.parametrize(
     ("action", "fields", "error"),
     [
-        ("cancel", {"filter": {}}, "name what is meant"),
+        ("cancel", {"filter": {}}, "a bulk action needs a filter"),
         ("cancel", {"filter": {"procss": "orders"}}, "no filter procss"),
         ("release", {"filter": {"process": "orders", "state": "PENDING"}}, "not for PENDING"),
-        ("resolve", {}, "resolve needs an answer"),
-        ("cancel", {"rate": "fast"}, "write it like 10/s"),
+        ("resolve", {}, "resolve needs one of these answers"),
+        ("cancel", {"rate": "fast"}, "use a form such as 10/s"),
     ],
 )
 async def test_what_is_meant_must_be_said(

@@ -146,7 +146,7 @@ async def test_a_rate_waits_until_every_node_can_see_it(node: OneNode) -> None:
     )
     node.state.rules_version = 5
     node.replies = [built(listener=listener)]
-    with pytest.raises(NeedsFinalize, match="late: the rate of its listener"):
+    with pytest.raises(NeedsFinalize, match="late: the `rate` of a listener"):
         await a_door(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
     assert (ENVIRONMENT, LATE) not in node.state.deployments
 

@@ -131,7 +131,7 @@ async def test_one_answer_may_stand_for_all_doubts(node: OneNode) -> None:
 
 async def test_not_done_is_too_early_while_the_request_may_be_under_way(node: OneNode) -> None:
     await in_doubt(node, "a")
-    with pytest.raises(Conflict, match="may still be under way"):
+    with pytest.raises(Conflict, match="may still be in flight"):
         await resolve(node, "e1", all="not_done")
     node.at_ms += HOUR_MS
     await resolve(node, "e1", all="not_done")

@@ -90,13 +90,13 @@ async def test_a_schedule_fires_and_goes_back_and_others_say_why_not(doors: Door
     await doors.act("rewind_trigger", LATE, to="2023-11-14T00:00:00Z")
     ((name, order),) = doors.node.state.controls.orders.items()
     assert (name, order.round, order.fire > 0) == ("test/late/schedule", 1, True)
-    with pytest.raises(InvalidInput, match="no instant in the past"):
+    with pytest.raises(InvalidInput, match="must be a timestamp in the past"):
         await doors.act("rewind_trigger", LATE, to="tomorrow")
 
 
 async def test_what_its_broker_keeps_cannot_be_rewound_here(doors: Doors) -> None:
     await with_trigger(doors, "kafka")
-    with pytest.raises(Conflict, match="reset the consumer group there"):
+    with pytest.raises(Conflict, match="reset the consumer group on the broker"):
         await doors.act("rewind_trigger", LATE, to="beginning")
     with pytest.raises(Conflict, match="only a schedule can be fired"):
         await doors.act("fire_trigger", LATE)
@@ -141,7 +141,7 @@ async def test_a_purge_that_breaks_off_half_way_does_not_say_that_nothing_happen
         raise NoLeader("no node leads at the moment")
 
     monkeypatch.setattr(doors.node.forwarder, "insist", insist)
-    with pytest.raises(OutcomeUnknown, match="500 items are removed"):
+    with pytest.raises(OutcomeUnknown, match="after removing 500 items"):
         await doors.act("purge_queue", f"{ENVIRONMENT}/parcels")
     with pytest.raises(NoLeader):
         await doors.act("purge_queue", f"{ENVIRONMENT}/parcels")
@@ -153,7 +153,7 @@ async def test_maintenance_refuses_what_is_new_with_a_time_and_keeps_first_answe
     first = await submit(doors, "k1")
     told = await doors.act("maintenance", "", mode="refuse", for_ms=90_000, reason="switches")
     assert told["maintenance"]["mode"] == "refuse"
-    with pytest.raises(InMaintenance, match="accepts nothing new: switches") as refused:
+    with pytest.raises(InMaintenance, match="accepts no new work: switches") as refused:
         await submit(doors, "k2")
     assert refused.value.facts["retry_after_ms"] == 90_000
     assert (await submit(doors, "k1")).results[0].execution == first.results[0].execution

@@ -124,7 +124,10 @@ async def test_what_was_taken_back_is_not_repeated_under_the_same_keys(node: One
     await node.say(
         end_attempt=c.EndAttempt(execution="e1", token=token, state="FAILED", steps=rows)
     )
-    with pytest.raises(Conflict, match=r"taken back \(undo\): flight\. .* submit the input anew"):
+    with pytest.raises(
+        Conflict,
+        match=r"compensated these steps \(undo\): flight\. .* submit the input as a new execution",
+    ):
         await retry(node, "e1", "again")
 
 
@@ -139,7 +142,7 @@ async def test_what_another_try_took_back_is_not_repeated_either(node: OneNode) 
         said = c.EndAttempt(execution=name, token=token, state="FAILED", steps=steps)
         await node.say(end_attempt=said)
     for name in ("e1", again, third):
-        with pytest.raises(Conflict, match=r"taken back \(undo\): flight\."):
+        with pytest.raises(Conflict, match=r"compensated these steps \(undo\): flight\."):
             await retry(node, name, "once more")
 
 
@@ -162,5 +165,5 @@ async def test_what_was_taken_back_is_known_behind_a_full_timeline(node: OneNode
     rows.append(c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight"))
     said = c.EndAttempt(execution="e1", token=token, state="FAILED", steps=rows)
     await node.say(end_attempt=said)
-    with pytest.raises(Conflict, match=r"taken back \(undo\): flight\."):
+    with pytest.raises(Conflict, match=r"compensated these steps \(undo\): flight\."):
         await retry(node, "e1", "again")

@@ -76,11 +76,11 @@ async def test_what_cannot_be_told_is_refused_clearly(node: OneNode) -> None:
     with pytest.raises(NotFound, match="no execution e9"):
         await tell(node, "e9")
     await node.submit("e1")
-    with pytest.raises(InvalidInput, match="no name of a signal"):
+    with pytest.raises(InvalidInput, match="not a valid signal name"):
         await tell(node, name="a b")
     for key in ("approval:ask", "ended:e2"):
         # Else what the cluster itself has to tell would pass for a repeat, and be awaited for ever.
-        with pytest.raises(InvalidInput, match="cannot begin like"):
+        with pytest.raises(InvalidInput, match="cannot start with a prefix that is reserved"):
             await tell(node, key=key)
     with pytest.raises(LimitExceeded, match="signal_body_bytes_max"):
         await tell(node, value="x" * (node.limits.signal_body_bytes_max + 1))

@@ -105,8 +105,8 @@ async def test_a_certificate_of_any_node_must_outlast_the_upgrade(doors: Doors) 
     told = await doors.act("upgrade_preflight", "")
     found = [(one["ok"], one["told"]) for one in told["checks"] if one["check"] == "certificate"]
     assert found == [
-        (True, "n1: node certificate /n1.pem is good for 30 days"),
-        (False, "w1: gateway certificate /gateway.pem is good for 3 days"),
+        (True, "n1: node certificate /n1.pem is valid for 30 more days"),
+        (False, "w1: gateway certificate /gateway.pem is valid for 3 more days"),
     ]
     assert not told["may_upgrade"]
 
@@ -120,7 +120,7 @@ async def test_a_backup_counts_while_it_is_new_and_proved(doors: Doors) -> None:
     state, now_ms = doors.node.state, doors.node.at_ms
     assert (await checks(doors))["backup"] is None
     state.backup = Backup("n1", "b1", made_at_ms=now_ms - DAY_MS)
-    assert (await checks(doors))["backup"] is None, "nobody has proved it"
+    assert (await checks(doors))["backup"] is None, "the backup has not been verified"
     state.backup = replace(state.backup, verified_at_ms=now_ms)
     assert (await checks(doors))["backup"] is True
     doors.node.at_ms += DAY_MS

@@ -91,7 +91,7 @@ async def test_rollbacks_go_back_step_by_step_and_never_forward(node: OneNode) -
     await site.roll_back()
     assert site.active() == one
     with pytest.raises(
-        Conflict, match=f"before {one[:12]}; it replaced {two[:12]}: name the version"
+        Conflict, match=f"before {one[:12]}; it replaced {two[:12]}: specify the version"
     ):
         await site.roll_back()
     await site.roll_back(version=three[:10], reason="the prices are right")
@@ -118,7 +118,7 @@ async def test_who_decided_by_what_is_no_longer_active_is_refused(node: OneNode)
         await site.promote(version=one)
     with pytest.raises(Conflict, match=f"prod runs version {one[:12]} now, not {two}: look again"):
         await site.promote(instead_of=two)
-    with pytest.raises(Conflict, match="look again"):
+    with pytest.raises(Conflict, match="check the active version and try again"):
         await site.roll_back(instead_of=one)
     assert (site.active(), site.active("prod")) == (two, one)
 
@@ -133,7 +133,7 @@ async def test_another_decision_between_look_and_commit_wins(node: OneNode) -> N
 
     site = Acting(node, Slow())
     await site.greets(*TEXTS[:2])
-    with pytest.raises(Conflict, match="became active meanwhile"):
+    with pytest.raises(Conflict, match="became active in the meantime"):
         await site.roll_back()
     assert len({site.active(), *await site.greets(TEXTS[2])}) == 1
 
@@ -166,7 +166,7 @@ async def test_slips_are_told_with_what_there_is(node: OneNode) -> None:
         await site.promote()
     with pytest.raises(NotFound, match="no process greed is deployed in environment dev"):
         await site.roll_back("greed")
-    with pytest.raises(Conflict, match="no version of greet is known that was active in dev"):
+    with pytest.raises(Conflict, match="no record of a version of greet that was active in dev"):
         await site.roll_back()
     with pytest.raises(Unauthenticated):
         await site.versions.promote(ANONYMOUS, "greet", TO_PROD, within_s=WITHIN_S)
@@ -212,6 +212,6 @@ async def test_triggers_of_versions_that_left_meanwhile_are_not_switched(node: O
 
     newer: dict[str, str] = {}
     node.forwarder.insist = slowly  # type: ignore[method-assign]  # until the first call
-    with pytest.raises(OutcomeUnknown, match="not every trigger was switched"):
+    with pytest.raises(OutcomeUnknown, match="some triggers were not switched"):
         await site.apply(settings=DEV.replace("on}", "off}"), settings_only=True)
     assert site.active(process="orders") == newer["is"]

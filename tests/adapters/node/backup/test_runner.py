@@ -157,7 +157,7 @@ async def test_a_person_does_not_wait_for_the_pause_after_a_failure(
 
 async def test_without_a_place_it_is_refused_with_what_to_do(tmp_path: Path) -> None:
     async with Voter(None, tmp_path).backups() as backups:
-        with pytest.raises(Conflict, match="setting `backup`"):
+        with pytest.raises(Conflict, match="has no `backup` setting"):
             await backups.begin(within_s=120)
 
 

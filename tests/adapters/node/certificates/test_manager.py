@@ -197,7 +197,7 @@ async def test_without_a_key_anywhere_the_reason_is_told_and_the_old_one_stays(s
         n2.addresses |= {"n1": address}
         await n2.keeper.look()
     view = n2.keeper.view()
-    assert "n1 does not have the key of the authority (`ca_key`)" in view["problem"]
+    assert "n1 does not have the CA key (`ca_key`)" in view["problem"]
     assert (n2.held(), view["items"][0]["state"]) == (before, "due")
     await n2.channels.close()
 
@@ -205,7 +205,7 @@ async def test_without_a_key_anywhere_the_reason_is_told_and_the_old_one_stays(s
 async def test_nothing_is_said_any_more_of_what_somebody_else_renewed(site: Site) -> None:
     n2 = site.node("n2", DUE)
     await n2.keeper.look()
-    assert "not renewed" in n2.keeper.view()["problem"]
+    assert "could not be renewed" in n2.keeper.view()["problem"]
     site.issue("n2", FRESH)
     await n2.keeper.look()
     assert n2.keeper.view()["problem"] == ""
@@ -252,11 +252,11 @@ async def test_files_that_others_would_refuse_replace_nothing(site: Site) -> Non
     site.issue("n1", OVER)
     for _ in range(2):
         await n1.keeper.look()
-    assert "has expired, the one in use has not" in n1.keeper.view()["problem"]
+    assert "has expired, so the node keeps using the valid one" in n1.keeper.view()["problem"]
     Path(n1.config.tls.key).write_bytes(site.key.read_bytes())
     for _ in range(2):
         await n1.keeper.look()
-    assert "does not belong to the certificate" in n1.keeper.view()["problem"]
+    assert "does not match the certificate" in n1.keeper.view()["problem"]
     assert n1.channels.credentials.current == used
     site.issue("n1", FRESH)
     await n1.keeper.look()
@@ -313,7 +313,7 @@ async def test_what_a_voter_signs_for_somebody_else_replaces_no_file(
         n2.addresses |= {"n1": address}
         await n2.keeper.look()
     assert files[0].read_bytes() == before
-    assert "no certificate for this node and its key" in n2.keeper.view()["problem"]
+    assert "does not match this node's identity and key" in n2.keeper.view()["problem"]
     await n2.channels.close()
 
 

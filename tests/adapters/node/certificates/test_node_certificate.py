@@ -67,7 +67,7 @@ async def test_rotation_needs_one_that_is_there(doors: Doors) -> None:
 
 
 async def test_what_cannot_be_kept_is_refused_by_name_and_limit(doors: Doors) -> None:
-    with pytest.raises(InvalidInput, match="called like crm-token"):
+    with pytest.raises(InvalidInput, match="for example crm-token"):
         await put(doors, name="test/CRM Token")
     allowed = doors.node.limits.credential_bytes_max
     with pytest.raises(LimitExceeded, match="credential_bytes_max"):
@@ -96,7 +96,7 @@ async def test_another_master_key_takes_over_for_all(doors: Doors) -> None:
 
 async def test_a_node_without_the_master_key_says_what_to_do(doors: Doors) -> None:
     doors.master_key.unlink()
-    with pytest.raises(CredentialUnavailable, match="the key that the others have") as refused:
+    with pytest.raises(CredentialUnavailable, match="the same key as the other nodes") as refused:
         await put(doors)
     assert not should_retry(refused.type, repeat_unknown=True), "a gateway would hold its caller"
     assert not doors.node.state.credentials

@@ -157,7 +157,7 @@ async def test_a_voter_that_is_silent_holds_up_one_order_of_a_copy_that_is_behin
     order.run.version = "v2"
 
     for _ in range(3):
-        with pytest.raises(NotFound, match="copy of the state yet"):
+        with pytest.raises(NotFound, match="has not been replicated to this node yet"):
             await known.needed_by(order)
     assert asked == ["version/orders/v2"]
 

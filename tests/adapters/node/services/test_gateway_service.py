@@ -141,11 +141,11 @@ async def test_draining_a_node_tells_what_it_still_holds(doors: Doors) -> None:
 
 
 async def test_drain_without_another_node_is_refused_and_the_plan_says_so(doors: Doors) -> None:
-    with pytest.raises(Conflict, match="no other node takes work"):
+    with pytest.raises(Conflict, match="no other node is accepting work"):
         await doors.act("drain", "n1")
     plan = await doors.act("plan_drain", "n1")
     assert plan["refused"]
-    assert "no other node takes work" in plan["refusals"][0]
+    assert "no other node is accepting work" in plan["refusals"][0]
 
 
 async def test_plan_of_a_drain_changes_nothing(doors: Doors) -> None:
@@ -250,7 +250,7 @@ async def test_every_action_refuses_a_reason_over_the_limit(
 
 async def test_a_row_that_was_written_and_cannot_be_shown_is_not_refused(doors: Doors) -> None:
     doors.cut_off = True
-    with pytest.raises(OutcomeUnknown, match="done, but"):
+    with pytest.raises(OutcomeUnknown, match="the action was carried out, but"):
         await doors.act("table_put", f"{ENVIRONMENT}/prices/a", value=1)
     (table,) = doors.node.state.key_tables.values()
     assert list(table.rows) == ["a"]
@@ -282,5 +282,5 @@ async def test_a_key_is_settled_once_and_only_when_it_is_held(doors: Doors) -> N
 
     settled = await doors.door.Act(acts("settle_key", "ledger", concurrency_key="N14228"), Call())
     assert orjson.loads(settled.json)["held_keys"] == []
-    with pytest.raises(NotFound, match="held for dead letters"):
+    with pytest.raises(NotFound, match="on hold for dead letters"):
         await doors.door.Act(acts("settle_key", "ledger", concurrency_key="N14228"), Call())

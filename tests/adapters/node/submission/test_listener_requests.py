@@ -125,7 +125,7 @@ async def test_who_was_not_asked_for_the_key_is_refused(doors: Doors, bearer: st
     ("code", "error", "told"),
     [
         ("unauthenticated", Unauthenticated, "why"),
-        ("unavailable", Unavailable, "cannot be read here now"),
+        ("unavailable", Unavailable, "cannot load the process at the moment"),
         ("invalid_config", MoleculeError, "its key cannot be read"),
     ],
 )

@@ -228,7 +228,9 @@ steps:
 
 async def test_a_step_in_a_guard_is_not_called(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(StepNode, "guard", GatePolicy("guard:g", rate_limit=1, rate_per_ms=1_000))
-    with pytest.raises(InvalidInput, match="its guard has a breaker, a rate or at_once"):
+    with pytest.raises(
+        InvalidInput, match="its guard has a circuit breaker, rate limit or `at_once`"
+    ):
         await node.run({"n": 1})
     assert node.target.reads == 0
 
@@ -238,7 +240,7 @@ async def test_a_connection_with_a_rate_is_not_called(
 ) -> None:
     gate = GatePolicy("shop", rate_limit=1, rate_per_ms=1_000)
     monkeypatch.setattr(OpenedProcess, "gate", lambda *_: gate)
-    with pytest.raises(InvalidInput, match="has a breaker, a rate or at_once"):
+    with pytest.raises(InvalidInput, match="has a circuit breaker, rate limit or `at_once`"):
         await node.run({"n": 1})
     assert node.target.reads == 0
     told = await node.run({"n": 1}, answers={"read": {"n": 2}})
@@ -248,7 +250,7 @@ async def test_a_connection_with_a_rate_is_not_called(
 async def test_a_connection_whose_calls_a_person_holds_back_is_not_called(node: Node) -> None:
     environment = node.process.environment.name
     node.steered[f"{environment}/None"] = True  # the fake target is called without a connection
-    with pytest.raises(InvalidInput, match="a person holds back all calls"):
+    with pytest.raises(InvalidInput, match="an operator has paused all calls"):
         await node.run({"n": 1})
     assert node.target.reads == 0
 

@@ -340,7 +340,7 @@ async def test_a_trigger_sees_what_waits_in_a_queue_and_takes_it_out(
         submission.item.CopyFrom(c.QueueItem(queue="parcels", serial=item.serial))
     first, second = (await desk.trigger_submit(submit)).outcomes
     assert (first.applied, second.applied) == (True, False)
-    assert second.message == "another execution took this item out of the queue parcels"
+    assert second.message == "another execution already took this item from the queue parcels"
     assert not (await desk.group_get(asked)).group.items
 
 

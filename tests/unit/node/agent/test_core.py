@@ -101,7 +101,7 @@ def test_superseded_life_stops() -> None:
     agent = an_agent()
     out = agent.heard_leader(a_reply(beat(agent, 1), superseded=True), now_us=2)
     assert out.fatal is not None
-    assert "another process runs as node n1" in out.fatal
+    assert "another process is running as node n1" in out.fatal
 
 
 def test_first_assignment_starts_a_worker_and_waits_for_it() -> None:

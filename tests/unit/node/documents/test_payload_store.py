@@ -80,7 +80,7 @@ async def test_a_large_document_is_hashed_beside_the_loop(monkeypatch: pytest.Mo
 
 
 async def test_a_document_is_not_called_lost_while_a_voter_cannot_be_asked() -> None:
-    with pytest.raises(Unavailable, match="n3 cannot be asked"):
+    with pytest.raises(Unavailable, match="could not be read from n3"):
         await asked(None, Unavailable("down"))
 
 
@@ -337,7 +337,7 @@ async def test_a_node_that_stays_behind_promises_no_majority(age_s: float | None
 
     behind = _putting(put_at, lambda: ("n1",), lambda: age_s, Limits(document_put_ms_max=0))
 
-    with pytest.raises(Unavailable, match="cannot tell which voters"):
+    with pytest.raises(Unavailable, match="cannot determine which voters"):
         await behind.put(CONTENT)
 
 

@@ -25,7 +25,7 @@ async def test_a_large_document_is_hashed_beside_the_loop_that_votes(
     peers = PeerDocumentClient(
         address_of=lambda _: None, channels=cast("Any", None), limits=Limits()
     )
-    with pytest.raises(NotFound, match="no address of node n2"):
+    with pytest.raises(NotFound, match="the address of node n2 is unknown"):
         await peers.put_at("n2", b"content", "e1", 1)
     assert hashed_in
     assert threading.get_ident() not in hashed_in

@@ -137,7 +137,7 @@ async def test_only_the_leader_changes_members(parts: Parts) -> None:
 
 
 async def test_leadership_moves_only_to_a_voter(parts: Parts) -> None:
-    with pytest.raises(NotFound, match="n9 is no voter"):
+    with pytest.raises(NotFound, match="n9 is not a voter"):
         parts.membership.transfer("n9")
     parts.membership.transfer("n2")
     assert parts.group.promoted == ["transfer to n2"]
@@ -277,7 +277,7 @@ async def test_only_those_that_may_be_members_speak_for_people(parts: Parts) -> 
         parts.membership.check_api_sender("w1")
     parts.let_in("n5", gone=True)
     for left in ("n5", "n9"):
-        with pytest.raises(Draining, match=f"{left} is no member .* ask another node"):
+        with pytest.raises(Draining, match=f"{left} is no longer a member .* use another node"):
             parts.membership.check_api_sender(left)
     parts.group.is_leader = False
     with pytest.raises(NoLeader):

@@ -62,9 +62,9 @@ async def test_a_slow_leader_writes_why_and_hands_over() -> None:
     leading.sync_us = {"n1": 300_000, "n2": 2_000, "n3": 9_000}
     await leading.look()
     assert leading.handed_to == ["n2"]
-    evidence = "its syncs took 300 ms on average for 10 s, those of n2 2.0 ms"
+    evidence = "its disk syncs averaged 300 ms for 10 s, compared with 2.0 ms on n2"
     assert leading.lines() == [
-        ("watchdog", "n1", "hands the leadership over to n2", evidence),
+        ("watchdog", "n1", "transfers leadership to n2", evidence),
     ]
     assert 'molecule_alarms_total{name="gray_failure"} 1.0' in leading.metrics.render().decode()
 

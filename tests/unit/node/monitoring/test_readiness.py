@@ -32,7 +32,7 @@ def test_node_is_ready_once_somebody_leads_and_knows_it() -> None:
 @pytest.mark.parametrize(
     ("leader", "is_formed", "is_registered", "reason"),
     [
-        (None, False, True, "the voters have not all been seen yet"),
+        (None, False, True, "not all voters have connected yet"),
         (None, True, True, "no node leads"),
         ("n2", True, False, "has not registered"),
     ],
@@ -82,7 +82,7 @@ def test_a_newcomer_says_why_it_is_not_let_in() -> None:
         role="newcomer",
         waits_because="no token",
     )
-    assert "waits to be let in: no token" in told["reasons"][0]
+    assert "is waiting to join the cluster: no token" in told["reasons"][0]
 
 
 @pytest.mark.parametrize("leader", ["n2", None])

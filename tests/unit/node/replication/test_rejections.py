@@ -75,7 +75,7 @@ def test_a_text_names_all_that_it_is_about(code: str) -> None:
 
 def test_the_facts_of_a_refusal_come_before_what_was_asked_for() -> None:
     error = told(Rejected("overlap", {"execution": "e0"}))
-    assert error.message == "orders skips what overlaps, and e0 is not over"
+    assert error.message == "orders skips overlapping executions, and e0 has not finished"
 
 
 def test_a_key_of_the_future_may_be_right_a_moment_later() -> None:
@@ -90,7 +90,7 @@ def test_the_same_code_is_the_same_error_at_every_door() -> None:
 
 def test_a_code_that_nobody_foresaw_is_told_as_it_is() -> None:
     error = told(Rejected("internal"))
-    assert (type(error), error.message) == (Conflict, "the cluster refused: internal")
+    assert (type(error), error.message) == (Conflict, "the cluster rejected the request: internal")
     later = rejections.rejection_error(Rejected("internal"), default_error=Unavailable)
     assert isinstance(later, Unavailable)
 
