@@ -26,20 +26,20 @@ def scraped(form: MetricsFormat) -> bytes:
     _machine(node)
     node.workers.add("w1", _tally())
     gateway = GatewayMetrics(["executions"])
-    gateway.note("/api/v1/executions", "POST", code=200, seconds=0.1)
-    return gateway.written(node.render(form).decode(), form)
+    gateway.record_request("/api/v1/executions", "POST", code=200, seconds=0.1)
+    return gateway.render(node.render(form).decode(), form)
 
 
 def _work(node: NodeMetrics) -> None:
     node.accepted(PROCESS)
     for state in ("COMPLETED", "FAILED"):
-        node.settled(PROCESS, state)
-    node.cluster.began(PROCESS, 0.1)
-    node.cluster.ended(PROCESS, 0.5, trace="4bf92f3577b34da6a3ce929d0e0e4736")
+        node.execution_finished(PROCESS, state)
+    node.cluster.execution_started(PROCESS, 0.1)
+    node.cluster.execution_finished(PROCESS, 0.5, trace="4bf92f3577b34da6a3ce929d0e0e4736")
     node.cluster.failover_completed(2.0)
     node.cluster.assignment_ended("lost")
-    node.moved("node_dead")
-    node.late_words(1)
+    node.execution_reassigned("node_dead")
+    node.stale_commands_rejected(1)
     node.dead_letters(PROCESS, 1)
     node.deadline_breached(PROCESS, "late")
     node.worker_died("SIGALRM")
@@ -50,7 +50,7 @@ def _work(node: NodeMetrics) -> None:
 
 
 def _standing(node: NodeMetrics) -> None:
-    node.cluster.show(
+    node.cluster.update(
         ClusterGauges(
             active={("ASSIGNED",): 1},
             waiting={(PROCESS, "timer"): 1},
@@ -67,7 +67,7 @@ def _standing(node: NodeMetrics) -> None:
             lags={("n2",): 1},
         )
     )
-    node.triggers.show([TriggerSample(PROCESS, "failing", 1, lag=1, lags_for_s=1, succeeded_s=1)])
+    node.triggers.update([TriggerSample(PROCESS, "failing", 1, lag=1, lags_for_s=1, succeeded_s=1)])
     node.triggers.moved(PROCESS)
     node.gates.set_breaker_states({_DESK: "open"})
     node.gates.throttled((*_DESK, "calls"), 1.0, counts=True)
@@ -85,10 +85,10 @@ def _machine(node: NodeMetrics) -> None:
     node.slots.labels("used").set(1)
     node.alarms.labels("clock_offset").inc()
     for now_s in (1.0, 2.0):
-        node.storage.disk(
+        node.storage.record_disk(
             "/data", free_bytes=1, reserve_bytes=1, held_bytes=1, level=0, now_s=now_s
         )
-    node.storage.kept("history", 1)
+    node.storage.set_stored_bytes("history", 1)
     node.storage.purged("history", 1)
     node.storage.refused("storage_full", "http")
 
@@ -105,9 +105,9 @@ def _tally() -> w.Measured:
     tally.observe(metric_families.REQUEST_DURATION, *_DESK, value=0.1)
     tally.observe(metric_families.SCHEDULE_LATENESS, value=0.1)
     tally.count(metric_families.SCHEDULE_MISSED, PROCESS)
-    tally.show(metric_families.POOL, {(*_DESK, "used"): 1, (*_DESK, "free"): 1})
-    tally.show(metric_families.REACHABLE, {(*_DESK, "n1"): 1})
-    tally.show(metric_families.CREDENTIAL_EXPIRY, {("prod", "desk-token"): 2_000_000_000})
+    tally.set_gauge(metric_families.POOL, {(*_DESK, "used"): 1, (*_DESK, "free"): 1})
+    tally.set_gauge(metric_families.REACHABLE, {(*_DESK, "n1"): 1})
+    tally.set_gauge(metric_families.CREDENTIAL_EXPIRY, {("prod", "desk-token"): 2_000_000_000})
     told = tally.take()
     assert told is not None
     return told

@@ -106,7 +106,7 @@ class NodeSide:
             case "document_get":
                 return w.CallAnswer(content=self.store[message.document_get.reference.digest])
             case "word":
-                self.keywords += 1
+                self.words += 1
                 return w.CallAnswer(outcomes=[self._apply(one) for one in message.word.commands])
             case kind:
                 raise AssertionError(kind)

@@ -92,7 +92,7 @@ class CalmPhases:
         majority = self._majority(names)
         if stage.options.troubles_minority and majority is not None:
             minority = [name for name in names if name not in majority]
-            self._record_trouble(minority)
+            self._trouble(minority)
             if not self._keeps_a_leader(majority):
                 return
             self._release(minority)

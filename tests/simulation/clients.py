@@ -139,8 +139,8 @@ class Traffic:
             self._check_reach(member, asked, f"acknowledged entry {index}")
             self._checker.acknowledged(member, index, asked.data)
             self.tally.written += asked.client is not None
-            if self._leader[member].claim == ticket:
-                self._leader[member].claim_index = index
+            if self._leading[member].claim == ticket:
+                self._leading[member].claim_index = index
         elif definite:
             self.tally.refused += 1
         else:
@@ -226,14 +226,14 @@ class Traffic:
         """One round of a member's leader loop: claim when elected, plan when the claim stands."""
         pause_s = self._profile.plans_every_s * (0.5 + self._rng.random())
         self._queue.after(pause_s, self._lead, name)
-        host, leading = self._hosts[name], self._leader[name]
+        host, leading = self._hosts[name], self._leading[name]
         view = host.view
         if host.state is not ProcessState.RUNNING or view is None or view.role is not Role.LEADER:
             return
         if leading.life != host.life:
-            self._leader[name] = leading = _Leading(host.life)
+            self._leading[name] = leading = _Leading(host.life)
         if leading.term != view.term:
-            self._leader[name] = leading = _Leading(host.life, view.term)
+            self._leading[name] = leading = _Leading(host.life, view.term)
         epoch = host.register.minted.get(leading.claim_index)
         if epoch is None or epoch != host.register.epoch:
             self._claim(host, leading)

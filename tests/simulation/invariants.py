@@ -147,7 +147,7 @@ class Checker:
         """
         life = self._lives[member]
         life.promised = min(life.promised, index - 1)
-        entry = self._commit_in_batches.get(index)
+        entry = self._committed.get(index)
         if entry is not None and entry.term == term and in_term >= entry.in_term:
             self._broken(
                 "a committed entry is never lost",
@@ -165,15 +165,15 @@ class Checker:
                 f"{member} applied {index} after {life.applied}",
             )
         for skipped in range(life.applied + 1, index):
-            if skipped in self._commit_in_batches or skipped in self._acknowledged:
+            if skipped in self._committed or skipped in self._acknowledged:
                 self._broken(
                     "entries are applied once and in order",
                     f"{member} went from {life.applied} to {index} past committed {skipped}",
                 )
         life.applied = index
-        known = self._commit_in_batches.get(index)
+        known = self._committed.get(index)
         if known is None:
-            self._commit_in_batches[index] = entry
+            self._committed[index] = entry
             self.committed_last = max(self.committed_last, index)
             self._first_applied(index, outcome)
             acknowledged = self._acknowledged.get(index)
@@ -193,7 +193,7 @@ class Checker:
 
     def loaded(self, member: str, index: int, chain: bytes) -> None:
         """A member took its state from a snapshot of an index."""
-        known = self._commit_in_batches.get(index)
+        known = self._committed.get(index)
         if known is not None and known.chain != chain:
             self._broken("applied prefixes are equal", f"{member} loaded another state for {index}")
         self._lives[member].applied = index
@@ -213,7 +213,7 @@ class Checker:
     def acknowledged(self, member: str, index: int, data: bytes) -> None:
         """A client was told that its entry is committed at an index."""
         first = self._acknowledged.setdefault(index, data)
-        known = self._commit_in_batches.get(index)
+        known = self._committed.get(index)
         if first != data:
             self._lost_acknowledged(index, first, data)
         elif known is not None and known.data != data:
@@ -240,7 +240,7 @@ class Checker:
     def converged(self, states: dict[str, tuple[int, bytes]]) -> None:
         """Every member's last applied index and state, when all should be equal."""
         for index in self._acknowledged:
-            if index not in self._commit_in_batches:
+            if index not in self._committed:
                 self._broken(
                     "what was acknowledged is committed for ever", f"{index} is nowhere any more"
                 )
@@ -251,7 +251,7 @@ class Checker:
                     "a committed entry is never lost",
                     f"{member} ends at {index} and {self.acknowledged_last} was acknowledged",
                 )
-            known = self._commit_in_batches.get(index)
+            known = self._committed.get(index)
             if known is not None and known.chain != chain:
                 self._broken("applied prefixes are equal", f"{member} ends with another state")
 

@@ -84,7 +84,7 @@ class Operator:
 
     def is_done(self) -> bool:
         """Nothing is on its way, and everybody left is a voter that is here."""
-        site, committed = self._cluster, self.committed
+        site, committed = self._site, self.committed
         in_force = [self._in_force(site.hosts[name]) for name in committed.voter_ids]
         return (
             self.emptied is None
@@ -97,7 +97,7 @@ class Operator:
 
     def retire_others(self) -> None:
         """Switch off all machines that do not belong to the cluster."""
-        for host in self._cluster.hosts.values():
+        for host in self._site.hosts.values():
             if not self.committed.is_voter(host.name):
                 self._retire(host)
 
@@ -105,7 +105,7 @@ class Operator:
 
     def _later(self) -> None:
         pause_s = min(self._every_s, 0.3) if self.is_finishing else self._every_s
-        self._cluster.queue.after(pause_s * (0.5 + self._rng.random()), self._round)
+        self._site.queue.after(pause_s * (0.5 + self._rng.random()), self._round)
 
     def _round(self) -> None:
         self._later()
@@ -126,7 +126,7 @@ class Operator:
             self._forget_emptied()
         if self.emptied is not None:
             self._ask(leader, Remove(self.emptied))
-        elif not self._cleanup_loop(leader, now_in) and not self.is_finishing:
+        elif not self._tidy_up(leader, now_in) and not self.is_finishing:
             self._begin_something(leader, now_in)
 
     def _is_under_way(self, asked: _Asked) -> bool:
@@ -135,7 +135,7 @@ class Operator:
     def _leader(self) -> Host | None:
         leading = [
             host
-            for host in self._cluster.hosts.values()
+            for host in self._site.hosts.values()
             if host.state is ProcessState.RUNNING and host.view and host.view.role is Role.LEADER
         ]
         return self._rng.choice(leading) if leading else None
@@ -150,7 +150,7 @@ class Operator:
                 return self._ask(leader, Promote(learner.node))
             if self._rng.random() < (0.0 if self.is_finishing else 0.05):
                 return self._ask(leader, Remove(learner.node))
-        for host in self._cluster.hosts.values():
+        for host in self._site.hosts.values():
             if not host.is_enrolled or self._belongs(host) or now_in.member(host.name):
                 continue
             lingers = not self.is_finishing and self._rng.random() < 0.7
@@ -175,29 +175,29 @@ class Operator:
         elif kind == "leave" and len(voters) > 1:
             self._ask(leader, Remove(some))
         elif kind == "replace":
-            self._lose_disk(self._cluster.hosts[some])
+            self._lose_disk(self._site.hosts[some])
         elif kind == "move":
-            leader.call(lambda member: member.transfer(some))
+            leader.call(lambda member: member.transfer_leadership(some))
         elif kind == "readdress":
             self._ask(leader, Readdress(some, f"{some}:{self._rng.randrange(1000)}"))
 
     def _reaches(self, leader: Host, voter: str) -> bool:
-        return voter == leader.name or self._cluster.network.is_linked(leader.name, voter)
+        return voter == leader.name or self._site.network.is_linked(leader.name, voter)
 
     def _let_join(self, leader: Host) -> None:
-        spares = [host for host in self._cluster.hosts.values() if not host.is_enrolled]
+        spares = [host for host in self._site.hosts.values() if not host.is_enrolled]
         if spares:
             host = self._rng.choice(spares)
             host.empty_disk()
             host.is_enrolled = True
-            self._cluster.note("joins", host.name, host.birth)
+            self._site.note("joins", host.name, host.birth)
             host.start()
-            self._cluster.reach_changed()
+            self._site.reach_changed()
             self._ask(leader, AddLearner(self._member(host)))
 
     def _lose_disk(self, host: Host) -> None:
         """A machine burns down, if that leaves a majority of every configuration that may count."""
-        everybody = [other for other in self._cluster.hosts.values() if other.configurations]
+        everybody = [other for other in self._site.hosts.values() if other.configurations]
         others = [other for other in everybody if other is not host and other.is_enrolled]
         is_settled = all(
             other.configurations[-1][1].index <= self.committed.index for other in everybody
@@ -206,7 +206,7 @@ class Operator:
         if len(self.committed.voters) < 3 or not is_settled or not is_sound:
             return
         if self._waits and self.emptied is None and self.committed.is_voter(host.name):
-            self._cluster.note("loses its disk", host.name)
+            self._site.note("loses its disk", host.name)
             self.emptied = host.name
             self._retire(host)
 
@@ -216,17 +216,17 @@ class Operator:
 
     def _retire(self, host: Host) -> None:
         if host.is_enrolled:
-            self._cluster.note("is switched off", host.name)
+            self._site.note("is switched off", host.name)
             host.is_enrolled = False
             host.kill()
             host.empty_disk()
-            self._cluster.reach_changed()
+            self._site.reach_changed()
 
     def _ask(self, leader: Host, change: Change) -> bool:
         self._tickets -= 1
         ticket = self._tickets
         self._asked = _Asked(ticket, leader, leader.life)
-        self._cluster.note("asks", leader.name, change)
+        self._site.note("asks", leader.name, change)
         ask: Callable[..., None] = lambda member: member.change(change, ticket)  # noqa: E731
         leader.call(ask)
         return True
@@ -239,7 +239,7 @@ class Operator:
         return known is not None and known.birth in ("", self._birth(host))
 
     def _is_here(self, member: Member) -> bool:
-        host = self._cluster.hosts[member.node]
+        host = self._site.hosts[member.node]
         return host.is_enrolled and member.birth in ("", self._birth(host))
 
     def _birth(self, host: Host) -> str:

@@ -131,7 +131,7 @@ class ReplicaMember:
 
     def transfer_leadership(self, to: str) -> None:
         with contextlib.suppress(UnknownMember):
-            self._replica.transfer(self._port.now_s(), to)
+            self._replica.transfer_leadership(self._port.now_s(), to)
 
     def snapshot(self) -> None:
         """Save the state as it is now; the journal is cut a little later, as by a thread."""
@@ -148,7 +148,7 @@ class ReplicaMember:
     def view(self) -> View:
         parts = self._parts
         now = parts.configuration
-        ready = self._pushed_back() if now.learners and parts.core.is_leader else ()
+        ready = self._ready() if now.learners and parts.core.is_leader else ()
         return self._seen(now, parts.committed_configuration, ready)
 
     def _seen(
@@ -166,7 +166,7 @@ class ReplicaMember:
             core.leader_id,
             log.head.index,
             log.last_index,
-            journal.is_doubtful,
+            journal.needs_repair,
             self._matched() if core.is_leader else (),
             configuration,
             committed,
@@ -190,7 +190,7 @@ class ReplicaMember:
     def settle(self) -> None:
         if self._is_ended:
             return
-        out = self._replica.round(self._port.now_s())
+        out = self._replica.tick(self._port.now_s())
         self._tell(out)
         self._apply(out)
         if out.sync_to is not None:
@@ -230,7 +230,7 @@ class ReplicaMember:
             if entry.data:
                 port.applied(entry.index, entry.term, entry.data, in_term=self._replica.term)
             self._inherited_server = SnapshotMark(entry.index, entry.term)
-        for settled in out.settled:
+        for settled in out.proposal_results:
             port.settled(settled.ticket, settled.index, definite=settled.failure == "definite")
         for answer in out.barriers:
             if answer.index is None:

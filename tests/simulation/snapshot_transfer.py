@@ -79,25 +79,25 @@ class Transfers:
 
     def link_up(self, peer: str, connection: int) -> None:
         self._connections[peer] = connection
-        if peer in self._sender:
+        if peer in self._sending:
             self._ended(peer, arrived=False)
 
     def link_down(self, peer: str, connection: int) -> None:
         if self._connections.get(peer) == connection:
             del self._connections[peer]
-        sending = self._sender.get(peer)
+        sending = self._sending.get(peer)
         if sending is not None and sending.connection == connection:
             self._ended(peer, arrived=False)
 
     def begin(self, peer: str, snapshot: tuple[SnapshotMark, bytes] | None) -> None:
         """Offer the saved state to a peer."""
         connection = self._connections.get(peer)
-        if snapshot is None or connection is None or peer in self._sender:
+        if snapshot is None or connection is None or peer in self._sending:
             self._owner.snapshot_ended(peer, arrived=False)
             return
         self._last += 1
         mark, content = snapshot
-        self._sender[peer] = _Sending(self._last, connection, content)
+        self._sending[peer] = _Sending(self._last, connection, content)
         self._say(peer, Offer(self._last, mark))
 
     def hear(self, peer: str, connection: int, word: Word) -> None:
@@ -113,7 +113,7 @@ class Transfers:
             case Next():
                 self._send_chunk(peer, word)
             case Arrived():
-                sending = self._sender.get(peer)
+                sending = self._sending.get(peer)
                 if sending is not None and sending.transfer == word.transfer:
                     self._ended(peer, arrived=True)
             case _:
@@ -124,7 +124,7 @@ class Transfers:
         self._say(peer, Next(offer.transfer, chunk) if wants else Arrived(offer.transfer))
 
     def _send_chunk(self, peer: str, wanted: Next) -> None:
-        sending = self._sender.get(peer)
+        sending = self._sending.get(peer)
         if sending is None or sending.transfer != wanted.transfer:
             return
         is_last = (wanted.chunk + 1) * _CHUNK_BYTES >= _SNAPSHOT_BYTES
@@ -142,7 +142,7 @@ class Transfers:
         self._owner.install(offer.mark, chunk.content, lambda: self._say(peer, arrived))
 
     def _ended(self, peer: str, *, arrived: bool) -> None:
-        del self._sender[peer]
+        del self._sending[peer]
         self._owner.snapshot_ended(peer, arrived=arrived)
 
     def _say(self, peer: str, word: Word, size_bytes: int = 0) -> None:

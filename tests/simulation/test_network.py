@@ -54,7 +54,7 @@ class Ends:
 def test_frames_arrive_in_the_order_in_which_they_were_sent() -> None:
     ends = Ends(profile=NetworkProfile(jitter_s=0.5))
 
-    ends.say(*range(50))
+    ends.send(*range(50))
     ends.run_s(5.0)
 
     assert ends.heard() == list(range(50))
@@ -62,14 +62,14 @@ def test_frames_arrive_in_the_order_in_which_they_were_sent() -> None:
 
 def test_cut_holds_frames_and_delivers_them_afterwards() -> None:
     ends = Ends()
-    ends.say(1)
+    ends.send(1)
     ends.network.block(A, B)
-    ends.say(2)
+    ends.send(2)
     ends.run_s(1.0)
     held = ends.heard()
 
     ends.network.unblock(A, B)
-    ends.say(3)
+    ends.send(3)
     ends.run_s(1.0)
 
     assert (held, ends.heard()) == ([], [1, 2, 3])
@@ -89,7 +89,7 @@ def test_overlapping_cuts_heal_one_by_one() -> None:
     ends = Ends()
     ends.network.block(A, B)
     ends.network.block(A, B)
-    ends.say(1)
+    ends.send(1)
 
     ends.network.unblock(A, B)
     ends.run_s(1.0)
@@ -103,7 +103,7 @@ def test_overlapping_cuts_heal_one_by_one() -> None:
 def test_long_cut_ends_the_connection_at_both_ends() -> None:
     ends = Ends(profile=NetworkProfile(dead_after_s=1.0))
     ends.network.block(A, B)
-    ends.say("lost")
+    ends.send("lost")
 
     ends.run_s(2.0)
     ends.network.unblock(A, B)
@@ -116,11 +116,11 @@ def test_long_cut_ends_the_connection_at_both_ends() -> None:
 def test_reset_loses_what_was_under_way_and_a_new_connection_follows() -> None:
     ends = Ends()
     before = dict(ends.numbers)
-    ends.say("lost")
+    ends.send("lost")
 
     ends.network.reset(A, B)
     ends.run_s(1.0)
-    ends.say("kept")
+    ends.send("kept")
     ends.run_s(1.0)
 
     assert ends.heard() == ["down", "kept"]
@@ -130,7 +130,7 @@ def test_reset_loses_what_was_under_way_and_a_new_connection_follows() -> None:
 def test_abandoned_connection_still_delivers_under_its_old_number() -> None:
     ends = Ends()
     ends.network.slow(A, B, 0.4)
-    ends.say("late")
+    ends.send("late")
 
     ends.network.abandon(A, B)
     ends.run_s(2.0)
@@ -140,7 +140,7 @@ def test_abandoned_connection_still_delivers_under_its_old_number() -> None:
 
 def test_process_that_ends_is_noticed_after_what_it_had_said() -> None:
     ends = Ends()
-    ends.say("last words")
+    ends.send("last words")
 
     ends.alive[A] = False
     ends.network.stop(A)
@@ -166,7 +166,7 @@ def test_words_held_by_a_cut_outlive_their_process_and_not_their_machine() -> No
     for is_silent in (False, True):
         ends = Ends()
         ends.network.block(A, B)
-        ends.say("held")
+        ends.send("held")
         ends.alive[A] = False
         ends.network.stop(A, silently=is_silent)
         carried = ends.network.is_carrying(A, B)

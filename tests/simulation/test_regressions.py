@@ -105,7 +105,7 @@ def test_segment_stays_until_its_successor_is_durable() -> None:
 
     reopened = open_journal(files, bounds=BOUNDS)
     assert reopened.last_index == mark.index
-    assert not reopened.is_doubtful
+    assert not reopened.needs_repair
 
 
 def test_voters_with_slow_disks_find_a_leader() -> None:
@@ -177,7 +177,7 @@ def test_changes_of_members_leave_room_in_the_journal_for_everything_else() -> N
             _allocate(journal)
 
     assert index > 3
-    assert journal.has_room(BOUNDS.reserve_bytes, 1)
+    assert journal.has_space(BOUNDS.reserve_bytes, 1)
 
 
 def test_a_tail_behind_a_large_entry_is_cut_when_another_leader_wrote_over_it() -> None:
@@ -292,4 +292,4 @@ def test_a_new_segment_has_room_for_the_largest_append(bounds: RaftLimits) -> No
     journal = Journal.create(DiskFiles(a_disk(), "/journal"), bounds=bounds)
     largest = bounds.entry_bytes_max + max(bounds.entry_bytes_max, bounds.append_bytes_max)
 
-    assert journal.has_room(largest, bounds.append_entries_max + 1)
+    assert journal.has_space(largest, bounds.append_entries_max + 1)

@@ -204,7 +204,7 @@ class World:
         for peer, host in self.hosts.items():
             # A stopped one hears what came later.
             hears, talks = host.state is not ProcessState.DOWN, host.state is ProcessState.RUNNING
-            for to_peer, from_peer in self._directions[peer]:
+            for to_peer, from_peer in self._ways[peer]:
                 if hears and not blocked.get(to_peer[1]):
                     closed_since.pop(to_peer, None)
                 else:
@@ -265,7 +265,7 @@ class World:
         self.traffic.read_from(member, ticket, index)
 
     def on_configuration(self, host: Host) -> None:
-        self._core += 1
+        self._rounds += 1
         self.operator.saw(host)
         view = host.view
         if host.name in self._damages and view is not None:
@@ -300,7 +300,7 @@ class World:
             self._damages[host.name] = None
         if restart_s is None:
             # Nobody knows what a disk that failed holds: the operator restarts the machine.
-            power = None if self.options.disks_forget else self._rng.choice(self.survivals)
+            power = None if self.options.disks_forget else self._chance.choice(self.survivals)
             restart_s = _OPERATOR_S
         self.crash(host, power=power, restart_s=restart_s + 0.01)
 
@@ -329,7 +329,7 @@ class World:
 
     def _strike(self, fault: Fault) -> None:
         self.note("fault", fault)
-        self._fault_intervals += strike(self, fault)
+        self._struck += strike(self, fault)
 
     def _undo(self, undo: _Undo) -> None:
         if not undo.is_done:
@@ -337,10 +337,12 @@ class World:
             undo.action(*undo.args)
 
     def _snapshot_later(self) -> None:
-        self.queue.after(self.options.snapshot_every_s * (0.5 + self._rng.random()), self._snapshot)
+        self.queue.after(
+            self.options.snapshot_every_s * (0.5 + self._chance.random()), self._snapshot
+        )
 
     def _snapshot(self) -> None:
-        host = self._rng.choice(list(self.hosts.values()))
+        host = self._chance.choice(list(self.hosts.values()))
         host.call(lambda member: member.snapshot())
         self._snapshot_later()
 
@@ -385,16 +387,14 @@ class World:
             seed=self.seed,
             options=self.options,
             plan=self.plan,
-            struck=self._fault_intervals
-            + self.met
-            + sum(h.disk.deaths for h in self.hosts.values()),
+            struck=self._struck + self.met + sum(h.disk.deaths for h in self.hosts.values()),
             violation=self.checker.violation,
             trace_hash=self._hash,
             trace=tuple(self._trace),
             tally=self.traffic.tally,
             leader_after_s=tuple(self._calm.leader_after_s),
             virtual_s=self.queue.now_s,
-            rounds=self._core,
+            rounds=self._rounds,
             leader_changes=len(self._leaders),
             member_changes=self.operator.changes,
             is_undecided=self._calm.is_undecided,

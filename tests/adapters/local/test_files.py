@@ -124,7 +124,7 @@ def test_a_node_that_nobody_could_find_again_does_not_run(
 
     monkeypatch.setattr(local_cluster, "write_pid_file", full)
     with pytest.raises(OSError, match="No space left"):
-        cluster.start(cluster.place.nodes[0])
+        cluster.start(cluster.files.nodes[0])
     asyncio.run(process_sessions.wait_until_exited(begun[0], within_s=120))
 
 
@@ -141,7 +141,7 @@ def test_nodes_that_go_on_behind_a_logout_keep_their_sockets(
 
     monkeypatch.setattr(process_sessions, "start", start)
     cluster = LocalCluster(cluster_folder.create(tmp_path, Layout(nodes=1)))
-    cluster.start(cluster.place.nodes[0])
+    cluster.start(cluster.files.nodes[0])
     assert "MOLECULE_NODE_CONFIG" in given
     assert ("XDG_RUNTIME_DIR" in given) == is_kept
 

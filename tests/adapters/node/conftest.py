@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.adapters.node.doors import Doors
+from tests.adapters.node.gateway_fixture import GatewayFixture
 from tests.adapters.node.one_node import OneNode, one_node
 
 
@@ -16,6 +16,6 @@ async def node(tmp_path: Path) -> AsyncIterator[OneNode]:
 
 
 @pytest.fixture
-async def doors(tmp_path: Path) -> AsyncIterator[Doors]:
+async def gateway(tmp_path: Path) -> AsyncIterator[GatewayFixture]:
     async with one_node(tmp_path) as node:
-        yield Doors(node)
+        yield GatewayFixture(node)

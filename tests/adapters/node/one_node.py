@@ -93,7 +93,7 @@ class OneNode:
     async def say(self, **kind: object) -> Outcome:
         """Commit one command."""
         command = c.Command(version=1, **kind)  # type: ignore[arg-type]  # one kind, by its name
-        return (await self.forwarder.insist([command], within_s=WITHIN_S)).outcomes[0]
+        return (await self.forwarder.propose_with_retry([command], within_s=WITHIN_S)).outcomes[0]
 
     async def submit(self, name: str, **fields: object) -> None:
         """Submit an execution with an empty input."""

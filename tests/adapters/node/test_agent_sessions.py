@@ -1,4 +1,4 @@
-"""An agent follows leader after leader, and ends when it is asked to, whatever its sessions do."""
+"""An agent follows leader changes and stops on request, whatever its sessions do."""
 
 import asyncio
 import contextlib
@@ -58,7 +58,7 @@ async def test_an_agent_can_be_ended_while_it_gives_a_session_up(
     is_carried = asyncio.Event()
 
     class Slow(Asking):
-        async def carry(self) -> None:
+        async def run(self) -> None:
             is_carried.set()
             try:
                 await asyncio.Event().wait()

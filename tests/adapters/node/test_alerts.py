@@ -1,4 +1,4 @@
-"""The leader's own alerts: from the metrics of all voters to what people are told, and back."""
+"""Built-in alerts, from the metrics of all voters to notifications and acknowledgements."""
 
 import asyncio
 import threading
@@ -20,7 +20,7 @@ from molecule.node.replication.proposer import GroupResult
 from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
-from tests.adapters.node.doors import Doors
+from tests.adapters.node.gateway_fixture import GatewayFixture
 from tests.adapters.node.one_node import WITHIN_S, OneNode
 
 
@@ -54,10 +54,10 @@ class Voter:
         for _ in range(times):
             self.node.at_ms += every_ms
             for other in others:
-                await other.looks.look()
+                await other.looks.evaluate()
                 beat = p.Heartbeat(readings=other.looks.readings())
-                self.looks.heard(other.looks._node, beat)
-            await self.looks.look()
+                self.looks.receive_readings(other.looks._node, beat)
+            await self.looks.evaluate()
 
     def heard(self, name: str) -> list[tuple[str, str]]:
         return [(one.state, one.severity) for one in self.told if one.name == name]
@@ -84,10 +84,10 @@ async def test_what_another_voter_measures_is_told_once_and_so_is_its_end(node: 
 async def test_gateways_that_died_again_and_again_are_told_of_any_node(node: OneNode) -> None:
     leader, other = Voter(node, "n1", leads=True), Voter(node, "n2", leads=False)
     await leader.look(other, times=10)
-    other.gateway_deaths = {"SIGKILL": 2}
+    other.gateway_ends = {"SIGKILL": 2}
     await leader.look(other, times=10)
     assert leader.heard("GatewayRestarts") == []
-    other.gateway_deaths = {"SIGKILL": 2, "exit code 1": 1}
+    other.gateway_ends = {"SIGKILL": 2, "exit code 1": 1}
     await leader.look(other)
     assert leader.heard("GatewayRestarts") == [("firing", "ticket")]
 
@@ -131,7 +131,7 @@ async def test_a_node_that_has_just_started_is_not_behind_with_its_snapshot(node
         seen=NodeSample,
         throttled=dict,
     )
-    measures.look()
+    measures.update()
     node.state.index -= 1_000_000
     await leader.look(times=90)
     assert leader.heard("SnapshotStale") == []
@@ -159,54 +159,54 @@ async def test_an_older_cluster_keeps_no_alerts(node: OneNode) -> None:
     assert node.state.alerts.fired == {}
 
 
-async def test_silenced_or_taken_on_it_is_not_told_but_listed(doors: Doors) -> None:
-    node = doors.node
+async def test_silenced_or_taken_on_it_is_not_told_but_listed(gateway: GatewayFixture) -> None:
+    node = gateway.node
     leader = Voter(node, "n1", leads=True)
-    silence = await doors.act("alert_silence", "*", for_ms=600_000, reason="we move")
+    silence = await gateway.act("alert_silence", "*", for_ms=600_000, reason="we move")
     leader.metrics.conservation_gap.set(2)
     await leader.look(times=20)
-    page = await doors.door._reads.read("alerts", "", {})
+    page = await gateway.service._queries.read("alerts", "", {})
     shown = {one["name"]: one for one in page["items"]}
     assert shown["ConservationGap"]["silent_until_ms"] == silence["until_ms"]
     assert [one["reason"] for one in page["silences"]] == ["we move"]
     assert leader.told == []
 
-    await doors.act("alert_acknowledge", "ConservationGap", reason="mine")
-    await doors.act("alert_unsilence", silence["id"])
+    await gateway.act("alert_acknowledge", "ConservationGap", reason="mine")
+    await gateway.act("alert_unsilence", silence["id"])
     await leader.look()
     assert leader.heard("ConservationGap") == []
-    shown_now = await doors.door._reads.read("alert", "ConservationGap", {})
+    shown_now = await gateway.service._queries.read("alert", "ConservationGap", {})
     assert shown_now["acknowledged"]["reason"] == "mine"
     assert shown_now["first"]
 
 
-async def test_a_test_goes_the_whole_way(doors: Doors) -> None:
-    leader = Voter(doors.node, "n1", leads=True)
-    tried = await doors.act("alert_test", "", severity="page", reason="hello")
+async def test_a_test_goes_the_whole_way(gateway: GatewayFixture) -> None:
+    leader = Voter(gateway.node, "n1", leads=True)
+    tried = await gateway.act("alert_test", "", severity="page", reason="hello")
     await leader.look(times=8)
     assert leader.heard("Test") == [("firing", "page"), ("resolved", "page")]
     assert leader.told[0].title == "hello"
     with pytest.raises(WrongState):
-        await doors.act("alert_acknowledge", tried["id"])
+        await gateway.act("alert_acknowledge", tried["id"])
 
 
-async def test_what_is_not_there_is_named(doors: Doors) -> None:
+async def test_what_is_not_there_is_named(gateway: GatewayFixture) -> None:
     with pytest.raises(NotFound, match="valid names"):
-        await doors.act("alert_silence", "NoLeade", for_ms=1)
+        await gateway.act("alert_silence", "NoLeade", for_ms=1)
     with pytest.raises(NotFound):
-        await doors.act("alert_acknowledge", "NoLeader")
+        await gateway.act("alert_acknowledge", "NoLeader")
     with pytest.raises(NotFound):
-        await doors.act("alert_unsilence", "x")
+        await gateway.act("alert_unsilence", "x")
     with pytest.raises(InvalidInput, match="30 days"):
-        await doors.act("alert_silence", "NoLeader", for_ms=SILENCE_MS_MAX + 1)
+        await gateway.act("alert_silence", "NoLeader", for_ms=SILENCE_MS_MAX + 1)
 
 
 async def test_a_silence_that_was_ended_by_a_try_without_an_answer_is_ended(
-    doors: Doors, monkeypatch: pytest.MonkeyPatch
+    gateway: GatewayFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    silence = await doors.act("alert_silence", "*", for_ms=600_000)
-    doors.node.forwarder.leader_changed()
-    propose = doors.node.forwarder.propose
+    silence = await gateway.act("alert_silence", "*", for_ms=600_000)
+    gateway.node.forwarder.leader_changed()
+    propose = gateway.node.forwarder.propose
     tries = 0
 
     async def loses_the_first_answer(commands: Sequence[c.Command]) -> GroupResult:
@@ -217,8 +217,8 @@ async def test_a_silence_that_was_ended_by_a_try_without_an_answer_is_ended(
             raise OutcomeUnknown("the leader changed")
         return result
 
-    monkeypatch.setattr(doors.node.forwarder, "propose", loses_the_first_answer)
-    assert (await doors.act("alert_unsilence", silence["id"]))["silent"] is False
+    monkeypatch.setattr(gateway.node.forwarder, "propose", loses_the_first_answer)
+    assert (await gateway.act("alert_unsilence", silence["id"]))["silent"] is False
     assert tries == 2
 
 
@@ -235,9 +235,9 @@ async def test_nobody_waits_while_alerts_are_looked_for(
 
         return called
 
-    monkeypatch.setattr(looks, "_read", noted(looks._read))
+    monkeypatch.setattr(looks, "_read_metrics", noted(looks._read_metrics))
     monkeypatch.setattr(looks._alerting, "evaluate", noted(looks._alerting.evaluate))
-    await looks.look()
+    await looks.evaluate()
     assert len(threads) == 2
     assert threading.current_thread() not in threads
 
@@ -251,7 +251,7 @@ async def test_what_a_newer_voter_tells_ends_no_leader(
     reading = p.Heartbeat.Reading(
         metric="molecule_raft_voters", labels={"state": "watching"}, value=1
     )
-    looks.heard("n2", p.Heartbeat(readings=[reading]))
+    looks.receive_readings("n2", p.Heartbeat(readings=[reading]))
     judge = looks._alerting.evaluate
 
     def noted(*args: Any, **fields: Any) -> Any:

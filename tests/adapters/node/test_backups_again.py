@@ -1,4 +1,4 @@
-"""Backups that are tried again and again, or take for ever: nothing grows meanwhile."""
+"""Backups that fail repeatedly or never finish do not use ever more space."""
 
 import asyncio
 import threading
@@ -32,13 +32,13 @@ async def test_one_that_cannot_be_proved_is_not_left_where_the_next_one_goes(
 
     voter = Voter(settings(tmp_path), tmp_path)
     async with voter.backups() as backups:
-        await backups.begin(within_s=30)
+        await backups.request_backup(within_s=30)
         good = list((tmp_path / "to").glob("*.backup"))
         voter.replica.submit("e2")
         with monkeypatch.context() as patch:
             patch.setattr(DirectoryDestination, "read", broken)
             with pytest.raises(DamagedData):
-                await backups.begin(within_s=30)
+                await backups.request_backup(within_s=30)
         assert list((tmp_path / "to").glob("*.backup")) == good
 
 
@@ -56,12 +56,12 @@ async def test_a_node_that_ends_does_not_wait_for_the_proof_of_a_large_one(
             finally:
                 left.set()
 
-        return SimpleNamespace(pieces=pieces())
+        return SimpleNamespace(records=pieces())
 
     monkeypatch.setattr(file_format, "open_backup", for_hours)
     try:
         async with Voter(settings(tmp_path), tmp_path).backups() as backups:
-            await backups.begin(within_s=0.1)
+            await backups.request_backup(within_s=0.1)
             assert await asyncio.to_thread(begun.wait, 60)
         assert await asyncio.to_thread(left.wait, 10)
     finally:
@@ -78,13 +78,13 @@ async def test_one_that_no_leader_counts_is_not_left_there(
 
     voter = Voter(settings(tmp_path), tmp_path)
     async with voter.backups() as backups:
-        await backups.begin(within_s=30)
+        await backups.request_backup(within_s=30)
         good = list((tmp_path / "to").glob("*.backup"))
         voter.replica.submit("e2")
         with monkeypatch.context() as patch:
-            patch.setattr(voter, "insist", nobody)
+            patch.setattr(voter, "propose_with_retry", nobody)
             with pytest.raises(NoLeader):
-                await backups.begin(within_s=30)
+                await backups.request_backup(within_s=30)
         assert list((tmp_path / "to").glob("*.backup")) == good
 
 
@@ -117,7 +117,7 @@ async def test_documents_that_were_let_go_while_the_state_was_written_are_in_it(
             await saved(at_least)
 
         monkeypatch.setattr(backups, "_wait_for_flush", meanwhile)
-        await backups.begin(within_s=30)
+        await backups.request_backup(within_s=30)
     (file,) = (tmp_path / "to").iterdir()
     assert (await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS))["documents"] == 2
 
@@ -132,7 +132,7 @@ async def test_a_document_that_the_cluster_has_lost_does_not_end_all_backups(
         voter.replica.submit("e2", input=stored(gone.digest))
         voter.documents_ms += LIMITS.document_pin_ms
         await voter.documents.collect(lambda digest: digest != gone.digest)
-        await backups.begin(within_s=30)
+        await backups.request_backup(within_s=30)
     (file,) = (tmp_path / "to").glob("*.backup")
     told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
     assert (told["documents"], told["documents_lost"]) == (1, 1)

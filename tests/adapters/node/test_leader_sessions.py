@@ -1,4 +1,4 @@
-"""A node has one session with its leader: what was said on an earlier one counts for nothing."""
+"""The leader ignores messages from a node's earlier sessions."""
 
 import asyncio
 

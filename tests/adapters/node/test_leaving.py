@@ -1,4 +1,4 @@
-"""A voter that leaves or is emptied, as the door judges it by what the others hold."""
+"""Removing or draining a voter requires the other voters to store its documents."""
 
 import asyncio
 from dataclasses import dataclass, field
@@ -56,7 +56,7 @@ class Cluster:
         members = tuple(
             Member(f"n{number}", f"a:{number}", "b") for number in ((1, 3) if is_out else (1, 2, 3))
         )
-        addresses.follow(Configuration(members))
+        addresses.update(Configuration(members))
         actions = MembershipActions(
             config=self.node.config,
             forwarder=self.node.forwarder,

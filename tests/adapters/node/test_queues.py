@@ -1,4 +1,4 @@
-"""Queues as people see them, page by page."""
+"""Paginated queries of queues."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""A node that only shows its disk: executions and timelines are there, nothing can be changed."""
+"""A node in recovery mode serves executions and timelines and rejects every change."""
 
 import hashlib
 from pathlib import Path
@@ -13,12 +13,12 @@ from molecule.model.errors import Conflict, InvalidConfig, ReadOnly, Unauthentic
 from molecule.node import recovery_mode
 from molecule.node.recovery_mode import ReadOnlyGatewayService
 from molecule.wire.v1 import door_pb2 as d
-from tests.adapters.node.doors import ADMIN, TOKEN, Call
+from tests.adapters.node.gateway_fixture import ADMIN, TOKEN, Call
 from tests.adapters.node.one_node import OneNode
 
 
 def shown(node: OneNode, folder: Path) -> ReadOnlyGatewayService:
-    """The door over what this node has kept."""
+    """The service over what this node has kept."""
     (folder / "token").write_text(hashlib.sha256(TOKEN.encode()).hexdigest())
     config = node.config.model_copy(update={"admin_token_file": str(folder / "token")})
     machine = node.replica._machine
@@ -26,44 +26,44 @@ def shown(node: OneNode, folder: Path) -> ReadOnlyGatewayService:
     return ReadOnlyGatewayService(config, opened)
 
 
-async def read(door: ReadOnlyGatewayService, resource: str, name: str = "", **more: Any) -> Any:
+async def read(service: ReadOnlyGatewayService, resource: str, name: str = "", **more: Any) -> Any:
     request = d.ReadRequest(**{"credentials": ADMIN, "resource": resource, "id": name, **more})
-    return orjson.loads((await door.Read(request, Call())).json)
+    return orjson.loads((await service.Read(request, Call())).json)
 
 
 async def test_executions_and_timelines_are_shown_without_a_leader(
     node: OneNode, tmp_path: Path
 ) -> None:
     await node.start("e1")
-    door = shown(node, tmp_path)
-    assert [one["id"] for one in (await read(door, "executions"))["items"]] == ["e1"]
-    kinds = [line["kind"] for line in (await read(door, "timeline", "e1"))["items"]]
+    service = shown(node, tmp_path)
+    assert [one["id"] for one in (await read(service, "executions"))["items"]] == ["e1"]
+    kinds = [line["kind"] for line in (await read(service, "timeline", "e1"))["items"]]
     assert kinds[:2] == ["accepted", "assigned"]
-    cluster = await read(door, "cluster")
+    cluster = await read(service, "cluster")
     assert (cluster["leader"], cluster["accepted"]) == ("", 1)
     asked = d.AwaitRequest(credentials=ADMIN, executions=["e1"], wait_ms=60_000)
-    assert (await door.Await(asked, Call())).results[0].state == "ASSIGNED"
+    assert (await service.Await(asked, Call())).results[0].state == "ASSIGNED"
 
 
 async def test_every_change_is_refused_and_says_why(node: OneNode, tmp_path: Path) -> None:
-    door = shown(node, tmp_path)
+    service = shown(node, tmp_path)
     with pytest.raises(ReadOnly, match="read-only recovery mode"):
-        await door.submit(d.SubmitRequest(credentials=ADMIN, process="orders"), 1.0)
+        await service.submit(d.SubmitRequest(credentials=ADMIN, process="orders"), 1.0)
     with pytest.raises(ReadOnly):
-        await door.Act(d.ActRequest(credentials=ADMIN, action="cancel", id="e1"), Call())
+        await service.Act(d.ActRequest(credentials=ADMIN, action="cancel", id="e1"), Call())
     assert (ReadOnly.http, ReadOnly.retryable, ReadOnly.definite) == (409, False, True)
     with pytest.raises(Conflict, match="needs a leader"):
-        await read(door, "executions", fresh=True)
+        await read(service, "executions", fresh=True)
 
 
 async def test_it_is_never_ready_and_shows_nothing_to_strangers(
     node: OneNode, tmp_path: Path
 ) -> None:
-    door = shown(node, tmp_path)
-    health = await read(door, "health")
+    service = shown(node, tmp_path)
+    health = await read(service, "health")
     assert (health["ready"], health["started"], health["role"]) == (False, True, "recovery")
     with pytest.raises(Unauthenticated):
-        await read(door, "executions", credentials=d.Credentials(bearer="another"))
+        await read(service, "executions", credentials=d.Credentials(bearer="another"))
 
 
 def test_where_there_is_nothing_to_show_no_folder_is_prepared(

@@ -1,4 +1,4 @@
-"""Keeping data on a node with a real store: what is purged, what is told, what is refused."""
+"""Retention on a real store: purges, status reports and rejections when the disk is full."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -29,7 +29,7 @@ from tests.fakes.triggers import untold
 HOUR_MS = 3_600_000
 
 
-class Keeper:
+class RetentionFixture:
     """The parts of `Keeping` around one node, each step by hand."""
 
     def __init__(self, node: OneNode, folder: Path) -> None:
@@ -39,7 +39,7 @@ class Keeper:
         self.purged: list[tuple[str, int]] = []
         self.heard = (0, "")
         self.settings = Retention()
-        self.room = DiskMonitor(
+        self.disk_monitor = DiskMonitor(
             node="n1",
             reserve=DiskReserve(folder, Headroom(reserve_bytes_min=65_536, reserve_percent=0)),
             settings=Headroom(),
@@ -64,11 +64,11 @@ class Keeper:
             limits=node.limits,
         )
         self.disks: dict[NodeId, DiskReport] = {}
-        self.door = RetentionApi(
+        self.api = RetentionApi(
             state=lambda: node.state,
             store=node.store,
             purger=self.purges,
-            disk_monitor=self.room,
+            disk_monitor=self.disk_monitor,
             disks=lambda: self.disks,
             settings=self.settings,
         )
@@ -86,7 +86,7 @@ class Keeper:
         self.alarms += 1
 
     async def _propose(self, commands: Sequence[c.Command]) -> Sequence[Outcome]:
-        return (await self.node.forwarder.insist(commands, within_s=WITHIN_S)).outcomes
+        return (await self.node.forwarder.propose_with_retry(commands, within_s=WITHIN_S)).outcomes
 
     async def flush(self) -> None:
         machine = self.node.replica._machine  # a flush by hand
@@ -107,103 +107,107 @@ class Keeper:
 
 
 @pytest.fixture
-def keeper(node: OneNode, tmp_path: Path) -> Keeper:
-    return Keeper(node, tmp_path)
+def retention(node: OneNode, tmp_path: Path) -> RetentionFixture:
+    return RetentionFixture(node, tmp_path)
 
 
-async def test_a_purge_that_was_asked_for_removes_rows_of_its_class(keeper: Keeper) -> None:
-    await keeper.complete("e1")
-    keeper.node.at_ms += 10
-    await keeper.node.submit("e2")
+async def test_a_purge_that_was_asked_for_removes_rows_of_its_class(
+    retention: RetentionFixture,
+) -> None:
+    await retention.complete("e1")
+    retention.node.at_ms += 10
+    await retention.node.submit("e2")
     asked = {"classes": ["completed_documents"], "older_than_ms": 0}
-    told = await keeper.door.purge(ADMIN, asked)
+    told = await retention.api.purge(ADMIN, asked)
     assert told["classes"][0]["executions"] == 1
-    await keeper.sweep()
-    assert keeper.purged == [("completed_documents", 1)]
-    assert await keeper.node.store.payload("e1", "result") is None
-    assert await keeper.node.store.payload("e2", "input") is not None
-    assert (await keeper.reads.read("execution", "e1", {}))["state"] == "COMPLETED"
+    await retention.sweep()
+    assert retention.purged == [("completed_documents", 1)]
+    assert await retention.node.store.payload("e1", "result") is None
+    assert await retention.node.store.payload("e2", "input") is not None
+    assert (await retention.reads.read("execution", "e1", {}))["state"] == "COMPLETED"
 
 
-async def test_a_plan_counts_and_changes_nothing(keeper: Keeper) -> None:
-    await keeper.complete("e1")
-    keeper.node.at_ms += 10
-    await keeper.node.submit("e2")
-    told = await keeper.door.purge(ADMIN, {"older_than_ms": 0, "plan": True})
+async def test_a_plan_counts_and_changes_nothing(retention: RetentionFixture) -> None:
+    await retention.complete("e1")
+    retention.node.at_ms += 10
+    await retention.node.submit("e2")
+    told = await retention.api.purge(ADMIN, {"older_than_ms": 0, "plan": True})
     assert {item["class"]: item["executions"] for item in told["classes"]} == {
         "completed_documents": 1,
         "failed_documents": 0,
         "timelines": 1,
         "history": 1,
     }
-    assert set(keeper.node.state.horizons.values()) == {0}
+    assert set(retention.node.state.horizons.values()) == {0}
 
 
-async def test_a_class_that_nobody_knows_is_refused_by_name(keeper: Keeper) -> None:
+async def test_a_class_that_nobody_knows_is_refused_by_name(retention: RetentionFixture) -> None:
     with pytest.raises(InvalidInput, match="no retention class everything"):
-        await keeper.door.purge(ADMIN, {"classes": ["everything"]})
+        await retention.api.purge(ADMIN, {"classes": ["everything"]})
 
 
-async def test_a_trigger_may_not_purge(keeper: Keeper) -> None:
+async def test_a_trigger_may_not_purge(retention: RetentionFixture) -> None:
     with pytest.raises(Forbidden):
-        await keeper.door.purge(Actor(ActorKind.TRIGGER, "t"), {})
+        await retention.api.purge(Actor(ActorKind.TRIGGER, "t"), {})
 
 
-async def test_a_purged_timeline_says_that_it_was_purged(keeper: Keeper) -> None:
-    await keeper.complete("e1")
-    keeper.node.at_ms += 10
-    await keeper.node.submit("e2")
-    await keeper.door.purge(ADMIN, {"classes": ["timelines"], "older_than_ms": 0})
-    await keeper.sweep()
+async def test_a_purged_timeline_says_that_it_was_purged(retention: RetentionFixture) -> None:
+    await retention.complete("e1")
+    retention.node.at_ms += 10
+    await retention.node.submit("e2")
+    await retention.api.purge(ADMIN, {"classes": ["timelines"], "older_than_ms": 0})
+    await retention.sweep()
     with pytest.raises(Purged):
-        await keeper.reads.read("timeline", "e1", {})
+        await retention.reads.read("timeline", "e1", {})
 
 
-async def test_a_purged_execution_says_that_it_was_purged(keeper: Keeper) -> None:
+async def test_a_purged_execution_says_that_it_was_purged(retention: RetentionFixture) -> None:
     # An id that holds a time before the horizon.
     name = "e" + "0" * 20
-    await keeper.complete(name)
-    keeper.node.at_ms += 10
-    await keeper.node.submit("e2")
-    await keeper.door.purge(ADMIN, {"older_than_ms": 0})
-    await keeper.sweep()
+    await retention.complete(name)
+    retention.node.at_ms += 10
+    await retention.node.submit("e2")
+    await retention.api.purge(ADMIN, {"older_than_ms": 0})
+    await retention.sweep()
     with pytest.raises(Purged):
-        await keeper.reads.read("execution", name, {})
+        await retention.reads.read("execution", name, {})
 
 
-async def test_a_key_that_outlives_its_execution_tells_how_that_ended(keeper: Keeper) -> None:
+async def test_a_key_that_outlives_its_execution_tells_how_that_ended(
+    retention: RetentionFixture,
+) -> None:
     """Called pending, its caller would wait for an end that nobody can tell any more."""
-    node = keeper.node
+    node = retention.node
     ends = CompletionWaiter(
         replica=node.replica,
-        reads=keeper.reads,
+        reads=retention.reads,
         store=node.store,
         payloads=node.payloads,
         limits=node.limits,
     )
-    await keeper.complete("e1")
+    await retention.complete("e1")
     node.at_ms += 10
     await node.submit("e2")
-    await keeper.door.purge(ADMIN, {"older_than_ms": 0})
-    await keeper.sweep()
+    await retention.api.purge(ADMIN, {"older_than_ms": 0})
+    await retention.sweep()
     result = d.SubmitResult(execution="e1", repeated_key=True)
     await ends.wait([result], 0, accepted=True)
     assert (result.state, result.error_code) == ("COMPLETED", "purged")
 
 
-async def test_the_leader_purges_by_age_alone(keeper: Keeper) -> None:
-    await keeper.complete("e1")
-    keeper.node.at_ms += keeper.settings.completed_documents_ms + HOUR_MS
-    await keeper.node.submit("e2")
-    due = await keeper.purges.due(keeper.room.admission().level)
+async def test_the_leader_purges_by_age_alone(retention: RetentionFixture) -> None:
+    await retention.complete("e1")
+    retention.node.at_ms += retention.settings.completed_documents_ms + HOUR_MS
+    await retention.node.submit("e2")
+    due = await retention.purges.due_cutoffs(retention.disk_monitor.admission().level)
     assert set(due) == {RetentionClass.COMPLETED_DOCUMENTS}
 
 
-async def test_a_process_with_retain_goes_whole_and_says_so(keeper: Keeper) -> None:
+async def test_a_process_with_retain_goes_whole_and_says_so(retention: RetentionFixture) -> None:
     """Its history goes with its documents, though the cluster keeps that of others for longer."""
-    node = keeper.node
+    node = retention.node
     name = "e" + "0" * 20
-    await keeper.complete(name)
+    await retention.complete(name)
     (deployment,) = node.state.deployments.values()
     version = c.PutVersion(
         process=deployment.process,
@@ -216,21 +220,21 @@ async def test_a_process_with_retain_goes_whole_and_says_so(keeper: Keeper) -> N
         environment=deployment.environment, process=deployment.process, version="brief"
     )
     await node.say(activate_version=active)
-    assert await keeper.purges.due_process_cutoffs() == []
+    assert await retention.purges.due_process_cutoffs() == []
     node.at_ms += 2 * HOUR_MS + 10
-    processes = await keeper.purges.due_process_cutoffs()
+    processes = await retention.purges.due_process_cutoffs()
     command = c.PurgeEnded(epoch=node.state.epoch, processes=processes)
-    await keeper.purges.carry_out(command, {})
-    await keeper.sweep()
+    await retention.purges.purge(command, {})
+    await retention.sweep()
     assert await node.store.payload(name, "result") is None
     with pytest.raises(Purged):
-        await keeper.reads.read("execution", name, {})
+        await retention.reads.read("execution", name, {})
 
 
-async def test_show_tells_classes_and_disks(keeper: Keeper) -> None:
-    await keeper.complete("e1")
-    await keeper.room.measure(let_go=False)
-    told = await keeper.door.show()
+async def test_show_tells_classes_and_disks(retention: RetentionFixture) -> None:
+    await retention.complete("e1")
+    await retention.disk_monitor.measure(let_go=False)
+    told = await retention.api.status()
     rows = {item["class"]: item["rows"] for item in told["classes"]}
     assert rows["history"] == 1
     assert rows["completed_documents"] == 2
@@ -238,12 +242,12 @@ async def test_show_tells_classes_and_disks(keeper: Keeper) -> None:
     assert 0 < told["disks"][0]["available_bytes"] <= told["disks"][0]["total_bytes"]
 
 
-async def test_show_does_not_list_the_disk_of_a_node_that_left(keeper: Keeper) -> None:
-    await keeper.room.measure(let_go=False)
-    disk = keeper.room.disk
+async def test_show_does_not_list_the_disk_of_a_node_that_left(retention: RetentionFixture) -> None:
+    await retention.disk_monitor.measure(let_go=False)
+    disk = retention.disk_monitor.disk
     assert disk is not None
-    keeper.disks = {NodeId("n1"): disk, NodeId("n9"): disk}
-    assert [each["node"] for each in (await keeper.door.show())["disks"]] == ["n1"]
+    retention.disks = {NodeId("n1"): disk, NodeId("n9"): disk}
+    assert [each["node"] for each in (await retention.api.status())["disks"]] == ["n1"]
 
 
 @pytest.mark.parametrize(
@@ -255,37 +259,37 @@ async def test_show_does_not_list_the_disk_of_a_node_that_left(keeper: Keeper) -
     ],
 )
 async def test_the_door_refuses_by_the_fullest_voter(
-    keeper: Keeper, level: int, brings_documents: bool, limit: str
+    retention: RetentionFixture, level: int, brings_documents: bool, limit: str
 ) -> None:
-    keeper.heard = (level, "n3")
+    retention.heard = (level, "n3")
     with pytest.raises(StorageFull) as refused:
-        keeper.room.check(brings_documents=brings_documents, door="token")
+        retention.disk_monitor.check_submission(brings_documents=brings_documents, door="token")
     assert refused.value.facts == {"limit": limit, "node": "n3"}
-    assert keeper.refused == [(limit, "token")]
+    assert retention.refused == [(limit, "token")]
 
 
 @pytest.mark.parametrize(("level", "brings_documents"), [(0, True), (1, True), (2, False)])
 async def test_the_door_lets_in_what_there_is_room_for(
-    keeper: Keeper, level: int, brings_documents: bool
+    retention: RetentionFixture, level: int, brings_documents: bool
 ) -> None:
-    keeper.heard = (level, "n3")
-    keeper.room.check(brings_documents=brings_documents, door="token")
+    retention.heard = (level, "n3")
+    retention.disk_monitor.check_submission(brings_documents=brings_documents, door="token")
 
 
-async def test_each_level_that_is_reached_is_alarmed_once(keeper: Keeper) -> None:
+async def test_each_level_that_is_reached_is_alarmed_once(retention: RetentionFixture) -> None:
     alarms = []
     for level in (0, 1, 1, 2, 1, 0, 3):
-        keeper.heard = (level, "n3")
-        await keeper.room.measure(let_go=False)
-        alarms.append(keeper.alarms)
+        retention.heard = (level, "n3")
+        await retention.disk_monitor.measure(let_go=False)
+        alarms.append(retention.alarms)
     assert alarms == [0, 1, 1, 2, 2, 2, 3]
 
 
-async def test_the_log_tells_which_level_was_reached(keeper: Keeper) -> None:
+async def test_the_log_tells_which_level_was_reached(retention: RetentionFixture) -> None:
     with capture_logs() as logs:
         for level in (2, 0):
-            keeper.heard = (level, "n3")
-            await keeper.room.measure(let_go=False)
+            retention.heard = (level, "n3")
+            await retention.disk_monitor.measure(let_go=False)
     # Every line of the log has the field `level`: how grave it is.
     assert logs == [
         {
@@ -302,7 +306,7 @@ async def test_the_log_tells_which_level_was_reached(keeper: Keeper) -> None:
     ]
 
 
-async def test_the_first_heartbeat_tells_the_disk(keeper: Keeper) -> None:
-    beat = keeper.room.beat()
+async def test_the_first_heartbeat_tells_the_disk(retention: RetentionFixture) -> None:
+    beat = retention.disk_monitor.heartbeat_report()
     assert beat is not None
     assert 0 < beat.available_bytes <= beat.total_bytes

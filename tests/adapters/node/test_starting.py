@@ -1,4 +1,4 @@
-"""A node process that does not get as far as its work: asked to stop, or kept from starting."""
+"""A node process that is stopped during startup or cannot start."""
 
 import os
 import signal
@@ -20,8 +20,9 @@ async def asked_meanwhile(config):
     raise SystemExit(7)
 
 node.open_data = asked_meanwhile
-told = Told(life="1", socket_path=Path(), secret="", control_fd=-1)
-asyncio.run(node._run(NodeConfig.model_validate_json(os.environ["MOLECULE_NODE_CONFIG"]), told))
+launch = LaunchParameters(life="1", socket_path=Path(), secret="", control_fd=-1)
+config = NodeConfig.model_validate_json(os.environ["MOLECULE_NODE_CONFIG"])
+asyncio.run(node._run(config, launch))
 """
 FAILING = """
 import errno

@@ -24,7 +24,7 @@ async def test_triggers_are_shown_as_their_nodes_told_and_moves_are_counted(
     await node.say(register_node=c.RegisterNode(node="n2", life="1", slots=4, voter=True))
     on = c.ActivateVersion(environment=ENVIRONMENT, process="files", version="v1", trigger_on=True)
     await node.say(activate_version=on)
-    await watched.cluster.look()
+    await watched.cluster.update()
     assert watched.figure("trigger_state", process="files", state="waiting") == 1
     for name in ("n1", "n2", ""):
         incarnation = node.state.nodes[NodeId(name)].incarnation if name else 0
@@ -48,7 +48,7 @@ async def test_triggers_are_shown_as_their_nodes_told_and_moves_are_counted(
                 health=health,
             )
             watched.heard = trigger_health.health_reply({NodeId("n2"): [held]})
-            await watched.cluster.look()
+            await watched.cluster.update()
     assert watched.figure("trigger_moves_total", process="files") == 1
     assert watched.figure("trigger_state", process="files", state="failing") == 1
     assert watched.figure("trigger_failures", process="files") == 2
@@ -65,7 +65,7 @@ async def test_a_trigger_that_a_restore_holds_does_not_wait_for_a_node(watched: 
     await node.say(activate_version=on)
     restored = c.BeginGeneration(generation=node.state.time_ms + 1, cause="restore")
     await node.say(begin_generation=restored)
-    await watched.cluster.look()
+    await watched.cluster.update()
     assert watched.figure("trigger_state", process="files", state="held") == 1
     assert watched.figure("trigger_state", process="files", state="waiting") is None
 
@@ -78,6 +78,6 @@ async def test_a_trigger_that_a_person_paused_does_not_wait_for_a_node(watched: 
     await node.say(activate_version=on)
     pause = c.PauseTrigger(environment=ENVIRONMENT, process="files", paused=True)
     await node.say(pause_trigger=pause)
-    await watched.cluster.look()
+    await watched.cluster.update()
     assert watched.figure("trigger_state", process="files", state="paused") == 1
     assert watched.figure("trigger_state", process="files", state="waiting") is None

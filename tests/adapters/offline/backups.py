@@ -108,7 +108,7 @@ async def archive(
         for one in documents:
             yield digest_of(one), one
 
-    entries = replica.archive_buffer.behind(above, until=index)
+    entries = replica.archive_buffer.read_after(above, until=index)
     at = log_segment.format_timestamp(replica.at_ms)
     names = {"cluster": "test", "generation": generation, "above": above, "index": index, **told}
     path = folder / str(SegmentName(at=at, **names))

@@ -34,7 +34,7 @@ class Writing:
     def go_on(self) -> None:
         journal = self.journal
         for _ in range(8):
-            if not journal.has_room(4_000, 1):
+            if not journal.has_space(4_000, 1):
                 self._make_room()
             journal.add((memory_log.COMMAND + bytes(4_000), journal.last_index + 1, 1))
             write = journal.take_write()
@@ -71,7 +71,7 @@ def test_a_journal_that_goes_on_while_it_is_read_is_not_damaged(
     monkeypatch.setattr(Path, "iterdir", lambda path: iter(sorted(listed(path), reverse=falls)))
     found = open_journal(MemoryFiles(tmp_path), bounds=BOUNDS)
     assert found.last_index >= before
-    assert not found.is_doubtful
+    assert not found.needs_repair
 
 
 async def test_a_folder_that_lost_its_state_is_told(tmp_path: Path) -> None:

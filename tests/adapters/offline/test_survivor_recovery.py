@@ -92,7 +92,7 @@ async def test_looking_changes_no_file(tmp_path: Path) -> None:
         return {str(path): path.read_bytes() for path in data.rglob("*") if path.is_file()}
 
     before = content()
-    told = (await replica_reader.read(data)).told(now_ms=NOW_MS)
+    told = (await replica_reader.read(data)).summary(now_ms=NOW_MS)
     assert (told["node"], told["voters"]) == ("n1", ["n1", "n2", "n3"])
     assert content() == before
 
@@ -133,9 +133,9 @@ def test_who_was_left_behind_learns_it_and_nobody_listens_to_it() -> None:
     new, old = member("n1", "new", 7), member("n2", "birth2", 0)
     known = Formation("test", "n2", ("n1", "n2"), "birth2", dict(MEMBERS), True)
     nobody = Configuration()
-    new.hear("n2", known.frame(nobody, nobody).formation, nobody)
+    new.handle_message("n2", known.frame(nobody, nobody).formation, nobody)
     assert new.stop_reason is None
-    old.hear("n1", new.frame(nobody, nobody).formation, nobody)
+    old.handle_message("n1", new.frame(nobody, nobody).formation, nobody)
     assert "restored without n2" in str(old.stop_reason)
 
 
@@ -145,8 +145,8 @@ def test_a_newcomer_belongs_to_the_generation_that_lets_it_in() -> None:
     member = Formation("test", "n1", ("n1",), "new", {"n1": "new"}, is_formed=True, generation=7)
     newcomer = Formation("test", "n4", ("n1",), "birth4")
     told = member.frame(replace(known, index=9), nobody).formation
-    newcomer.hear("n1", told, nobody)
+    newcomer.handle_message("n1", told, nobody)
     newcomer.saved()
     assert newcomer.record() == FormationRecord({}, is_formed=True, generation=7)
-    newcomer.hear("n1", told, nobody)
+    newcomer.handle_message("n1", told, nobody)
     assert newcomer.stop_reason is None

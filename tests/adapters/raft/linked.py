@@ -49,7 +49,7 @@ class Node:
     @property
     def member(self) -> Member:
         birth = self.folder.identity.birth
-        return Member(self.name, self.cluster.addresses[self.name], birth)
+        return Member(self.name, self.site.addresses[self.name], birth)
 
     async def start(self) -> None:
         self.folder: DataDirectory = open_data_directory(
@@ -119,7 +119,7 @@ class Node:
         """Make the state durable, so that the journal below it may go."""
         machine = self.machine
         self._write(self.folder.generation.state, b"\n".join(machine.entries))
-        self.driver.saved(SnapshotMark(machine.last_index, machine.last_term))
+        self.driver.snapshot_saved(SnapshotMark(machine.last_index, machine.last_term))
 
     def _write(self, path: Path, entries: bytes) -> None:
         machine = self.machine
@@ -174,7 +174,7 @@ class Site:
         """Whoever leads with a majority."""
         async with asyncio.timeout(120):
             while True:
-                node = self._leader()
+                node = self._leading()
                 if node is not None:
                     with contextlib.suppress(MoleculeError):
                         await node.driver.barrier()

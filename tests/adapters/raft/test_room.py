@@ -33,7 +33,7 @@ async def fill(leader: Member) -> "asyncio.Task[object]":
     """Propose until one waits; that one."""
     while True:
         asked = asyncio.ensure_future(leader.driver.propose(ENTRY))
-        room = leader.driver._disk.room
+        room = leader.driver._disk.space_changed
         await until(lambda: asked.done() or room._waiters)  # noqa: B023  # awaited here
         if not asked.done():
             return asked
@@ -88,7 +88,7 @@ async def test_a_proposal_that_waits_for_room_ends_with_its_node(
     monkeypatch.setattr(DiskFiles, "allocate", lambda *_: goes_on.wait(20))
     waiting = await fill(leader)
 
-    leader.driver._end()
+    leader.driver._halt()
     with pytest.raises(NoLeader):
         await waiting
     goes_on.set()

@@ -38,7 +38,7 @@ class Told:
 
     def _note(self, *event: Any) -> None:
         self.events.append(event)
-        self.on_configuration.set()
+        self.changed.set()
 
     def link_up(self, peer: str, connection: int) -> None:
         self._note("up", peer, connection)
@@ -60,8 +60,8 @@ class Told:
     async def until(self, holds: Callable[[], bool]) -> None:
         async with asyncio.timeout(WAIT_S):
             while not holds():
-                self.on_configuration.clear()
-                await self.on_configuration.wait()
+                self.changed.clear()
+                await self.changed.wait()
 
     async def until_event(self, *event: Any) -> None:
         await self.until(lambda: event in self.events)

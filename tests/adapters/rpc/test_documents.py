@@ -78,7 +78,7 @@ async def documents(
     service.register(server)
     await server.start()
     channels = PeerChannels(live("n2"), limits=client_limits)
-    channel = channels.to("n1", f"127.0.0.1:{server.port}")
+    channel = channels.channel_to("n1", f"127.0.0.1:{server.port}")
     try:
         yield kept, DocumentsClient(channel, limits=client_limits), PeerDocumentsStub(channel)
     finally:

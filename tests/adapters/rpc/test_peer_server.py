@@ -37,7 +37,7 @@ async def said_by(
 ) -> bytes:
     channels = PeerChannels(LiveCredentials(shown), limits=LIMITS)
     try:
-        return await say(channels.to(expected, f"127.0.0.1:{server.port}"), text)
+        return await say(channels.channel_to(expected, f"127.0.0.1:{server.port}"), text)
     finally:
         await channels.close()
 
@@ -229,16 +229,16 @@ async def test_new_certificate_is_shown_without_a_restart_and_open_channels_live
     try:
         old = PeerChannels(live("n2"), limits=LIMITS)
         address = f"127.0.0.1:{server.port}"
-        await say(old.to("n1", address))
+        await say(old.channel_to("n1", address))
         other = certificates.create_authority(CLUSTER)
         pair = certificates.issue_node(other, cluster=CLUSTER, node="n1")
         renewed = material(pair, "n1")
         shown.replace(renewed)
         # The new certificate is of an authority that n2 does not know: only a new handshake fails.
-        await say(old.to("n1", address))
+        await say(old.channel_to("n1", address))
         new = PeerChannels(live("n2"), limits=LIMITS)
         with pytest.raises(grpc.aio.AioRpcError):
-            await say(new.to("n1", address))
+            await say(new.channel_to("n1", address))
         await old.close()
         await new.close()
     finally:

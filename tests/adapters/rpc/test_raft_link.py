@@ -88,7 +88,7 @@ async def test_link_to_a_silent_peer_is_given_up() -> None:
     async with world(silence_ms=SILENCE_MS) as made:
         n2 = await made.start("n2")
         channels = PeerChannels(live("n1"), limits=made.limits)
-        channel = channels.fresh("n2", made.addresses["n2"])
+        channel = channels.open_dedicated("n2", made.addresses["n2"])
         call = PeerLinkStub(channel).Link()
         assert await call.read() is not grpc.aio.EOF
         await n2.told.until_event("up", "n1", 1)
@@ -117,7 +117,7 @@ async def test_newer_link_of_a_peer_replaces_the_older() -> None:
     async with world() as made:
         n2 = await made.start("n2")
         channels = PeerChannels(live("n1"), limits=made.limits)
-        old, new = (channels.fresh("n2", made.addresses["n2"]) for _ in range(2))
+        old, new = (channels.open_dedicated("n2", made.addresses["n2"]) for _ in range(2))
         first = PeerLinkStub(old).Link()
         await first.read()
         second = PeerLinkStub(new).Link()
@@ -147,7 +147,7 @@ async def test_member_of_the_wrong_direction_gets_no_link() -> None:
     async with world() as made:
         n2 = await made.start("n2")
         channels = PeerChannels(live("n3"), limits=made.limits)
-        channel = channels.fresh("n2", made.addresses["n2"])
+        channel = channels.open_dedicated("n2", made.addresses["n2"])
         call = PeerLinkStub(channel).Link()
         with pytest.raises(grpc.aio.AioRpcError) as refused:
             await call.read()
@@ -168,13 +168,13 @@ async def test_links_follow_the_members() -> None:
     async with world() as made:
         n1 = await made.start("n1", peers=("n1",))
         await made.start("n2", peers=("n1", "n2"))
-        n1.links.follow(made.addresses)
+        n1.links.set_peers(made.addresses)
         await n1.told.until_event("up", "n2", 1)
 
-        n1.links.follow({})
+        n1.links.set_peers({})
         await made.stop("n2")
         again = await made.start("n2", peers=("n2",))
-        n1.links.follow({"n2": made.addresses["n2"]})
+        n1.links.set_peers({"n2": made.addresses["n2"]})
         await again.told.until_event("up", "n1", 1)
 
 
@@ -198,7 +198,7 @@ async def test_pickle_over_a_valid_certificate_is_never_loaded() -> None:
     async with world() as made:
         n2 = await made.start("n2")
         channels = PeerChannels(live("n1"), limits=made.limits)
-        channel = channels.fresh("n2", made.addresses["n2"])
+        channel = channels.open_dedicated("n2", made.addresses["n2"])
         # As a frame it is bytes; in place of a message it ends the call.
         call = PeerLinkStub(channel).Link()
         await call.read()

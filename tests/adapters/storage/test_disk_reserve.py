@@ -44,7 +44,7 @@ def _fill(volume: Path, *, leave: int = 0, name: str = "filler") -> Path:
 def test_it_is_allocated_and_counts_as_available(volume: Path) -> None:
     reserve = DiskReserve(volume, SETTINGS)
     before = reserve.measure()
-    kept = reserve.keep()
+    kept = reserve.adjust()
     assert kept.reserve_held_bytes == 8 * MB
     assert kept.available_bytes == before.available_bytes
     assert kept.total_bytes == before.total_bytes
@@ -52,23 +52,23 @@ def test_it_is_allocated_and_counts_as_available(volume: Path) -> None:
 
 def test_on_a_roomy_volume_it_need_not_be_allocated(volume: Path) -> None:
     settings = Headroom(reserve_bytes_min=8 * MB, reserve_held_from_percent=50)
-    assert DiskReserve(volume, settings).keep().reserve_held_bytes == 0
+    assert DiskReserve(volume, settings).adjust().reserve_held_bytes == 0
 
 
 def test_it_gives_way_when_others_took_the_rest_and_returns_with_room(volume: Path) -> None:
     reserve = DiskReserve(volume, SETTINGS)
-    reserve.keep()
+    reserve.adjust()
     filler = _fill(volume)
-    gave = reserve.keep()
+    gave = reserve.adjust()
     assert gave.reserve_held_bytes < 8 * MB
     (volume / "needed").write_bytes(b"x" * MB)
     filler.unlink()
-    assert reserve.keep().reserve_held_bytes == 8 * MB
+    assert reserve.adjust().reserve_held_bytes == 8 * MB
 
 
 def test_a_volume_without_room_gets_none(volume: Path) -> None:
     _fill(volume, leave=MB)
-    disk = DiskReserve(volume, SETTINGS).keep()
+    disk = DiskReserve(volume, SETTINGS).adjust()
     assert disk.reserve_held_bytes == 0
     assert disk.available_bytes < 2 * MB
 
@@ -85,7 +85,7 @@ def test_a_file_system_that_reserves_nothing_is_not_asked_for_ever(
         os.truncate(descriptor, size_bytes)
 
     monkeypatch.setattr(os, "posix_fallocate", allocate)
-    disk = DiskReserve(tmp_path, SETTINGS).keep()
+    disk = DiskReserve(tmp_path, SETTINGS).adjust()
     assert (len(asked), disk.reserve_held_bytes) == (1, 0)
 
 
@@ -94,14 +94,14 @@ async def test_a_full_disk_keeps_the_state_staged_until_the_reserve_gives_way(
 ) -> None:
     reserve = DiskReserve(volume, SETTINGS)
     store = await StateStore.create(volume / "state.db", limits=Limits())
-    reserve.keep()
+    reserve.adjust()
     _fill(volume)
     rows = tuple(a_payload(f"e{number}", inline=b"x" * 60_000) for number in range(20))
     store.stage(marked(1, payloads=rows))
     with pytest.raises(StorageFull):
         await store.flush()
     assert await store.payload("e7", "input") == rows[7]
-    reserve.let_go()
+    reserve.release_step()
     assert (await store.flush()).index == 1
     await store.close()
     again = await StateStore.open(volume / "state.db", limits=Limits())
@@ -115,11 +115,11 @@ async def test_a_full_disk_refuses_a_document_and_takes_it_out_of_the_reserve(
 ) -> None:
     reserve = DiskReserve(volume, SETTINGS)
     store = await DocumentStore.open(volume / "documents", limits=Limits(), clock_ms=lambda: 1)
-    reserve.keep()
+    reserve.adjust()
     _fill(volume)
     with pytest.raises(StorageFull):
         await store.put(b"x" * 2 * MB)
-    reserve.let_go()
+    reserve.release_step()
     reference = await store.put(b"x" * 2 * MB)
     assert await store.get(reference.digest) == b"x" * 2 * MB
     await store.close()
@@ -129,11 +129,11 @@ async def test_a_store_opens_on_a_full_disk_once_the_reserve_gave_way(volume: Pa
     store = await StateStore.create(volume / "state.db", limits=Limits())
     await store.close()
     reserve = DiskReserve(volume, SETTINGS)
-    reserve.keep()
+    reserve.adjust()
     _fill(volume)
     with pytest.raises(StorageFull):
         await StateStore.open(volume / "state.db", limits=Limits())
-    reserve.keep()
+    reserve.adjust()
     again = await StateStore.open(volume / "state.db", limits=Limits())
     again.stage(marked(1, payloads=(a_payload(),)))
     assert (await again.flush()).index == 1
@@ -147,10 +147,10 @@ async def test_a_large_document_of_accepted_work_has_its_room_out_of_it(volume: 
         return None
 
     def let_go() -> None:
-        reserve.let_go()
+        reserve.release_step()
 
     reserve = DiskReserve(volume, SETTINGS)
-    reserve.keep()
+    reserve.adjust()
     documents = await DocumentStore.open(volume / "documents", limits=Limits(), clock_ms=lambda: 1)
     payloads = PayloadStore(
         me="n1",
@@ -169,6 +169,6 @@ async def test_a_large_document_of_accepted_work_has_its_room_out_of_it(volume: 
     assert reserve.measure().reserve_held_bytes == held  # nobody has accepted that
     with pytest.raises(StorageFull):
         await payloads.put(content, execution="e1", token=1)
-    reserve.keep()
+    reserve.adjust()
     await payloads.put(content, execution="e1", token=1)
     await documents.close()

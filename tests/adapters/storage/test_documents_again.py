@@ -100,7 +100,7 @@ async def test_a_damaged_document_is_not_handed_out_when_the_disk_takes_no_word_
 
 async def test_what_is_held_stays_for_a_day_at_most(store: DocumentStore, clock: Clock) -> None:
     digest = (await store.put(LARGE)).digest
-    with store.held({digest}):
+    with store.hold({digest}):
         clock.now_ms += 23 * HOUR_MS
         assert await store.collect(nothing) == 0
         clock.now_ms += HOUR_MS

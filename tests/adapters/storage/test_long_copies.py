@@ -63,7 +63,7 @@ async def test_a_copy_goes_on_while_little_waits_for_its_end_or_there_is_room(
 async def test_a_copy_may_end_while_it_is_given_up(store: StateStore) -> None:
     """Whoever gives it up keeps all flushes waiting."""
     async with asyncio.timeout(60), store.snapshot() as reader:
-        await asyncio.gather(reader.give_up(), reader.close())
+        await asyncio.gather(reader.abort(), reader.close())
 
 
 async def test_a_copy_that_is_given_up_as_it_begins_a_table_says_so(store: StateStore) -> None:
@@ -73,7 +73,7 @@ async def test_a_copy_that_is_given_up_as_it_begins_a_table_says_so(store: State
             await anext(chunks)
             going_on = asyncio.ensure_future(anext(chunks))
             await asyncio.sleep(0)
-            await reader.give_up()
+            await reader.abort()
             await going_on
 
     with pytest.raises(Unavailable, match="given up"):

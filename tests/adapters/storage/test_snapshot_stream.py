@@ -93,7 +93,7 @@ async def test_an_offer_that_nobody_takes_holds_nothing_open(
     path, over = tmp_path / "source" / "state.db", asyncio.Event()
     sender = Gone() if peer == "gone" else Hanging(has_all=None if peer == "hangs" else over)
     made = SnapshotTransfers(cast("DataDirectory", None), sender, StateSnapshotStore(path, LIMITS))
-    made.want("b")
+    made.request("b")
     sending = asyncio.ensure_future(made.send_all(lambda _: None, lambda *_: over.set()))
     async with asyncio.timeout(20):
         await over.wait()

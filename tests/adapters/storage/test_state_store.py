@@ -321,7 +321,7 @@ async def test_full_overlay_lets_in_more_after_a_flush(tmp_path: Path) -> None:
     store = await StateStore.create(tmp_path / "state.db", limits=Limits(staged_rows_max=2))
     store.stage(marked(1, payloads=(a_payload("e1"), a_payload("e2"))))
     was_full = store.is_full
-    waiting = asyncio.ensure_future(store.room())
+    waiting = asyncio.ensure_future(store.wait_for_space())
     await asyncio.sleep(0)
     assert not waiting.done()
     await store.flush()

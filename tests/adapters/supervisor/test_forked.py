@@ -191,7 +191,7 @@ async def test_a_child_that_nobody_waits_for_any_more_does_not_begin(modules: Pa
     (modules / "begins.py").write_text(BEGINS.format(str(began)), encoding="utf-8")
     assert adopt_orphans()
     starter = a_starter()
-    line = await starter._open()
+    line = await starter._connect()
     ours, theirs = socket.socketpair()
     with theirs:
         asked = {"program": ["begins"], "environ": {}, "hands": []}

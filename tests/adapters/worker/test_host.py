@@ -83,8 +83,8 @@ class NodeEnd:
             for message in self.said:
                 if wanted(message):
                     return message
-            self._newly_held.clear()
-            await self._newly_held.wait()
+            self._news.clear()
+            await self._news.wait()
 
     async def kind(self, name: str) -> w.FromWorker:
         return await self.heard(lambda message: message.WhichOneof("kind") == name)
@@ -101,7 +101,7 @@ class NodeEnd:
     async def _read(self, outgoing: AsyncIterator[Sequence[w.FromWorker]]) -> None:
         async for messages in outgoing:
             self.said.extend(messages)
-            self._newly_held.set()
+            self._news.set()
 
 
 class Working:
@@ -136,7 +136,7 @@ class Working:
     async def __aexit__(self, *_: object) -> None:
         self.node.end()
         await self.running
-        self.step_executor.close()
+        self.processing.close()
 
 
 async def built(node: NodeEnd, files: Mapping[str, bytes]) -> w.WorkerReply:

@@ -63,16 +63,16 @@ class Changes(Operator):
         before = self.changes
         super().saw(host)
         if self.changes != before:
-            self._changed_s = self._cluster.queue.now_s
+            self._changed_s = self._site.queue.now_s
             self._changed()
         in_force = self._in_force(host)
         if in_force is not None and in_force.index < self.committed.index:
             # One that was cut off counts the voters of before, however long ago that was.
-            self._changed_s = self._cluster.queue.now_s
+            self._changed_s = self._site.queue.now_s
 
     def is_done(self) -> bool:
         """Nobody is on the way in or out."""
-        enrolled = [host for host in self._cluster.hosts.values() if host.is_enrolled]
+        enrolled = [host for host in self._site.hosts.values() if host.is_enrolled]
         return (
             self._leaving is None
             and self._letting_in is None
@@ -85,11 +85,11 @@ class Changes(Operator):
     def _round(self) -> None:
         self._later()
         if self.is_finishing:
-            for host in self._cluster.hosts.values():
+            for host in self._site.hosts.values():
                 # Without one now and then a leader refuses further changes for lack of room.
                 host.call(lambda member: member.snapshot())
             self._give_new_peers()
-        if self._cluster.queue.now_s < self._waits_until_s:
+        if self._site.queue.now_s < self._waits_until_s:
             return
         # That it left may be seen later than it is told.
         self._forget_emptied()
@@ -103,24 +103,24 @@ class Changes(Operator):
     def _give_new_peers(self) -> None:
         """A newcomer whose peers have all left finds nobody: a person starts it with others."""
         for name, peers in list(self._peers.items()):
-            host = self._cluster.hosts[name]
+            host = self._site.hosts[name]
             is_outside = host.is_enrolled and not self._belongs(host)
             if is_outside and not any(map(self.committed.is_voter, peers)):
                 del self._peers[name]
-                self._cluster.note("gets new peers", name)
-                self._disable_triggers(host)
+                self._site.note("gets new peers", name)
+                self._switch_off(host)
                 host.kill()
                 host.start()
-                self._cluster.reach_changed()
+                self._site.reach_changed()
 
     def _begin(self) -> None:
         """Something new, by what is known to be committed."""
         voters = self.committed.voter_ids
-        enrolled = sum(host.is_enrolled for host in self._cluster.hosts.values())
+        enrolled = sum(host.is_enrolled for host in self._site.hosts.values())
         kind = self._rng.choice(self._kinds)
         some = self._rng.choice(voters)
         if kind == "join" and enrolled < _VOTERS_MAX:
-            spares = [host for host in self._cluster.hosts.values() if not host.is_enrolled]
+            spares = [host for host in self._site.hosts.values() if not host.is_enrolled]
             if spares:
                 self._letting_in = self._rng.choice(spares)
                 self._tokens += 1
@@ -128,7 +128,7 @@ class Changes(Operator):
             self._leaving = some
             self._drain(some)
         elif kind == "replace":
-            self._lose_disk(self._cluster.hosts[some])
+            self._lose_disk(self._site.hosts[some])
             self._leaving = self.emptied
 
     def _drain(self, name: str) -> None:
@@ -137,9 +137,9 @@ class Changes(Operator):
 
     def _take_out(self, name: str) -> None:
         def gone() -> None:
-            self._cluster.note("left", name)
+            self._site.note("left", name)
             self._leaving = None
-            self._retire(self._cluster.hosts[name])
+            self._retire(self._site.hosts[name])
             self._forget_emptied()
 
         def refused() -> None:
@@ -157,9 +157,9 @@ class Changes(Operator):
             host.empty_disk()
             host.is_enrolled = True
             self._peers[host.name] = self.committed.voter_ids
-            self._cluster.note("joins", host.name, host.birth)
+            self._site.note("joins", host.name, host.birth)
             host.start()
-            self._cluster.reach_changed()
+            self._site.reach_changed()
 
         name = host.name
         self._say(lambda node: node.members.let_in(name, digest, within_s=_WITHIN_S), admitted)
@@ -173,7 +173,7 @@ class Changes(Operator):
         """Once; who hears nothing for a while asks again in a later round."""
         self._turn += 1
         turn = self._turn
-        self._waits_until_s = self._cluster.queue.now_s + _PATIENCE_S
+        self._waits_until_s = self._site.queue.now_s + _PATIENCE_S
 
         def told(found: Any, error: MoleculeError | None) -> None:
             del found
@@ -181,7 +181,7 @@ class Changes(Operator):
                 return
             self._turn += 1
             self._waits_until_s = 0.0
-            self._cluster.note("was told", "" if error is None else error.message)
+            self._site.note("was told", "" if error is None else error.message)
             # It may have gone with an earlier answer, which never came.
             (done if error is None or isinstance(error, NotFound) else refused)()
 
@@ -189,7 +189,7 @@ class Changes(Operator):
 
     def _retire(self, host: Host) -> None:
         if host.is_enrolled:
-            self._disable_triggers(host)
+            self._switch_off(host)
         super()._retire(host)
 
     def needed(self, *, is_new: bool) -> int:
@@ -201,7 +201,7 @@ class Changes(Operator):
         """
         count = len(self.committed.voters)
         is_one_lost = self.emptied is not None and self.committed.is_voter(self.emptied)
-        is_counted = is_new and self._cluster.queue.now_s - self._changed_s > _PUT_MAX_S
+        is_counted = is_new and self._site.queue.now_s - self._changed_s > _PUT_MAX_S
         return (count // 2 + 1 if is_counted else count - count // 2) - is_one_lost
 
 

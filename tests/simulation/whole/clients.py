@@ -89,7 +89,7 @@ class Users:
 
     def start(self) -> None:
         """Deploy, then begin."""
-        self._queue.after(0.5, self._deployer)
+        self._queue.after(0.5, self._deploy)
         self._queue.after(_DUTY_S, self._on_duty)
         if self._drains is not None:
             self._drains.next()
@@ -128,7 +128,7 @@ class Users:
     def _deploy(self) -> None:
         if self._deployed:
             return
-        self._queue.after(1.0, self._deployer)
+        self._queue.after(1.0, self._deploy)
         host = self._choose()
         deployed = processes.deployment(
             scheduled=self._scheduled,
@@ -241,7 +241,7 @@ class Users:
         for name, execution in list(executions.items()):
             if execution.state is ExecutionState.IN_DOUBT:
                 answers = [
-                    {"effect": intent.effect_key, "answer": self._apply(intent.effect_key)}
+                    {"effect": intent.effect_key, "answer": self._word(intent.effect_key)}
                     for intent in execution.intents.values()
                     if intent.is_in_doubt
                 ]

@@ -200,12 +200,12 @@ def _target_mute(scene: Whole, fault: Fault, rng: random.Random) -> bool:
 
 
 def _mood(scene: Whole, fault: Fault, mood: Mood) -> bool:
-    scene.target.behaviour = mood
+    scene.target.mood = mood
 
     def mend() -> None:
         scene.met += mood.was_felt
-        if scene.target.behaviour is mood:
-            scene.target.behaviour = Mood()
+        if scene.target.mood is mood:
+            scene.target.mood = Mood()
 
     scene.undo_after(fault.seconds, mend)
     return False

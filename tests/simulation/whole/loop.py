@@ -137,7 +137,7 @@ class ProcessLoop(asyncio.AbstractEventLoop):
     def kill(self) -> None:
         """Nothing of it runs any more."""
         self.is_dead = True
-        self._pushed_back.clear()
+        self._ready.clear()
 
     def wall_s(self) -> float:
         """The wall clock of its machine, from the beginning of the run."""
@@ -157,14 +157,14 @@ class ProcessLoop(asyncio.AbstractEventLoop):
         for generator in self.generators:
             with contextlib.suppress(BaseException):
                 generator.aclose().send(None)
-        self._pushed_back.clear()
+        self._ready.clear()
 
     # What the world does.
 
     def post(self, action: Callable[..., object], *args: object) -> None:
         """Have the process do something when it is awake; from outside."""
         if not self.is_dead:
-            self._pushed_back.append(_Call(action, args, None))
+            self._ready.append(_Call(action, args, None))
             self._wake()
 
     def start(
@@ -178,7 +178,7 @@ class ProcessLoop(asyncio.AbstractEventLoop):
         self.create_task(main).add_done_callback(done)
 
     def _wake(self) -> None:
-        if self._turn_is_due or self.is_stopped or self.is_dead or not self._pushed_back:
+        if self._turn_is_due or self.is_stopped or self.is_dead or not self._ready:
             return
         self._turn_is_due = True
         self._queue.after(self.rng.random() * _TURN_MAX_S, self._turn)
@@ -202,7 +202,7 @@ class ProcessLoop(asyncio.AbstractEventLoop):
 
     def _run_ready(self) -> bool:
         """Do what is ready now; whether there is more that could be done."""
-        ready = self._pushed_back
+        ready = self._ready
         for _ in range(len(ready)):
             call = ready.popleft()
             if call.action is not None:
@@ -228,7 +228,7 @@ class ProcessLoop(asyncio.AbstractEventLoop):
             # The clock was slowed down since.
             self._queue.at(self.clock.true_s(timer.due_s), self._due, timer)
             return
-        self._pushed_back.append(timer)
+        self._ready.append(timer)
         self._wake()
 
     # What coroutines do (`asyncio.AbstractEventLoop`).
@@ -244,7 +244,7 @@ class ProcessLoop(asyncio.AbstractEventLoop):
     ) -> _Call:
         handle = _Call(callback, args, context)
         if not self.is_dead:
-            self._pushed_back.append(handle)
+            self._ready.append(handle)
             if not self._turn_is_due:
                 self._wake()
         return handle

@@ -114,7 +114,7 @@ class NodeMember(MembershipApi, ReplicaMember):
         return self._replica.age(self._port.now_s(), self.applied_index)
 
     def transfer_leadership(self, to: str | None = None) -> None:
-        self._replica.transfer(self._port.now_s(), to)
+        self._replica.transfer_leadership(self._port.now_s(), to)
         self._soon()
 
     def _require_running(self) -> None:
@@ -125,21 +125,21 @@ class NodeMember(MembershipApi, ReplicaMember):
 
     async def commit(self, data: bytes) -> object:
         """As the driver's `propose`."""
-        if self._waiting.count >= self._limits.proposals_queued_max:
+        if self._waiters.count >= self._limits.proposals_queued_max:
             raise Overloaded("too many proposals wait for their commit")
-        ticket = self._waiting.next_ticket()
+        ticket = self._waiters.next_ticket()
         self._replica.propose(data, ticket, self._port.now_s())
         future = self.loop.create_future()
-        self._waiting.add_proposal(ticket, future, time.monotonic())
+        self._waiters.add_proposal(ticket, future, time.monotonic())
         self._soon()
         return await future
 
     async def fresh(self, *, at_once: bool = True) -> int:
         """As the driver's `barrier`."""
-        ticket = self._waiting.next_ticket()
+        ticket = self._waiters.next_ticket()
         self._replica.barrier(ticket, self._port.now_s(), at_once=at_once)
         future = self.loop.create_future()
-        self._waiting.barrier(ticket, future)
+        self._waiters.add_barrier(ticket, future)
         if at_once:
             self._soon()
         index: int = await future
@@ -149,19 +149,19 @@ class NodeMember(MembershipApi, ReplicaMember):
         """As the driver's."""
         if index > self.applied_index:
             future = self.loop.create_future()
-            self._waiting.until_applied(index, future)
+            self._waiters.until_applied(index, future)
             await future
 
     # What comes of a round, in the driver's order.
 
     def _apply(self, out: Outbox) -> None:
-        waiting, port = self._waiting, self._port
-        for settled in out.settled:
-            waiting.settled(settled, time.monotonic())
+        waiting, port = self._waiters, self._port
+        for settled in out.proposal_results:
+            waiting.resolve_proposal(settled, time.monotonic())
         for answer in out.barriers:
-            waiting.answered(answer, self.applied_index)
+            waiting.resolve_barrier(answer, self.applied_index)
         if out.configuration is not None and self.node is not None:
-            self.node.members.on_configuration(out.configuration)
+            self.node.members.changed(out.configuration)
         if out.role is not None:
             self._role = out.role
             if self.node is not None:
@@ -175,4 +175,4 @@ class NodeMember(MembershipApi, ReplicaMember):
             self._applied_last = entry.index
             waiting.applied(entry.index, result)
         if out.committed:
-            waiting.reached(self.applied_index)
+            waiting.notify_applied(self.applied_index)

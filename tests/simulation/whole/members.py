@@ -136,7 +136,7 @@ class Members:
             c.Command(version=1, create_join_token=token),
             c.Command(version=1, admit_node=admit),
         ):
-            result = await self._forwarder.insist([command], within_s=within_s)
+            result = await self._forwarder.propose_with_retry([command], within_s=within_s)
             outcome = result.outcomes[0]
             if isinstance(outcome, Rejected):
                 raise rejections.rejection_error(outcome, node=node)

@@ -104,7 +104,7 @@ def _half_are_lost(send: Callable[..., None]) -> Callable[..., None]:
     """A proxy before the target calls every other request lost while it is on its way."""
 
     def through_proxy(self: Target, *request: Any) -> None:
-        self.behaviour.twice = 0.5
+        self.mood.twice = 0.5
         send(self, *request)
 
     return through_proxy

@@ -249,8 +249,8 @@ class Node:
             if self._around.changes:
                 group.create_task(self.members.run())
             if self._around.watched:
-                group.create_task(self._gray_failure().run())
-            group.create_task(self._payloads.repair(self._live_documents.lacking))
+                group.create_task(self._gray_watch().run())
+            group.create_task(self._payloads.repair(self._live_documents.missing))
             group.create_task(self._payloads.collect(self._live_documents.is_referenced))
 
     def _gray_watch(self) -> GrayFailureMonitor:
@@ -279,7 +279,7 @@ class Node:
 
     async def propose(self, commands: Commands, *, within_s: float) -> GroupResult:
         """What a person says, wherever the leader is."""
-        return await self.forwarder.insist(commands, within_s=within_s)
+        return await self.forwarder.propose_with_retry(commands, within_s=within_s)
 
     async def cancel(self, execution: str, *, within_s: float) -> None:
         """End it."""
@@ -351,7 +351,7 @@ class Node:
 
     async def _ask_worker(self, request: w.WorkerRequest) -> w.WorkerReply:
         self.agent.request_worker()
-        return await self.workers.ask(request)
+        return await self.workers.request(request)
 
     # ---- calls to and of other nodes
 

@@ -170,7 +170,7 @@ def run(
         guard = GUARDS[setup.guard_off]
         options = replace(options, **guard.options, forgives=True)
         whole = replace(whole, small_every_s=0.0, **guard.whole)
-        beside = guard.concurrent_fault()
+        beside = guard.beside()
         if not setup.is_control:
             whole = replace(whole, **guard.whole_off)
             guards = Guards(**guard.raft_guards)

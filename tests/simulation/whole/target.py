@@ -72,7 +72,7 @@ class Target:
 
     def send(self, sent: Sent, answer: Callable[[str], None]) -> None:
         """A request is on its way; `answer` with `taken`, `refused`, first `lost`, or never."""
-        rng, mood = self.rng, self.behaviour
+        rng, mood = self.rng, self.mood
         left_s = max(0.0, sent.deadline_s - self.queue.now_s)
         way_s = min(rng.choice((0.001, 0.01, 0.05)) * (0.5 + rng.random()), left_s)
         if rng.random() < max(mood.slow, self.slow, _SLOW if left_s > _PATIENT_S else 0.0):
@@ -91,33 +91,33 @@ class Target:
     def _arrive(self, sent: Sent, answer: Callable[[str], None]) -> None:
         self.arrived[sent.key] = self.arrived.get(sent.key, 0) + 1
         self.told(sent)
-        if self.rng.random() >= self.behaviour.mute:
+        if self.rng.random() >= self.mood.mute:
             self.queue.after(
                 self._back_s(sent.deadline_s, self.rng.random() * 0.01), answer, "taken"
             )
         else:
-            self.behaviour.was_felt = True
+            self.mood.was_felt = True
 
     def ask(self, key: str, deadline_s: float, answer: Callable[[int | str], None]) -> None:
         """How often it had arrived when the question came; or `refused`, or no answer."""
         way_s = 0.001 + self.rng.random() * 0.02
 
         def look() -> None:
-            if self._meets(self.behaviour.refuses):
+            if self._meets(self.mood.refuses):
                 self.queue.after(way_s, answer, "refused")
-            elif not self._meets(self.behaviour.mute):
+            elif not self._meets(self.mood.mute):
                 self.queue.after(self._back_s(deadline_s, way_s), answer, self.arrived.get(key, 0))
 
         self.queue.after(way_s, look)
 
     def _back_s(self, deadline_s: float, usual_s: float) -> float:
-        if self._meets(self.behaviour.late):
+        if self._meets(self.mood.late):
             return max(usual_s, (deadline_s - self.queue.now_s) * _LATE * self.rng.random())
         return usual_s
 
     def _meets(self, share: float) -> bool:
         meets = share > 0 and self.rng.random() < share
-        self.behaviour.was_felt |= meets
+        self.mood.was_felt |= meets
         return meets
 
 

@@ -86,7 +86,7 @@ class SimWorker:
 
         def killed() -> None:
             kill()
-            self._send_loop.worker_ended()
+            self._pipe.worker_ended()
 
         self.loop.kill = killed  # type: ignore[method-assign]
 
@@ -116,11 +116,11 @@ class SimWorker:
 
             host.handle = seen  # type: ignore[method-assign]
             hello = w.WorkerHello(worker=self.name, pid=1, software="sim")
-            self.loop.start(host.run(hello, self._send_loop.open_stream), self._ended)
+            self.loop.start(host.run(hello, self._pipe.open_stream), self._ended)
 
     def stick(self) -> None:
         """From now on it lives and gets nowhere."""
-        self._send_loop.is_stuck = True
+        self._pipe.is_stuck = True
 
     @property
     def is_leased(self) -> bool:
@@ -133,14 +133,14 @@ class SimWorker:
         """The kernel's timer, which needs nothing of the process."""
         machine = self._machine
         self._armed_until_s = until_s = machine.clock.now_s() + seconds
-        machine.queue.at(machine.clock.true_s(until_s), self._report_level_change, until_s)
+        machine.queue.at(machine.clock.true_s(until_s), self._alarm, until_s)
 
     def _alarm(self, until_s: float) -> None:
         if until_s != self._armed_until_s or self.loop.is_dead:
             return
         clock = self._machine.clock
         if clock.now_s() < until_s - 1e-7:
-            self._machine.queue.at(clock.true_s(until_s), self._report_level_change, until_s)
+            self._machine.queue.at(clock.true_s(until_s), self._alarm, until_s)
         else:
             self._machine.alarm(self)
 

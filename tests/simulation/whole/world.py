@@ -324,7 +324,7 @@ class WholeWorld(World):
         self.note("fault", fault)
         kind: object = fault.kind
         is_whole = isinstance(kind, WholeKind)
-        self._fault_intervals += (whole_faults.strike if is_whole else strike)(self, fault)
+        self._struck += (whole_faults.strike if is_whole else strike)(self, fault)
 
     def lose_tree(self, host: Host, restart_s: float) -> None:
         """Kill the supervisor with all below it; connections close as with any process."""

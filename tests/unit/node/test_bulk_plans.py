@@ -1,4 +1,4 @@
-"""What a plan for many tells people before they decide."""
+"""The summary that the plan of a bulk action shows to the operator."""
 
 from collections import Counter
 

@@ -1,4 +1,4 @@
-"""How a node process ends when its life breaks off: what a restart may mend is started again."""
+"""Which failures of the node process lead to a restart, and which need an operator."""
 
 import pytest
 from structlog.testing import capture_logs

@@ -1,4 +1,4 @@
-"""What a restored cluster tells people of the time that it has forgotten."""
+"""How a restored cluster reports its data-loss window."""
 
 from collections.abc import Sequence
 from types import SimpleNamespace
@@ -89,7 +89,7 @@ async def test_who_may_not_release_learns_nothing_and_too_early_is_told() -> Non
     replica, actions = restored("no calendar")
     with pytest.raises(Unauthenticated):
         await actions.release(ANONYMOUS, "orders", {"assume": "repeat"}, within_s=1)
-    with pytest.raises(Conflict, match="under way"):
+    with pytest.raises(Conflict, match="may still be in flight"):
         await actions.release(ADMIN, "orders", {"assume": "repeat"}, within_s=1)
     replica.at_ms += HOUR_MS
     told = await actions.release(ADMIN, "orders", {"assume": "repeat"}, within_s=1)

@@ -1,4 +1,4 @@
-"""Messages that wait leave together, in order, and none after the end."""
+"""Queued messages are sent in order and in batches, and never after the queue closes."""
 
 import asyncio
 

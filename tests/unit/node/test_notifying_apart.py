@@ -1,4 +1,4 @@
-"""What people are told is no matter of one wall clock, nor of another cluster."""
+"""Notifications do not depend on one wall clock and are distinct between clusters."""
 
 from tests.unit.node.told_people import Site, a_notice
 
@@ -7,7 +7,7 @@ async def test_a_wall_clock_that_is_hours_ahead_repeats_nothing_each_second() ->
     """As that of machines that were paused: cluster time follows slowly."""
     site = Site(repeat_ms=3_600_000)
     site.wall_ms += 6 * 3_600_000
-    await site.notifier.tell(a_notice())
+    await site.notifier.notify(a_notice())
     assert [await site.round() for _ in range(3)] == [[["a"]], [], []]
     site.now_s += 3_600
     assert await site.round() == [["a"]]
@@ -20,7 +20,7 @@ async def test_two_clusters_with_one_receiver_have_incidents_of_their_own() -> N
         site = Site(by="pagerduty")
         site.cluster = cluster
         site.notifier = site.leader()
-        await site.notifier.tell(a_notice())
+        await site.notifier.notify(a_notice())
         await site.round()
         parts.add(site.sent[0].delivery.part)
     assert len(parts) == 2

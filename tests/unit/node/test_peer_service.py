@@ -1,4 +1,4 @@
-"""What other nodes may ask: nothing, once they have left the cluster."""
+"""Which requests the peer service accepts from other nodes, including removed ones."""
 
 from typing import Any
 

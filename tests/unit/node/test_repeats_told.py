@@ -1,4 +1,4 @@
-"""Which owners hear that what they send may have been sent before, and which do not."""
+"""Which owners are warned that their effects may have been sent before."""
 
 import pytest
 

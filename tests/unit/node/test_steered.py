@@ -1,4 +1,4 @@
-"""How workers hear of connections that people steer: from the leader, by heartbeats and leases."""
+"""Connection overrides reach workers from the leader through heartbeats and leases."""
 
 from molecule.wire.v1 import commands_pb2 as c
 from tests.unit.cluster.builders import Replica
@@ -20,7 +20,9 @@ def test_workers_hear_with_their_lease_which_connections_people_have_steered() -
     agent.worker_ready("w1", now_us=0)
     reply = a_reply(beat(agent, 1_000_000))
     reply.heartbeat.steered.add(connection="test/crm", held=True)
-    said = [order.lease for _, order in agent.heard_leader(reply, now_us=1_100_000).to_workers]
+    said = [
+        order.lease for _, order in agent.handle_leader_message(reply, now_us=1_100_000).to_workers
+    ]
     assert [one.connection for lease in said for one in lease.steered] == ["test/crm"]
     (_, late), *_ = agent.worker_ready("w2", now_us=1_200_000).to_workers
     assert late.lease.steered == said[0].steered

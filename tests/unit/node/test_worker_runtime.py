@@ -1,4 +1,4 @@
-"""What a node asks of the voters, and whom first."""
+"""A node asks the leader first when it fetches a package from the voters."""
 
 from collections.abc import Iterable
 from types import SimpleNamespace
@@ -17,7 +17,7 @@ async def test_packages_are_asked_of_the_leader_first() -> None:
 
     node: Any = SimpleNamespace(
         _addresses=SimpleNamespace(voters=("n1", "n2", "n3")),
-        _watch=SimpleNamespace(leader="n2"),
+        _leader_watch=SimpleNamespace(leader="n2"),
         _clients=SimpleNamespace(package_of_any=package_of_any),
     )
     assert await WorkerRuntime._package(node, "version/orders/1", "package") == b"package"

@@ -49,7 +49,7 @@ class Site:
         self.has_majority = True
         self.sent: list[w.TestConnection] = []
         self.route = {**ROUTE, **route}
-        self.notifying = self.leader()
+        self.notifier = self.leader()
 
     def leader(self) -> Notifier:
         return Notifier(
@@ -87,7 +87,7 @@ class Site:
     async def round(self) -> list[list[str]]:
         """Run one pass of the notifier and return the notification IDs of each message sent."""
         before = len(self.sent)
-        await asyncio.gather(*await self.notifier.round())
+        await asyncio.gather(*await self.notifier.tick())
         return [[one.id for one in order.delivery.notices] for order in self.sent[before:]]
 
     @property

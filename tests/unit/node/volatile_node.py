@@ -98,7 +98,7 @@ class Forwarder:
         self.said: list[c.Command] = []
         self.refusal: MoleculeError | None = None
 
-    async def insist(self, commands: list[c.Command], *, within_s: float) -> Any:
+    async def propose_with_retry(self, commands: list[c.Command], *, within_s: float) -> Any:
         assert within_s > 0
         if self.refusal is not None:
             raise self.refusal
@@ -155,7 +155,7 @@ class Node:
             ask_worker=unused,
             limits=self.limits,
         )
-        self.door = VolatileDispatcher(
+        self.dispatcher = VolatileDispatcher(
             node="n1",
             state=lambda: self.replica.state,
             cluster_time_ms=lambda: self.replica.state.time_ms,
@@ -173,7 +173,7 @@ class Node:
         state = self.replica.state
         lost = state.nodes[NodeId(name)].incarnation
         said = c.ExpireNode(epoch=state.epoch, node=name, incarnation=lost)
-        self.door.entry_applied(self.replica.result(expire_node=said))
+        self.dispatcher.entry_applied(self.replica.result(expire_node=said))
 
     def _want(self) -> None:
         self.wanted += 1
@@ -195,10 +195,10 @@ class Node:
         request = d.SubmitRequest(
             environment="test", process=process, submissions=submissions, listener=listener
         )
-        running = asyncio.create_task(self.door.run())
+        running = asyncio.create_task(self.dispatcher.run())
         await asyncio.sleep(0)
         try:
-            reply = await self.door.submit(request, wait_ms)
+            reply = await self.dispatcher.submit(request, wait_ms)
             await asyncio.sleep(0)
         finally:
             running.cancel()
@@ -214,5 +214,5 @@ class Node:
         return {line.split(" ")[0]: float(line.split(" ")[1]) for line in lines if "_total" in line}
 
     async def read_trace(self) -> list[c.VolatileRecord]:
-        await self.records.report()
+        await self.records.flush()
         return [one for said in self.forwarder.said for one in said.record_volatile.records]

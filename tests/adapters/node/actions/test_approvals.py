@@ -18,7 +18,7 @@ from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.actions.signals import SignalActions
 from molecule.wire.v1 import commands_pb2 as c
-from tests.adapters.node.doors import Doors
+from tests.adapters.node.gateway_fixture import GatewayFixture
 from tests.adapters.node.one_node import OneNode
 
 SHOWN = {"amount": 7}
@@ -55,67 +55,67 @@ async def ask(node: OneNode, execution: str, *correlations: str) -> None:
 
 
 async def test_what_waits_is_listed_over_all_executions_page_by_page(node: OneNode) -> None:
-    doors = Doors(node)
+    gateway = GatewayFixture(node)
     await ask(node, "e1", "c2", "c1")
     await node.submit("e2")
     await ask(node, "e3", "c1")
-    page = await doors.read("approvals", limit="2")
+    page = await gateway.read("approvals", limit="2")
     assert [item["id"] for item in page["items"]] == ["e1.c1", "e1.c2"]
     shown = page["items"][0]
     assert (shown["step"], shown["show"], shown["on_timeout"]) == ("ok", SHOWN, "reject")
     assert (shown["asked_at_ms"], shown["wait_until_ms"]) == (5, 9_000)
-    rest = await doors.read("approvals", cursor=page["next"])
+    rest = await gateway.read("approvals", cursor=page["next"])
     assert ([item["id"] for item in rest["items"]], rest["next"]) == (["e3.c1"], None)
-    assert (await doors.read("approvals", process="another"))["items"] == []
+    assert (await gateway.read("approvals", process="another"))["items"] == []
 
 
 async def test_a_decision_is_taken_once_and_others_are_told_who_decided(node: OneNode) -> None:
-    doors = Doors(node)
+    gateway = GatewayFixture(node)
     await ask(node, "e1", "c1")
-    told = await doors.act("decide", "e1.c1", choice="approve", comment="fine")
+    told = await gateway.act("decide", "e1.c1", choice="approve", comment="fine")
     assert (told["by"], told["repeated"]) == ("token:admin", False)
     assert node.state.executions[ExecutionId("e1")].state is not ExecutionState.WAITING
-    assert (await doors.act("decide", "e1.c1", choice="approve", comment="fine"))["repeated"]
+    assert (await gateway.act("decide", "e1.c1", choice="approve", comment="fine"))["repeated"]
     with pytest.raises(Decided, match="approve, by token:admin"):
-        await doors.act("decide", "e1.c1", choice="reject")
-    shown = await doors.read("approval", "e1.c1")
+        await gateway.act("decide", "e1.c1", choice="reject")
+    shown = await gateway.read("approval", "e1.c1")
     assert (shown["decision"]["choice"], shown["decision"]["by"]) == ("approve", "token:admin")
 
 
 async def test_who_decided_is_told_after_the_end_too(node: OneNode) -> None:
-    doors = Doors(node)
+    gateway = GatewayFixture(node)
     await ask(node, "e1", "c1")
-    await doors.act("decide", "e1.c1", choice="approve")
+    await gateway.act("decide", "e1.c1", choice="approve")
     await node.say(cancel_execution=c.CancelExecution(execution="e1"))
     with pytest.raises(Decided, match="approve, by token:admin"):
-        await doors.act("decide", "e1.c1", choice="reject")
+        await gateway.act("decide", "e1.c1", choice="reject")
 
 
 async def test_what_cannot_be_decided_is_refused_with_its_reason(node: OneNode) -> None:
-    doors = Doors(node)
+    gateway = GatewayFixture(node)
     await ask(node, "e1", "c1")
-    with pytest.raises(InvalidInput, match="choose approve, reject"):
-        await doors.act("decide", "e1.c1", choice="perhaps")
+    with pytest.raises(InvalidInput, match="choose one of approve, reject"):
+        await gateway.act("decide", "e1.c1", choice="perhaps")
     with pytest.raises(LimitExceeded):
-        await doors.act("decide", "e1.c1", choice="approve", comment="x" * 1_001)
+        await gateway.act("decide", "e1.c1", choice="approve", comment="x" * 1_001)
     for name in ("e1.c9", "e1", "e9.c1"):
         with pytest.raises(NotFound):
-            await doors.act("decide", name, choice="approve")
+            await gateway.act("decide", name, choice="approve")
         with pytest.raises(NotFound):
-            await doors.read("approval", name)
+            await gateway.read("approval", name)
     await node.start("e2")
     with pytest.raises(Unavailable, match="is pending or running"):
-        await doors.act("decide", "e2.c1", choice="approve")
+        await gateway.act("decide", "e2.c1", choice="approve")
 
 
 async def test_nobody_decides_without_the_right_nor_by_a_signal(node: OneNode) -> None:
-    doors = Doors(node)
+    gateway = GatewayFixture(node)
     await ask(node, "e1", "c1")
     with pytest.raises(Unauthenticated):
-        await doors.approvals.decide(ANONYMOUS, "e1.c1", {"choice": "approve"}, within_s=5)
+        await gateway.approvals.decide(ANONYMOUS, "e1.c1", {"choice": "approve"}, within_s=5)
     signals = SignalActions(forwarder=node.forwarder, payloads=node.payloads, limits=node.limits)
     for key, name in (("approval:c1", "go"), ("k1", "approval:ok")):
         said = {"key": key, "name": name, "correlation": "c1"}
         with pytest.raises(InvalidInput):
-            await signals.tell(ADMIN, "e1", said, within_s=5)
+            await signals.send(ADMIN, "e1", said, within_s=5)
     assert node.state.executions[ExecutionId("e1")].state is ExecutionState.WAITING

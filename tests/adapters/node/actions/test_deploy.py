@@ -1,4 +1,4 @@
-"""The door for processes: all of a repository becomes active, or nothing of it."""
+"""The deployer for processes: all of a repository becomes active, or nothing of it."""
 
 from collections.abc import Sequence
 
@@ -28,7 +28,7 @@ FILES = {"processes/late.yaml": b"process: late"}
 LATE = ProcessName("late")
 
 
-def a_door(node: OneNode, limits: Limits | None = None) -> Deployer:
+def make_deployer(node: OneNode, limits: Limits | None = None) -> Deployer:
     return Deployer(
         forwarder=node.forwarder,
         payloads=node.payloads,
@@ -59,7 +59,7 @@ def built(
 
 async def test_apply_activates_what_the_worker_built(node: OneNode) -> None:
     node.replies = [built(priority=3, has_trigger=True)]
-    told = await a_door(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
+    told = await make_deployer(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
     assert told["processes"] == [
         {"process": "late", "version": "v7", "trigger_on": True, "has_trigger": True}
     ]
@@ -70,11 +70,11 @@ async def test_apply_activates_what_the_worker_built(node: OneNode) -> None:
 async def test_apply_of_a_large_package_keeps_it_in_the_documents(node: OneNode) -> None:
     large = b"x" * (node.limits.payload_inline_bytes_max + 1)
     node.replies = [built(large)]
-    await a_door(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
+    await make_deployer(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
     row = await node.store.payload("version/late/v7", "package")
     assert row is not None
     assert row.inline is None
-    assert await node.payloads.kept(row) == large
+    assert await node.payloads.read_row(row) == large
 
 
 async def test_apply_warns_when_another_folder_s_process_loses_its_addresses(
@@ -86,9 +86,9 @@ async def test_apply_warns_when_another_folder_s_process_loses_its_addresses(
         built(process="greet", addressed=["store"]),
         built(process="late", gates=gates[:1], addressed=["inbox"]),
     ]
-    door = a_door(node)
+    deployer = make_deployer(node)
     told = [
-        (await door.apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S))["warnings"]
+        (await deployer.apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S))["warnings"]
         for _ in range(3)
     ]
     assert (told[0], told[2]) == ([], [])
@@ -103,7 +103,7 @@ async def test_apply_tells_every_finding_and_changes_nothing(node: OneNode) -> N
     node.replies = [w.WorkerReply(code="invalid_process", findings=faults)]
     index = node.state.index
     with pytest.raises(InvalidProcess) as refused:
-        await a_door(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
+        await make_deployer(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
     assert [finding.line for finding in refused.value.findings] == [1, 2]
     assert node.state.index == index
 
@@ -111,29 +111,29 @@ async def test_apply_tells_every_finding_and_changes_nothing(node: OneNode) -> N
 async def test_apply_that_the_worker_has_no_memory_for_may_be_asked_again(node: OneNode) -> None:
     node.replies = [w.WorkerReply(code=Unavailable.code, message="no memory")]
     with pytest.raises(Unavailable, match="no memory"):
-        await a_door(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
+        await make_deployer(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
 
 
 async def test_apply_that_the_worker_could_not_do_is_refused(node: OneNode) -> None:
     node.replies = [w.WorkerReply(code="internal", message="it broke")]
     with pytest.raises(InvalidInput, match="it broke"):
-        await a_door(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
+        await make_deployer(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
 
 
 async def test_apply_that_the_state_refuses_says_what_is_invalid(node: OneNode) -> None:
     node.replies = [w.WorkerReply(versions=[w.BuiltVersion(process="", version="v7")])]
     with pytest.raises(InvalidInput, match="process is invalid"):
-        await a_door(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
+        await make_deployer(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
 
 
 async def test_apply_needs_a_right_an_environment_and_files_within_the_limit(
     node: OneNode,
 ) -> None:
     with pytest.raises(Unauthenticated):
-        await a_door(node).apply(ANONYMOUS, ENVIRONMENT, FILES, within_s=WITHIN_S)
+        await make_deployer(node).apply(ANONYMOUS, ENVIRONMENT, FILES, within_s=WITHIN_S)
     with pytest.raises(InvalidInput, match="environment"):
-        await a_door(node).apply(ADMIN, "", FILES, within_s=WITHIN_S)
-    narrow = a_door(node, Limits(package_bytes_max=3))
+        await make_deployer(node).apply(ADMIN, "", FILES, within_s=WITHIN_S)
+    narrow = make_deployer(node, Limits(package_bytes_max=3))
     with pytest.raises(LimitExceeded) as refused:
         await narrow.apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
     assert refused.value.facts["limit"] == "package_bytes_max"
@@ -147,7 +147,7 @@ async def test_a_rate_waits_until_every_node_can_see_it(node: OneNode) -> None:
     node.state.rules_version = 5
     node.replies = [built(listener=listener)]
     with pytest.raises(NeedsFinalize, match="late: the `rate` of a listener"):
-        await a_door(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
+        await make_deployer(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
     assert (ENVIRONMENT, LATE) not in node.state.deployments
 
 
@@ -160,6 +160,6 @@ async def test_a_process_that_old_nodes_could_not_run_waits_for_the_end_of_the_u
     reply.versions[0].components.extend(["log", "notify"])
     node.replies = [reply, reply]
     with pytest.raises(NeedsFinalize, match=r"notify in late .* `molecule upgrade finalize`"):
-        await a_door(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
+        await make_deployer(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
     node.state.rules_version = RULES_VERSION
-    await a_door(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
+    await make_deployer(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)

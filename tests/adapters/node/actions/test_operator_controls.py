@@ -22,7 +22,7 @@ from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w
-from tests.adapters.node.doors import ADMIN, Doors
+from tests.adapters.node.gateway_fixture import ADMIN, GatewayFixture
 from tests.adapters.node.one_node import ENVIRONMENT
 
 METRICS = (
@@ -35,83 +35,87 @@ METRICS = (
 LATE = f"{ENVIRONMENT}/late"
 
 
-async def with_trigger(doors: Doors, kind: str = "schedule") -> None:
+async def with_trigger(gateway: GatewayFixture, kind: str = "schedule") -> None:
     """A process whose trigger is on, and a worker that tells its type when it is asked."""
-    await doors.node.deploy("late", has_trigger=True)
+    await gateway.node.deploy("late", has_trigger=True)
     activated = c.ActivateVersion(
         environment=ENVIRONMENT, process="late", version="v1", trigger_on=True
     )
-    await doors.node.say(activate_version=activated)
+    await gateway.node.say(activate_version=activated)
     told = w.WorkerReply(description=orjson.dumps({"trigger": kind}))
-    doors.node.replies += [told] * 3
+    gateway.node.replies += [told] * 3
 
 
-async def submit(doors: Doors, key: str, **fields: Any) -> d.SubmitReply:
+async def submit(gateway: GatewayFixture, key: str, **fields: Any) -> d.SubmitReply:
     asked = d.SubmitRequest(
         credentials=ADMIN,
         process="orders",
         submissions=[d.Submission(idempotency_key=key, input=b"[]")],
         **fields,
     )
-    return await doors.door.submit(asked, 5.0)
+    return await gateway.service.submit(asked, 5.0)
 
 
-async def test_a_trigger_is_paused_shown_with_who_and_resumed(doors: Doors) -> None:
-    await with_trigger(doors)
-    told = await doors.act("pause_trigger", LATE, reason="the disk is full")
+async def test_a_trigger_is_paused_shown_with_who_and_resumed(gateway: GatewayFixture) -> None:
+    await with_trigger(gateway)
+    told = await gateway.act("pause_trigger", LATE, reason="the disk is full")
     assert (told["state"], told["paused_by"], told["pause_reason"]) == (
         *("paused", "token:admin", "the disk is full"),
     )
-    (line, *_) = (await doors.read("changes"))["items"]
+    (line, *_) = (await gateway.read("changes"))["items"]
     assert (line["subject"], line["text"], line["reason"]) == (
         *("trigger test/late", "paused", "the disk is full"),
     )
-    assert (await doors.act("resume_trigger", LATE))["paused"] is False
+    assert (await gateway.act("resume_trigger", LATE))["paused"] is False
 
 
-async def test_what_has_no_trigger_any_more_is_resumed_with_an_answer(doors: Doors) -> None:
+async def test_what_has_no_trigger_any_more_is_resumed_with_an_answer(
+    gateway: GatewayFixture,
+) -> None:
     """Not with an unknown outcome, which the gateway would ask about again for 15 seconds."""
-    await with_trigger(doors)
-    await doors.act("pause_trigger", LATE)
-    await doors.node.say(
+    await with_trigger(gateway)
+    await gateway.act("pause_trigger", LATE)
+    await gateway.node.say(
         put_version=c.PutVersion(process="late", version="v2", package=c.Payload(inline=b"p"))
     )
-    await doors.node.say(
+    await gateway.node.say(
         activate_version=c.ActivateVersion(environment=ENVIRONMENT, process="late", version="v2")
     )
-    told = await doors.act("resume_trigger", LATE)
+    told = await gateway.act("resume_trigger", LATE)
     assert (told["process"], told["state"], told["paused"]) == ("late", "off", False)
-    assert not doors.node.state.controls.triggers
+    assert not gateway.node.state.controls.triggers
 
 
-async def test_a_schedule_fires_and_goes_back_and_others_say_why_not(doors: Doors) -> None:
-    await with_trigger(doors)
-    await doors.act("fire_trigger", LATE)
-    await doors.act("rewind_trigger", LATE, to="2023-11-14T00:00:00Z")
-    ((name, order),) = doors.node.state.controls.orders.items()
+async def test_a_schedule_fires_and_goes_back_and_others_say_why_not(
+    gateway: GatewayFixture,
+) -> None:
+    await with_trigger(gateway)
+    await gateway.act("fire_trigger", LATE)
+    await gateway.act("rewind_trigger", LATE, to="2023-11-14T00:00:00Z")
+    ((name, order),) = gateway.node.state.controls.orders.items()
     assert (name, order.round, order.fire > 0) == ("test/late/schedule", 1, True)
     with pytest.raises(InvalidInput, match="must be a timestamp in the past"):
-        await doors.act("rewind_trigger", LATE, to="tomorrow")
+        await gateway.act("rewind_trigger", LATE, to="tomorrow")
 
 
-async def test_what_its_broker_keeps_cannot_be_rewound_here(doors: Doors) -> None:
-    await with_trigger(doors, "kafka")
+async def test_what_its_broker_keeps_cannot_be_rewound_here(gateway: GatewayFixture) -> None:
+    await with_trigger(gateway, "kafka")
     with pytest.raises(Conflict, match="reset the consumer group on the broker"):
-        await doors.act("rewind_trigger", LATE, to="beginning")
+        await gateway.act("rewind_trigger", LATE, to="beginning")
     with pytest.raises(Conflict, match="only a schedule can be fired"):
-        await doors.act("fire_trigger", LATE)
+        await gateway.act("fire_trigger", LATE)
     with pytest.raises(NotFound):
-        await doors.act("fire_trigger", f"{ENVIRONMENT}/other")
+        await gateway.act("fire_trigger", f"{ENVIRONMENT}/other")
 
 
-async def test_a_paused_listener_answers_503_with_the_reason(doors: Doors) -> None:
+async def test_a_paused_listener_answers_503_with_the_reason(gateway: GatewayFixture) -> None:
     listener = c.Listener(method="POST", path="/in", reply="accepted", auth="token")
-    await doors.node.deploy("orders2", listener=listener)
+    await gateway.node.deploy("orders2", listener=listener)
     activated = c.ActivateVersion(
         environment=ENVIRONMENT, process="orders2", version="v1", trigger_on=True
     )
-    await doors.node.say(activate_version=activated)
-    await doors.act("pause_trigger", f"{ENVIRONMENT}/orders2", reason="we count")
+    await gateway.node.say(activate_version=activated)
+    await gateway.act("pause_trigger", f"{ENVIRONMENT}/orders2", reason="we count")
     asked = d.SubmitRequest(
         credentials=ADMIN,
         process="orders2",
@@ -120,94 +124,94 @@ async def test_a_paused_listener_answers_503_with_the_reason(doors: Doors) -> No
         submissions=[d.Submission(idempotency_key="k", input=b"[]")],
     )
     with pytest.raises(Unavailable, match="is paused: we count"):
-        await doors.door.submit(asked, 5.0)
+        await gateway.service.submit(asked, 5.0)
 
 
-async def test_a_queue_is_shown_paused_also_when_it_is_empty(doors: Doors) -> None:
-    await doors.act("pause_queue", f"{ENVIRONMENT}/parcels")
-    (queue,) = (await doors.read("queues"))["items"]
+async def test_a_queue_is_shown_paused_also_when_it_is_empty(gateway: GatewayFixture) -> None:
+    await gateway.act("pause_queue", f"{ENVIRONMENT}/parcels")
+    (queue,) = (await gateway.read("queues"))["items"]
     assert (queue["paused"], queue["items"]) == (True, 0)
-    assert (await doors.act("purge_queue", f"{ENVIRONMENT}/parcels"))["removed"] == 0
+    assert (await gateway.act("purge_queue", f"{ENVIRONMENT}/parcels"))["removed"] == 0
 
 
 async def test_a_purge_that_breaks_off_half_way_does_not_say_that_nothing_happened(
-    doors: Doors, monkeypatch: pytest.MonkeyPatch
+    gateway: GatewayFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ends = iter([GroupResult(1, (Applied(500, {"left": 3}),))])
 
-    async def insist(*_: object, **__: object) -> GroupResult:
+    async def propose_with_retry(*_: object, **__: object) -> GroupResult:
         for end in ends:
             return end
         raise NoLeader("no node leads at the moment")
 
-    monkeypatch.setattr(doors.node.forwarder, "insist", insist)
+    monkeypatch.setattr(gateway.node.forwarder, "propose_with_retry", propose_with_retry)
     with pytest.raises(OutcomeUnknown, match="after removing 500 items"):
-        await doors.act("purge_queue", f"{ENVIRONMENT}/parcels")
+        await gateway.act("purge_queue", f"{ENVIRONMENT}/parcels")
     with pytest.raises(NoLeader):
-        await doors.act("purge_queue", f"{ENVIRONMENT}/parcels")
+        await gateway.act("purge_queue", f"{ENVIRONMENT}/parcels")
 
 
 async def test_maintenance_refuses_what_is_new_with_a_time_and_keeps_first_answers(
-    doors: Doors,
+    gateway: GatewayFixture,
 ) -> None:
-    first = await submit(doors, "k1")
-    told = await doors.act("maintenance", "", mode="refuse", for_ms=90_000, reason="switches")
+    first = await submit(gateway, "k1")
+    told = await gateway.act("maintenance", "", mode="refuse", for_ms=90_000, reason="switches")
     assert told["maintenance"]["mode"] == "refuse"
     with pytest.raises(InMaintenance, match="accepts no new work: switches") as refused:
-        await submit(doors, "k2")
+        await submit(gateway, "k2")
     assert refused.value.facts["retry_after_ms"] == 90_000
-    assert (await submit(doors, "k1")).results[0].execution == first.results[0].execution
-    await doors.act("maintenance", "", mode="off")
-    assert not (await submit(doors, "k2")).results[0].refused_code
+    assert (await submit(gateway, "k1")).results[0].execution == first.results[0].execution
+    await gateway.act("maintenance", "", mode="off")
+    assert not (await submit(gateway, "k2")).results[0].refused_code
 
 
-async def test_a_process_is_frozen_and_stopped(doors: Doors) -> None:
-    await doors.node.start("e1")
-    (deployment,) = (await doors.act("freeze", "orders"))["deployments"]
-    assert (deployment["pause_mode"], doors.node.state.counts[ExecutionState.ASSIGNED]) == (
+async def test_a_process_is_frozen_and_stopped(gateway: GatewayFixture) -> None:
+    await gateway.node.start("e1")
+    (deployment,) = (await gateway.act("freeze", "orders"))["deployments"]
+    assert (deployment["pause_mode"], gateway.node.state.counts[ExecutionState.ASSIGNED]) == (
         "freeze",
         1,
     )
-    await doors.act("stop", "orders", cancel=True, reason="wrong")
-    assert doors.node.state.counts[ExecutionState.CANCELLED] == 1
+    await gateway.act("stop", "orders", cancel=True, reason="wrong")
+    assert gateway.node.state.counts[ExecutionState.CANCELLED] == 1
 
 
-async def test_what_is_held_back_is_measured_by_who_leads(doors: Doors) -> None:
-    metrics = NodeMetrics(software="1", limits=doors.node.limits)
-    await with_trigger(doors)
-    await doors.node.submit("e1")
-    await doors.act("pause_trigger", LATE)
-    await doors.act("pause", "orders")
-    await doors.act("begin_bulk", "", action="cancel", filter={"process": "orders"})
-    await doors.act("maintenance", "", mode="accept")
+async def test_what_is_held_back_is_measured_by_who_leads(gateway: GatewayFixture) -> None:
+    metrics = NodeMetrics(software="1", limits=gateway.node.limits)
+    await with_trigger(gateway)
+    await gateway.node.submit("e1")
+    await gateway.act("pause_trigger", LATE)
+    await gateway.act("pause", "orders")
+    await gateway.act("begin_bulk", "", action="cancel", filter={"process": "orders"})
+    await gateway.act("maintenance", "", mode="accept")
     for leads, told in ((True, (1, 1, 1, 1, 0)), (False, (0, 0, 0, 0, 0))):
-        metrics.levers.told(*override_views.metric_values(doors.node.state, is_leader=leads))
+        metrics.overrides.update(*override_views.metric_values(gateway.node.state, is_leader=leads))
         shown = metrics.render().decode()
         for name, value in zip(METRICS, told, strict=True):
             assert f"{name} {value}.0" in shown
 
 
-async def test_a_log_level_is_set_for_a_while_and_shown(doors: Doors) -> None:
-    told = await doors.act("log_level", "orders", level="debug", for_ms=60_000, reason="slow")
+async def test_a_log_level_is_set_for_a_while_and_shown(gateway: GatewayFixture) -> None:
+    told = await gateway.act("log_level", "orders", level="debug", for_ms=60_000, reason="slow")
     (deployment,) = told["deployments"]
     assert (deployment["log_level"], deployment["log_level_until_ms"] > 0) == ("debug", True)
-    (line, *_) = (await doors.read("changes"))["items"]
+    (line, *_) = (await gateway.read("changes"))["items"]
     assert (line["text"], line["reason"]) == ("is debug for 60 s", "slow")
-    told = await doors.act("log_level", "orders", level="off")
+    told = await gateway.act("log_level", "orders", level="off")
     assert told["deployments"][0]["log_level"] == ""
 
 
 async def test_changes_are_told_from_any_instant_and_by_their_own_cursors_alone(
-    doors: Doors,
+    gateway: GatewayFixture,
 ) -> None:
     with pytest.raises(InvalidInput, match="cursor"):
-        await doors.read("changes", cursor="active:5")
-    await with_trigger(doors)
+        await gateway.read("changes", cursor="active:5")
+    await with_trigger(gateway)
     for reason in ("a", "b", "c"):
-        await doors.act("pause_trigger", LATE, reason=reason)
-        await doors.act("resume_trigger", LATE, reason=reason)
+        await gateway.act("pause_trigger", LATE, reason=reason)
+        await gateway.act("resume_trigger", LATE, reason=reason)
     # Empty, as from who asks in a loop, is none.
-    first = await doors.read("changes", limit="2", since="1", cursor="")
-    second = await doors.read("changes", limit="2", since="1", cursor=first["next"])
+    first = await gateway.read("changes", limit="2", since="1", cursor="")
+    second = await gateway.read("changes", limit="2", since="1", cursor=first["next"])
     ids = [line["id"] for page in (first, second) for line in page["items"]]
     assert len(set(ids)) == 4

@@ -13,7 +13,7 @@ from molecule.node.queries.dispatch import QueryDispatcher
 from molecule.node.submission.submitter import Submitter
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
-from tests.adapters.node.doors import Doors
+from tests.adapters.node.gateway_fixture import GatewayFixture
 from tests.adapters.node.one_node import ENVIRONMENT, WITHIN_S, OneNode
 from tests.fakes.triggers import untold
 
@@ -33,7 +33,7 @@ def retries(node: OneNode) -> RetryBuilder:
 
 async def retry(node: OneNode, execution: str, key: str) -> str:
     request = d.SubmitRequest(retry_of=execution, submissions=[d.Submission(idempotency_key=key)])
-    door = Submitter(
+    submitter = Submitter(
         node="n1",
         state=lambda: node.state,
         forwarder=node.forwarder,
@@ -41,7 +41,7 @@ async def retry(node: OneNode, execution: str, key: str) -> str:
         ask_worker=node.ask_worker,
         limits=node.limits,
     )
-    answers, _ = await door.submit(
+    answers, _ = await submitter.submit(
         ADMIN, await retries(node).build_request(request), within_s=WITHIN_S
     )
     return answers[0].execution
@@ -61,7 +61,7 @@ async def test_retry_submits_the_same_input_and_names_its_origin(node: OneNode, 
     row = await node.store.payload(again, "input")
     assert (execution.process, execution.origin) == ("orders", "e1")
     assert row is not None
-    assert await node.payloads.kept(row) == b'[{"a":1}]'
+    assert await node.payloads.read_row(row) == b'[{"a":1}]'
 
 
 async def test_retry_of_a_cancelled_execution_does_not_bring_that_one_back(node: OneNode) -> None:
@@ -112,7 +112,7 @@ async def test_only_what_has_ended_can_be_tried_again(node: OneNode) -> None:
 
 
 async def test_a_part_is_tried_again_with_its_execution_only(node: OneNode) -> None:
-    with pytest.raises(InvalidInput, match="try e1 again"):
+    with pytest.raises(InvalidInput, match="retry its parent e1"):
         await retry(node, "e1~2", "again")
 
 
@@ -147,16 +147,16 @@ async def test_what_another_try_took_back_is_not_repeated_either(node: OneNode) 
 
 
 async def test_who_lost_the_answer_to_a_retry_has_it_also_when_that_took_something_back(
-    doors: Doors,
+    gateway: GatewayFixture,
 ) -> None:
     """It would else hear for certain that nothing was accepted."""
-    await ended(doors.node, "e1", "FAILED")
-    again = await doors.retry("e1")
+    await ended(gateway.node, "e1", "FAILED")
+    again = await gateway.retry("e1")
     undone = c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight\n204")
-    token = doors.node.state.executions[ExecutionId(again)].token
+    token = gateway.node.state.executions[ExecutionId(again)].token
     said = c.EndAttempt(execution=again, token=token, state="FAILED", steps=[undone])
-    await doors.node.say(end_attempt=said)
-    assert await doors.retry("e1") == again
+    await gateway.node.say(end_attempt=said)
+    assert await gateway.retry("e1") == again
 
 
 async def test_what_was_taken_back_is_known_behind_a_full_timeline(node: OneNode) -> None:

@@ -24,7 +24,7 @@ from tests.adapters.node.one_node import WITHIN_S, OneNode
 async def tell(node: OneNode, execution: str = "e1", **fields: object) -> dict[str, object]:
     signals = SignalActions(forwarder=node.forwarder, payloads=node.payloads, limits=node.limits)
     said = {"key": "k1", "name": "go", "value": {"by": "ann"}, **fields}
-    return await signals.tell(ADMIN, execution, said, within_s=WITHIN_S)
+    return await signals.send(ADMIN, execution, said, within_s=WITHIN_S)
 
 
 async def test_a_signal_is_kept_and_given_to_the_next_owner(node: OneNode) -> None:
@@ -89,7 +89,7 @@ async def test_what_cannot_be_told_is_refused_clearly(node: OneNode) -> None:
     signals = SignalActions(forwarder=node.forwarder, payloads=node.payloads, limits=node.limits)
     fields = {"key": "k1", "name": "go"}
     with pytest.raises(Unauthenticated):
-        await signals.tell(ANONYMOUS, "e1", fields, within_s=WITHIN_S)
+        await signals.send(ANONYMOUS, "e1", fields, within_s=WITHIN_S)
 
 
 async def test_an_execution_that_has_ended_waits_for_nothing(node: OneNode) -> None:

@@ -11,98 +11,102 @@ from molecule.model.errors import Conflict, InvalidProcess, NeedsFinalize
 from molecule.model.runtime.disk_usage import DiskPressure
 from molecule.node.certificates.expiry import CertificateExpiry
 from molecule.wire.v1 import commands_pb2 as c
-from tests.adapters.node.doors import Doors
+from tests.adapters.node.gateway_fixture import GatewayFixture
 
 DAY_MS = 86_400_000
 NEW = feature_gates.software_string("0.2.0")
 
 
-def begin_old(doors: Doors) -> None:
+def begin_old(gateway: GatewayFixture) -> None:
     """As if 0.1.0 had begun this cluster."""
-    doors.node.state.rules_version = feature_gates.FIRST_RELEASE
-    doors.node.state.upgrades.clear()
+    gateway.node.state.rules_version = feature_gates.FIRST_RELEASE
+    gateway.node.state.upgrades.clear()
 
 
-async def register(doors: Doors, name: str, software: str) -> None:
+async def register(gateway: GatewayFixture, name: str, software: str) -> None:
     """A voter that begins a new life."""
-    life = f"{software} {len(doors.node.state.nodes)}"
-    await doors.node.say(
+    life = f"{software} {len(gateway.node.state.nodes)}"
+    await gateway.node.say(
         register_node=c.RegisterNode(node=name, life=life, software=software, voter=True, slots=1)
     )
 
 
-async def checks(doors: Doors) -> dict[str, bool | None]:
+async def checks(gateway: GatewayFixture) -> dict[str, bool | None]:
     """What each check of `preflight` answered."""
-    told = await doors.act("upgrade_preflight", "")
+    told = await gateway.act("upgrade_preflight", "")
     found = {check["check"]: check["ok"] for check in told["checks"]}
     assert told["may_upgrade"] is (False not in found.values())
     return found
 
 
 async def test_an_upgrade_is_followed_and_made_final_when_the_last_node_is_new(
-    doors: Doors,
+    gateway: GatewayFixture,
 ) -> None:
-    begin_old(doors)
-    await register(doors, "n1", NEW)
-    await register(doors, "n2", "0.1.0")
-    told = await doors.act("upgrade_status", "")
+    begin_old(gateway)
+    await register(gateway, "n1", NEW)
+    await register(gateway, "n2", "0.1.0")
+    told = await gateway.act("upgrade_status", "")
     assert [(node["id"], node["software"], node["rules"]) for node in told["nodes"]] == [
         ("n1", "0.2.0", RULES_VERSION),
         ("n2", "0.1.0", feature_gates.FIRST_RELEASE),
     ]
     assert (told["final"], told["can_finalize"], told["waits_for"]) == (False, False, ["n2"])
-    index = doors.node.state.index
+    index = gateway.node.state.index
     with pytest.raises(NeedsFinalize, match="upgrade n2 first"):
-        await doors.act("upgrade_finalize", "")
-    assert doors.node.state.index == index, "an old node would stop at the command"
-    await register(doors, "n2", NEW)
-    assert (await doors.act("upgrade_status", ""))["can_finalize"]
-    done = await doors.act("upgrade_finalize", "", reason="a quiet week")
+        await gateway.act("upgrade_finalize", "")
+    assert gateway.node.state.index == index, "an old node would stop at the command"
+    await register(gateway, "n2", NEW)
+    assert (await gateway.act("upgrade_status", ""))["can_finalize"]
+    done = await gateway.act("upgrade_finalize", "", reason="a quiet week")
     assert done == {"rules": RULES_VERSION, "repeated": False}
-    told = await doors.act("upgrade_status", "")
+    told = await gateway.act("upgrade_status", "")
     assert (told["final"], told["switches_on"]) == (True, [])
     assert told["upgrades"][-1]["reason"] == "a quiet week"
 
 
-async def test_a_voter_that_never_told_its_software_holds_up_the_end(doors: Doors) -> None:
-    begin_old(doors)
-    doors.node.state.nodes.clear()
+async def test_a_voter_that_never_told_its_software_holds_up_the_end(
+    gateway: GatewayFixture,
+) -> None:
+    begin_old(gateway)
+    gateway.node.state.nodes.clear()
     with pytest.raises(NeedsFinalize, match="upgrade n1 first"):
-        await doors.act("upgrade_finalize", "")
+        await gateway.act("upgrade_finalize", "")
 
 
-async def test_a_sound_cluster_may_be_upgraded(doors: Doors) -> None:
-    await register(doors, "n1", NEW)
-    found = await checks(doors)
+async def test_a_sound_cluster_may_be_upgraded(gateway: GatewayFixture) -> None:
+    await register(gateway, "n1", NEW)
+    found = await checks(gateway)
     assert found.pop("backup") is None
     assert found.pop("voters") is None, "one voter alone: a pause"
     assert set(found) >= {"finalized", "versions", "log", "documents", "disk"}
 
 
-async def test_what_stands_against_an_upgrade_is_told(doors: Doors) -> None:
-    begin_old(doors)
-    await register(doors, "n1", NEW)
-    await register(doors, "n2", "0.1.0")
-    await doors.node.say(drain_node=c.DrainNode(node="n1"))
-    doors.level = DiskPressure.NO_DOCUMENTS
-    doors.against = [InvalidProcess(())]
-    found = await checks(doors)
+async def test_what_stands_against_an_upgrade_is_told(gateway: GatewayFixture) -> None:
+    begin_old(gateway)
+    await register(gateway, "n1", NEW)
+    await register(gateway, "n2", "0.1.0")
+    await gateway.node.say(drain_node=c.DrainNode(node="n1"))
+    gateway.level = DiskPressure.NO_DOCUMENTS
+    gateway.recheck_errors = [InvalidProcess(())]
+    found = await checks(gateway)
     failed = {name for name, ok in found.items() if ok is False}
     assert failed >= {"finalized", "versions", "voters", "disk", "processes of test"}
 
 
-async def test_processes_of_several_folders_are_not_held_against_it(doors: Doors) -> None:
-    doors.against = [Conflict("different texts")]
-    assert (await checks(doors))["processes of test"] is None
+async def test_processes_of_several_folders_are_not_held_against_it(
+    gateway: GatewayFixture,
+) -> None:
+    gateway.recheck_errors = [Conflict("different texts")]
+    assert (await checks(gateway))["processes of test"] is None
 
 
-async def test_a_certificate_of_any_node_must_outlast_the_upgrade(doors: Doors) -> None:
-    now_ms = doors.node.at_ms
-    await register(doors, "w1", NEW)
-    doors.ends |= {"n1": CertificateExpiry("node", "/n1.pem", now_ms + 30 * DAY_MS), "w1": None}
-    assert (await checks(doors))["certificate"] is None
-    doors.ends["w1"] = CertificateExpiry("gateway", "/gateway.pem", now_ms + 3 * DAY_MS)
-    told = await doors.act("upgrade_preflight", "")
+async def test_a_certificate_of_any_node_must_outlast_the_upgrade(gateway: GatewayFixture) -> None:
+    now_ms = gateway.node.at_ms
+    await register(gateway, "w1", NEW)
+    gateway.ends |= {"n1": CertificateExpiry("node", "/n1.pem", now_ms + 30 * DAY_MS), "w1": None}
+    assert (await checks(gateway))["certificate"] is None
+    gateway.ends["w1"] = CertificateExpiry("gateway", "/gateway.pem", now_ms + 3 * DAY_MS)
+    told = await gateway.act("upgrade_preflight", "")
     found = [(one["ok"], one["told"]) for one in told["checks"] if one["check"] == "certificate"]
     assert found == [
         (True, "n1: node certificate /n1.pem is valid for 30 more days"),
@@ -111,17 +115,19 @@ async def test_a_certificate_of_any_node_must_outlast_the_upgrade(doors: Doors) 
     assert not told["may_upgrade"]
 
 
-async def test_the_certificate_of_a_node_that_left_holds_up_no_upgrade(doors: Doors) -> None:
-    doors.ends |= {"gone": CertificateExpiry("node", "", doors.node.at_ms - DAY_MS)}
-    assert (await checks(doors)).get("certificate") is not False
+async def test_the_certificate_of_a_node_that_left_holds_up_no_upgrade(
+    gateway: GatewayFixture,
+) -> None:
+    gateway.ends |= {"gone": CertificateExpiry("node", "", gateway.node.at_ms - DAY_MS)}
+    assert (await checks(gateway)).get("certificate") is not False
 
 
-async def test_a_backup_counts_while_it_is_new_and_proved(doors: Doors) -> None:
-    state, now_ms = doors.node.state, doors.node.at_ms
-    assert (await checks(doors))["backup"] is None
+async def test_a_backup_counts_while_it_is_new_and_proved(gateway: GatewayFixture) -> None:
+    state, now_ms = gateway.node.state, gateway.node.at_ms
+    assert (await checks(gateway))["backup"] is None
     state.backup = Backup("n1", "b1", made_at_ms=now_ms - DAY_MS)
-    assert (await checks(doors))["backup"] is None, "the backup has not been verified"
+    assert (await checks(gateway))["backup"] is None, "the backup has not been verified"
     state.backup = replace(state.backup, verified_at_ms=now_ms)
-    assert (await checks(doors))["backup"] is True
-    doors.node.at_ms += DAY_MS
-    assert (await checks(doors))["backup"] is None, "it is old"
+    assert (await checks(gateway))["backup"] is True
+    gateway.node.at_ms += DAY_MS
+    assert (await checks(gateway))["backup"] is None, "it is old"

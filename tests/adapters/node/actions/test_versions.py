@@ -116,7 +116,9 @@ async def test_who_decided_by_what_is_no_longer_active_is_refused(node: OneNode)
     await site.greets(TEXTS[0], environment="prod")
     with pytest.raises(Conflict, match=f"dev runs version {two[:12]} of greet now, not {one}"):
         await site.promote(version=one)
-    with pytest.raises(Conflict, match=f"prod runs version {one[:12]} now, not {two}: look again"):
+    with pytest.raises(
+        Conflict, match=f"prod runs version {one[:12]} now, not {two}: check the active version"
+    ):
         await site.promote(instead_of=two)
     with pytest.raises(Conflict, match="check the active version and try again"):
         await site.roll_back(instead_of=one)
@@ -127,9 +129,9 @@ async def test_another_decision_between_look_and_commit_wins(node: OneNode) -> N
     class Slow:
         """Somebody else's apply is committed first."""
 
-        async def insist(self, commands: Any, **options: Any) -> GroupResult:
+        async def propose_with_retry(self, commands: Any, **options: Any) -> GroupResult:
             await site.greets(TEXTS[2])
-            return await node.forwarder.insist(commands, **options)
+            return await node.forwarder.propose_with_retry(commands, **options)
 
     site = Acting(node, Slow())
     await site.greets(*TEXTS[:2])
@@ -162,9 +164,9 @@ async def test_an_unknown_outcome_is_told_and_nothing_is_said_again(node: OneNod
 async def test_slips_are_told_with_what_there_is(node: OneNode) -> None:
     site = Acting(node)
     await site.apply()
-    with pytest.raises(NotFound, match="no environment prod; there are: dev, test"):
+    with pytest.raises(NotFound, match="no environment prod; existing environments: dev, test"):
         await site.promote()
-    with pytest.raises(NotFound, match="no process greed is deployed in environment dev"):
+    with pytest.raises(NotFound, match="process greed is not deployed in environment dev"):
         await site.roll_back("greed")
     with pytest.raises(Conflict, match="no record of a version of greet that was active in dev"):
         await site.roll_back()
@@ -202,16 +204,16 @@ async def test_settings_that_an_active_version_cannot_run_with_are_refused(node:
 async def test_triggers_of_versions_that_left_meanwhile_are_not_switched(node: OneNode) -> None:
     site = Acting(node)
     await site.apply()
-    insist = node.forwarder.insist
+    propose_with_retry = node.forwarder.propose_with_retry
 
     async def slowly(commands: Any, **options: Any) -> GroupResult:
         """Somebody else's version is committed first."""
-        node.forwarder.insist = insist  # type: ignore[method-assign]  # once
+        node.forwarder.propose_with_retry = propose_with_retry  # type: ignore[method-assign]  # once
         newer["is"] = (await site.apply(orders=ORDERS + "# newer\n"))["orders"]
-        return await insist(commands, **options)
+        return await propose_with_retry(commands, **options)
 
     newer: dict[str, str] = {}
-    node.forwarder.insist = slowly  # type: ignore[method-assign]  # until the first call
+    node.forwarder.propose_with_retry = slowly  # type: ignore[method-assign]  # until the first call
     with pytest.raises(OutcomeUnknown, match="some triggers were not switched"):
         await site.apply(settings=DEV.replace("on}", "off}"), settings_only=True)
     assert site.active(process="orders") == newer["is"]

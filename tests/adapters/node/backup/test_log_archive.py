@@ -49,7 +49,7 @@ async def archived(voter: Voter) -> ArchivedRange:
     """Wait until all of the log up to now lies beside the backups."""
     wanted = voter.replica.state.index
     # The archive may have been quicker, and its own word of that is no reason for another piece.
-    last = voter.replica.archive_buffer.behind(wanted - 1, until=wanted)
+    last = voter.replica.archive_buffer.read_after(wanted - 1, until=wanted)
     wanted -= any(c.Entry.FromString(one.data).commands[-1].record_archived.index for one in last)
 
     async def look() -> ArchivedRange | None:
@@ -60,7 +60,7 @@ async def archived(voter: Voter) -> ArchivedRange:
 
 
 async def backed_up(voter: Voter, backups: BackupRunner) -> Path:
-    await backups.begin(within_s=120)
+    await backups.request_backup(within_s=120)
     return voter.folder / "to" / voter.replica.state.backup.name
 
 
@@ -98,7 +98,7 @@ async def test_a_voter_that_is_down_does_not_hold_up_the_log_for_what_is_purged(
 
     async with voter.backups() as backups:
         await backed_up(voter, backups)
-        backups.archive._document = asked
+        backups.archive._read_document = asked
         purge_something(voter)
         await archived(voter)
 
@@ -125,7 +125,7 @@ async def test_an_idle_cluster_archives_nothing_and_would_lose_nothing(
         count = len(list((tmp_path / "to").iterdir()))
         # As in a voter that has just joined by a snapshot: what it lacks is no gap.
         monkeypatch.setattr(
-            voter.replica.archive_buffer, "reaches", lambda index: index > known.index
+            voter.replica.archive_buffer, "has_entries_after", lambda index: index > known.index
         )
 
         async def looked_again() -> bool | None:
@@ -170,8 +170,8 @@ async def test_a_voter_that_is_cut_off_does_not_fill_the_place(
     async with voter.backups() as backups:
         await backed_up(voter, backups)
         await archived(voter)
-        monkeypatch.setattr(voter, "insist", nobody)
-        monkeypatch.setattr(voter.replica, "hears_leader", hears_nobody)
+        monkeypatch.setattr(voter, "propose_with_retry", nobody)
+        monkeypatch.setattr(voter.replica, "has_live_leader", hears_nobody)
         before = sorted((tmp_path / "to").iterdir())
         voter.replica.submit("e2")
         await poll_until(looked, what="some looks at what is due", within_s=30)
@@ -186,7 +186,7 @@ async def test_a_gap_is_closed_by_a_backup(tmp_path: Path, monkeypatch: pytest.M
         before = await archived(voter)
         # Nobody could bring it away for so long that the log is gone.
         monkeypatch.setattr(
-            voter.replica.archive_buffer, "reaches", lambda index: index > before.index
+            voter.replica.archive_buffer, "has_entries_after", lambda index: index > before.index
         )
         voter.replica.at_ms += 1_000
         voter.replica.submit("e2")
@@ -211,7 +211,7 @@ async def test_behind_a_gap_nothing_is_safe_before_the_next_backup(
         (tmp_path / "to").rename(tmp_path / "away")
         (tmp_path / "to").touch()
         monkeypatch.setattr(
-            voter.replica.archive_buffer, "reaches", lambda index: index > before.index
+            voter.replica.archive_buffer, "has_entries_after", lambda index: index > before.index
         )
         made_at_ms = voter.replica.at_ms
         voter.replica.at_ms += 1_000
@@ -219,7 +219,7 @@ async def test_behind_a_gap_nothing_is_safe_before_the_next_backup(
 
         async def begun() -> bool | None:
             with suppress(Conflict):
-                await backups.begin(within_s=120)
+                await backups.request_backup(within_s=120)
             return voter.replica.state.archived.since_index > before.since_index or None
 
         await poll_until(begun, what="another archive", within_s=120)
@@ -297,7 +297,7 @@ async def test_a_node_that_begins_keeps_the_log_before_it_saves_anything(
     known = voter.replica.state.archived.index
     async with voter.backups():
         await asyncio.sleep(0)
-        assert voter.replica.archive_buffer.needed_above(known + 100) == known
+        assert voter.replica.archive_buffer.segments_needed_above(known + 100) == known
 
 
 async def test_what_a_killed_node_left_half_written_goes_with_the_next_backup(

@@ -23,14 +23,14 @@ SETTINGS = BackupSettings(to="/nowhere", every_ms=60_000, keep=2)
 async def test_a_backup_can_be_restored_and_is_remembered_and_counted(tmp_path: Path) -> None:
     voter = Voter(SETTINGS.model_copy(update={"to": str(tmp_path / "to")}), tmp_path)
     async with voter.backups() as backups:
-        await backups.begin(within_s=120)
+        await backups.request_backup(within_s=120)
         (file,) = (tmp_path / "to").iterdir()
         known = voter.replica.state.backup
         assert (known.name, known.size_bytes) == (file.name, file.stat().st_size)
         assert known.verified_at_ms
         told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
         assert (told["executions"], told["documents"]) == ({"PENDING": 1}, 1)
-        await backups.begin(within_s=120)
+        await backups.request_backup(within_s=120)
     assert voter.metric("molecule_backup_last_success_timestamp_seconds") == NOW_MS / 1000
     assert voter.metric("molecule_backup_last_verified_timestamp_seconds") > 0
 
@@ -39,7 +39,7 @@ async def test_what_was_accepted_before_somebody_asked_is_in_the_backup(tmp_path
     voter = Voter(SETTINGS.model_copy(update={"to": str(tmp_path / "to")}), tmp_path)
     async with voter.backups() as backups:
         voter.replica.submit("e2")
-        await backups.begin(within_s=120)
+        await backups.request_backup(within_s=120)
     (file,) = (tmp_path / "to").iterdir()
     told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
     assert told["executions"] == {"PENDING": 2}
@@ -64,7 +64,7 @@ async def test_what_is_purged_while_it_is_made_is_in_it(
     monkeypatch.setattr(DirectoryDestination, "write", slowly)
     async with voter.backups() as backups:
         (digest,) = voter.replica.state.documents
-        await backups.begin(within_s=120)
+        await backups.request_backup(within_s=120)
         await voter.documents.collect(lambda _digest: False)
         assert await voter.documents.get(digest) is None  # it is held for the backup only
     (file,) = (tmp_path / "to").iterdir()
@@ -80,7 +80,7 @@ async def test_only_the_newest_of_this_cluster_are_kept(tmp_path: Path) -> None:
         (to / name).touch()
     voter = Voter(SETTINGS.model_copy(update={"to": str(to)}), tmp_path)
     async with voter.backups() as backups:
-        await backups.begin(within_s=120)
+        await backups.request_backup(within_s=120)
     left = {path.name for path in to.iterdir()}
     assert left == {*others, old[-1], voter.replica.state.backup.name}
 
@@ -96,7 +96,7 @@ async def test_the_newest_is_kept_also_when_its_node_lives_in_the_past(
     monkeypatch.setattr("molecule.node.backup.runner.wall_ms", lambda: 1_000)
     voter = Voter(SETTINGS.model_copy(update={"to": str(to)}), tmp_path)
     async with voter.backups() as backups:
-        await backups.begin(within_s=120)
+        await backups.request_backup(within_s=120)
     assert (to / voter.replica.state.backup.name).is_file()
 
 
@@ -105,7 +105,7 @@ async def test_a_backup_that_fails_is_told_counted_and_leaves_nothing(tmp_path: 
     voter = Voter(SETTINGS.model_copy(update={"to": str(tmp_path / "file")}), tmp_path)
     async with voter.backups() as backups:
         with pytest.raises(Conflict, match="file: File exists"):
-            await backups.begin(within_s=120)
+            await backups.request_backup(within_s=120)
     assert voter.metric("molecule_backup_failures_total") == 1
     assert not voter.replica.state.backup.name
 
@@ -127,14 +127,14 @@ async def test_a_fault_of_the_place_ends_no_voter(
         return bool(voter.metric("molecule_backup_log_failures_total")) or None
 
     async with voter.backups() as backups:
-        await backups.begin(within_s=120)
+        await backups.request_backup(within_s=120)
         monkeypatch.setattr(DirectoryDestination, "write", broken)
         with pytest.raises(Unavailable, match="gave up"):
-            await backups.begin(within_s=120)
+            await backups.request_backup(within_s=120)
         voter.replica.submit("e2")
         await poll_until(failed, what="a piece that fails", within_s=120)
         monkeypatch.undo()
-        await backups.begin(within_s=120)
+        await backups.request_backup(within_s=120)
 
 
 async def test_a_person_does_not_wait_for_the_pause_after_a_failure(
@@ -151,14 +151,14 @@ async def test_a_person_does_not_wait_for_the_pause_after_a_failure(
     async with voter.backups() as backups:
         await poll_until(failed, what="the one that was due to fail", within_s=120)
         (tmp_path / "to").unlink()
-        await backups.begin(within_s=10)
+        await backups.request_backup(within_s=10)
         assert voter.replica.state.backup.name
 
 
 async def test_without_a_place_it_is_refused_with_what_to_do(tmp_path: Path) -> None:
     async with Voter(None, tmp_path).backups() as backups:
         with pytest.raises(Conflict, match="has no `backup` setting"):
-            await backups.begin(within_s=120)
+            await backups.request_backup(within_s=120)
 
 
 async def test_the_next_voter_makes_the_one_that_the_first_does_not_make(

@@ -30,10 +30,10 @@ DUE, OVER, FRESH = (timedelta(days=days) for days in (70, 95, 0))
 
 @dataclass
 class Node:
-    """The keeper of one node with its files; `addresses` are where it finds the others."""
+    """The manager of one node with its files; `addresses` are where it finds the others."""
 
     config: NodeConfig
-    keeper: CertificateManager
+    manager: CertificateManager
     channels: PeerChannels
     addresses: dict[str, str]
     registry: CollectorRegistry
@@ -95,7 +95,7 @@ class Site:
         addresses: dict[str, str] = {}
         registry = CollectorRegistry()
         times = itertools.count(1.0, 1000.0)  # nothing is held back for having been tried just now
-        keeper = CertificateManager(
+        manager = CertificateManager(
             config,
             channels,
             VoterCertificateClient(
@@ -104,14 +104,14 @@ class Site:
             metrics=CertificateMetrics(registry),
             loop_s=lambda: next(times),
         )
-        return Node(config, keeper, channels, addresses, registry)
+        return Node(config, manager, channels, addresses, registry)
 
 
 @asynccontextmanager
 async def answering(node: Node, *, gone: str = "") -> AsyncIterator[str]:
     """The node's port for other nodes; its address."""
     server = PeerServer("127.0.0.1:0", node.channels.credentials, limits=LIMITS)
-    node.keeper.register(server, is_gone=lambda name: name == gone)
+    node.manager.register(server, is_gone=lambda name: name == gone)
     await server.start()
     try:
         yield f"127.0.0.1:{server.port}"
@@ -131,9 +131,9 @@ async def test_what_is_due_is_renewed_by_a_node_that_has_the_key(site: Site) -> 
     before, key = n2.held(), Path(n2.config.tls.key).read_bytes()
     async with answering(n1) as address:
         n2.addresses |= {"n1": address}
-        await n2.keeper.look()
-        await n1.keeper.look()
-        shown = CertificatesShape.model_validate(n1.keeper.view())
+        await n2.manager.check()
+        await n1.manager.check()
+        shown = CertificatesShape.model_validate(n1.manager.view())
         assert [one.node for one in shown.seen] == ["n2"]
     for kind in ("node", "gateway"):
         assert n2.held(kind).expires_at - datetime.now(UTC) > timedelta(days=89)
@@ -142,7 +142,7 @@ async def test_what_is_due_is_renewed_by_a_node_that_has_the_key(site: Site) -> 
         n2.channels.credentials.current.fingerprint == n2.held().fingerprint != before.fingerprint
     )
     assert Path(n2.config.tls.key).read_bytes() == key
-    assert {item["state"] for item in n2.keeper.view()["items"]} == {"valid"}
+    assert {item["state"] for item in n2.manager.view()["items"]} == {"valid"}
     await n2.channels.close()
 
 
@@ -150,18 +150,18 @@ async def test_a_node_that_has_the_key_renews_its_own_even_when_they_have_expire
     site: Site,
 ) -> None:
     n1 = site.node("n1", OVER, has_key=True)
-    await n1.keeper.look()
-    assert n1.keeper.fault() == ""
+    await n1.manager.check()
+    assert n1.manager.expiry_message() == ""
     assert n1.held().expires_at - datetime.now(UTC) > timedelta(days=89)
 
 
 async def test_a_node_knows_when_the_first_certificate_of_each_node_ends(site: Site) -> None:
     n1, n2 = site.node("n1", DUE), site.node("n2", FRESH)
-    await n1.keeper.look()
-    await n2.keeper.look()
+    await n1.manager.check()
+    await n2.manager.check()
     async with answering(n1) as address:
         n2.addresses |= {"n1": address, "n3": "127.0.0.1:1"}
-        ends = await n2.keeper.ends()
+        ends = await n2.manager.expiries()
         assert ends["n3"] is None, "nobody answers there"
         for node in (n1, n2):
             end = ends[node.config.id]
@@ -169,13 +169,13 @@ async def test_a_node_knows_when_the_first_certificate_of_each_node_ends(site: S
             assert end.at_ms == node.held(end.kind).expires_at.timestamp() * 1000
         # Of a node that nobody asks, what it showed.
         n2.channels.credentials.seen["w1"] = Path(n1.config.tls.certificate).read_bytes()
-        seen = (await n2.keeper.ends())["w1"]
+        seen = (await n2.manager.expiries())["w1"]
         assert seen is not None
         assert seen.at_ms == n1.held().expires_at.timestamp() * 1000
         # It spoke to this node long ago, and to others with what it has now.
         old = Path(site.node("w2", OVER).config.tls.certificate)
         n2.channels.credentials.seen["w2"] = old.read_bytes()
-        assert (await n2.keeper.ends())["w2"] is None
+        assert (await n2.manager.expiries())["w2"] is None
     await n2.channels.close()
 
 
@@ -184,9 +184,9 @@ async def test_a_node_that_was_removed_gets_no_new_certificate(site: Site) -> No
     before = n2.held()
     async with answering(n1, gone="n2") as address:
         n2.addresses |= {"n1": address}
-        await n2.keeper.look()
+        await n2.manager.check()
     assert n2.held() == before
-    assert "n2 was removed from the cluster" in n2.keeper.view()["problem"]
+    assert "n2 was removed from the cluster" in n2.manager.view()["problem"]
     await n2.channels.close()
 
 
@@ -195,8 +195,8 @@ async def test_without_a_key_anywhere_the_reason_is_told_and_the_old_one_stays(s
     before = n2.held()
     async with answering(n1) as address:
         n2.addresses |= {"n1": address}
-        await n2.keeper.look()
-    view = n2.keeper.view()
+        await n2.manager.check()
+    view = n2.manager.view()
     assert "n1 does not have the CA key (`ca_key`)" in view["problem"]
     assert (n2.held(), view["items"][0]["state"]) == (before, "due")
     await n2.channels.close()
@@ -204,11 +204,11 @@ async def test_without_a_key_anywhere_the_reason_is_told_and_the_old_one_stays(s
 
 async def test_nothing_is_said_any_more_of_what_somebody_else_renewed(site: Site) -> None:
     n2 = site.node("n2", DUE)
-    await n2.keeper.look()
-    assert "could not be renewed" in n2.keeper.view()["problem"]
+    await n2.manager.check()
+    assert "could not be renewed" in n2.manager.view()["problem"]
     site.issue("n2", FRESH)
-    await n2.keeper.look()
-    assert n2.keeper.view()["problem"] == ""
+    await n2.manager.check()
+    assert n2.manager.view()["problem"] == ""
 
 
 async def test_nodes_follow_a_change_of_authority_step_by_step(site: Site) -> None:
@@ -221,7 +221,7 @@ async def test_nodes_follow_a_change_of_authority_step_by_step(site: Site) -> No
             assert step.name == name
             ca_files.apply_rotation_step(step, ca, key)
             for node in (n1, n2):
-                await node.keeper.look()
+                await node.manager.check()
             assert Path(n2.config.tls.ca).read_bytes() == step.authorities_pem
             first = certificate_authorities.to_pem(
                 certificate_authorities.parse(step.authorities_pem)[:1]
@@ -235,44 +235,44 @@ async def test_expired_certificates_are_told_with_a_command_and_new_files_mend_i
     site: Site,
 ) -> None:
     n1 = site.node("n1", OVER)
-    await n1.keeper.look()
-    told = n1.keeper.fault()
-    assert told.startswith("certificates_expired: of node n1: node at 20")
+    await n1.manager.check()
+    told = n1.manager.expiry_message()
+    assert told.startswith("certificates_expired: node n1: node expired at 20")
     assert "molecule ca issue --offline --config" in told
     ca_files.issue_in_place(ca_files.load_ca(site.ca, site.key), n1.config)
-    await n1.keeper.look()
-    assert n1.keeper.fault() == ""
+    await n1.manager.check()
+    assert n1.manager.expiry_message() == ""
     assert n1.channels.credentials.current.fingerprint == n1.held().fingerprint
 
 
 async def test_files_that_others_would_refuse_replace_nothing(site: Site) -> None:
     n1 = site.node("n1", FRESH)
-    await n1.keeper.look()
+    await n1.manager.check()
     used = n1.channels.credentials.current
     site.issue("n1", OVER)
     for _ in range(2):
-        await n1.keeper.look()
-    assert "has expired, so the node keeps using the valid one" in n1.keeper.view()["problem"]
+        await n1.manager.check()
+    assert "has expired, so the node keeps using the valid one" in n1.manager.view()["problem"]
     Path(n1.config.tls.key).write_bytes(site.key.read_bytes())
     for _ in range(2):
-        await n1.keeper.look()
-    assert "does not match the certificate" in n1.keeper.view()["problem"]
+        await n1.manager.check()
+    assert "does not match the certificate" in n1.manager.view()["problem"]
     assert n1.channels.credentials.current == used
     site.issue("n1", FRESH)
-    await n1.keeper.look()
-    assert n1.keeper.view()["problem"] == ""
+    await n1.manager.check()
+    assert n1.manager.view()["problem"] == ""
 
 
 async def test_when_certificates_end_is_a_metric(site: Site) -> None:
     n1 = site.node("n1", FRESH)
-    await n1.keeper.look()
+    await n1.manager.check()
     name = "molecule_certificate_expiry_timestamp_seconds"
     ends = {
         kind: n1.registry.get_sample_value(name, {"kind": kind}) for kind in ("node", "gateway")
     }
     assert ends["node"] == n1.held().expires_at.timestamp()
     site.issue("n1", DUE)
-    await n1.keeper.look()
+    await n1.manager.check()
     assert n1.registry.get_sample_value(name, {"kind": "node"}) == n1.held().expires_at.timestamp()
     assert n1.held().expires_at.timestamp() < ends["node"]
     authority = n1.registry.get_sample_value(name, {"kind": "authority"})
@@ -308,12 +308,12 @@ async def test_what_a_voter_signs_for_somebody_else_replaces_no_file(
     async def renew(*_: object) -> bytes:
         return wrong
 
-    monkeypatch.setattr(n1.keeper.authority, "renew", renew)
+    monkeypatch.setattr(n1.manager.signer, "renew", renew)
     async with answering(n1) as address:
         n2.addresses |= {"n1": address}
-        await n2.keeper.look()
+        await n2.manager.check()
     assert files[0].read_bytes() == before
-    assert "does not match this node's identity and key" in n2.keeper.view()["problem"]
+    assert "does not match this node's identity and key" in n2.manager.view()["problem"]
     await n2.channels.close()
 
 
@@ -322,12 +322,12 @@ async def test_new_files_that_are_due_do_not_wait_for_what_failed_with_the_old_o
 ) -> None:
     monkeypatch.setattr(manager, "_RENEWAL_RETRY_S", float("inf"))
     n1, n2 = site.node("n1", FRESH, has_key=True), site.node("n2", DUE)
-    await n2.keeper.look()
+    await n2.manager.check()
     async with answering(n1) as address:
         n2.addresses |= {"n1": address}
-        await n2.keeper.look()
+        await n2.manager.check()
         assert n2.held().expires_at - datetime.now(UTC) < timedelta(days=30)
         site.issue("n2", DUE)
-        await n2.keeper.look()
+        await n2.manager.check()
     await n2.channels.close()
     assert n2.held().expires_at - datetime.now(UTC) > timedelta(days=89)

@@ -1,4 +1,4 @@
-"""Credentials by the door: sealed before they are proposed, told by no answer, planned for."""
+"""Credentials are encrypted before they are proposed, never returned, and part of plans."""
 
 import json
 from typing import Any
@@ -20,7 +20,7 @@ from molecule.model.errors import (
 from molecule.node.documents.package_cache import PackageCache, StoredPackages
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w
-from tests.adapters.node.doors import Call, Doors
+from tests.adapters.node.gateway_fixture import Call, GatewayFixture
 from tests.adapters.node.one_node import ENVIRONMENT, SETTINGS_DIGEST, OneNode
 from tests.adapters.node.site import DEV, Site
 
@@ -28,90 +28,96 @@ VALUE = "found-nowhere-else"
 NAME = "test/crm-token"
 
 
-async def put(doors: Doors, value: str = VALUE, name: str = NAME, **fields: Any) -> Any:
-    return await doors.act("credential_set", name, value=value, **fields)
+async def put(gateway: GatewayFixture, value: str = VALUE, name: str = NAME, **fields: Any) -> Any:
+    return await gateway.act("credential_set", name, value=value, **fields)
 
 
-def opened(doors: Doors, name: str = "crm-token") -> str:
+def opened(gateway: GatewayFixture, name: str = "crm-token") -> str:
     """The value, as a worker would have it."""
     (known,) = (
         one
-        for one in credential_views.encrypted_for_workers(doors.node.state, ENVIRONMENT).credentials
+        for one in credential_views.encrypted_for_workers(
+            gateway.node.state, ENVIRONMENT
+        ).credentials
         if one.name == name
     )
-    return doors.vault.unseal(
+    return gateway.vault.unseal(
         known.sealed, environment=ENVIRONMENT, name=name, version=known.version
     )
 
 
-async def test_a_value_goes_in_and_never_comes_out(doors: Doors) -> None:
-    answers = [await put(doors), await doors.read("credentials")]
-    assert opened(doors) == VALUE
+async def test_a_value_goes_in_and_never_comes_out(gateway: GatewayFixture) -> None:
+    answers = [await put(gateway), await gateway.read("credentials")]
+    assert opened(gateway) == VALUE
     (seen,) = answers[1]["items"]
     assert (seen["credential"], seen["actor"]) == ("crm-token", "token:admin")
-    answers.append(await doors.act("credential_delete", NAME))
+    answers.append(await gateway.act("credential_delete", NAME))
     assert VALUE not in json.dumps(answers)
-    assert (await doors.read("credentials", environment=ENVIRONMENT))["items"] == []
+    assert (await gateway.read("credentials", environment=ENVIRONMENT))["items"] == []
     with pytest.raises(NotFound, match="test has no credential crm-token"):
-        await doors.act("credential_delete", NAME)
+        await gateway.act("credential_delete", NAME)
 
 
-async def test_rotation_needs_one_that_is_there(doors: Doors) -> None:
+async def test_rotation_needs_one_that_is_there(gateway: GatewayFixture) -> None:
     with pytest.raises(NotFound, match="set it first"):
-        await put(doors, **{"if": "present"})
-    await put(doors, **{"if": "absent"})
+        await put(gateway, **{"if": "present"})
+    await put(gateway, **{"if": "absent"})
     with pytest.raises(Conflict, match="rotate it"):
-        await put(doors, **{"if": "absent"})
-    await put(doors, "newer", **{"if": "present"})
-    assert opened(doors) == "newer"
+        await put(gateway, **{"if": "absent"})
+    await put(gateway, "newer", **{"if": "present"})
+    assert opened(gateway) == "newer"
 
 
-async def test_what_cannot_be_kept_is_refused_by_name_and_limit(doors: Doors) -> None:
+async def test_what_cannot_be_kept_is_refused_by_name_and_limit(gateway: GatewayFixture) -> None:
     with pytest.raises(InvalidInput, match="for example crm-token"):
-        await put(doors, name="test/CRM Token")
-    allowed = doors.node.limits.credential_bytes_max
+        await put(gateway, name="test/CRM Token")
+    allowed = gateway.node.limits.credential_bytes_max
     with pytest.raises(LimitExceeded, match="credential_bytes_max"):
-        await put(doors, "x" * (allowed + 1))
-    await put(doors, "x" * allowed)
-    assert opened(doors) == "x" * allowed
+        await put(gateway, "x" * (allowed + 1))
+    await put(gateway, "x" * allowed)
+    assert opened(gateway) == "x" * allowed
 
 
-async def test_nobody_sets_one_without_the_right(doors: Doors) -> None:
+async def test_nobody_sets_one_without_the_right(gateway: GatewayFixture) -> None:
     asked = d.ActRequest(action="credential_set", id=NAME, json=b'{"value": "v"}')
     with pytest.raises(Unauthenticated, match=r"credential\.set"):
-        await doors.door.Act(asked, Call())
+        await gateway.service.Act(asked, Call())
 
 
-async def test_another_master_key_takes_over_for_all(doors: Doors) -> None:
-    await put(doors)
-    await put(doors, "other", "test/db")
-    old = doors.master_key.read_text()
-    doors.master_key.write_text(new_master_key() + old)
-    told = await doors.act("credential_wrap", "")
-    assert told == {"master_key": doors.vault.encryption_key_id, "wrapped": 2}
-    assert (await doors.act("credential_wrap", ""))["wrapped"] == 0
-    doors.master_key.write_text(doors.master_key.read_text().splitlines()[0])
-    assert (opened(doors), opened(doors, "db")) == (VALUE, "other")
+async def test_another_master_key_takes_over_for_all(gateway: GatewayFixture) -> None:
+    await put(gateway)
+    await put(gateway, "other", "test/db")
+    old = gateway.master_key.read_text()
+    gateway.master_key.write_text(new_master_key() + old)
+    told = await gateway.act("credential_wrap", "")
+    assert told == {"master_key": gateway.vault.encryption_key_id, "wrapped": 2}
+    assert (await gateway.act("credential_wrap", ""))["wrapped"] == 0
+    gateway.master_key.write_text(gateway.master_key.read_text().splitlines()[0])
+    assert (opened(gateway), opened(gateway, "db")) == (VALUE, "other")
 
 
-async def test_a_node_without_the_master_key_says_what_to_do(doors: Doors) -> None:
-    doors.master_key.unlink()
+async def test_a_node_without_the_master_key_says_what_to_do(gateway: GatewayFixture) -> None:
+    gateway.master_key.unlink()
     with pytest.raises(CredentialUnavailable, match="the same key as the other nodes") as refused:
-        await put(doors)
+        await put(gateway)
     assert not should_retry(refused.type, repeat_unknown=True), "a gateway would hold its caller"
-    assert not doors.node.state.credentials
+    assert not gateway.node.state.credentials
 
 
-async def test_under_a_leader_of_an_earlier_version_nothing_is_proposed(doors: Doors) -> None:
-    doors.node.state.rules_version = 3
-    index = doors.node.state.index
+async def test_under_a_leader_of_an_earlier_version_nothing_is_proposed(
+    gateway: GatewayFixture,
+) -> None:
+    gateway.node.state.rules_version = 3
+    index = gateway.node.state.index
     with pytest.raises(Conflict, match="upgrade all nodes first"):
-        await put(doors)
-    assert doors.node.state.index == index
+        await put(gateway)
+    assert gateway.node.state.index == index
 
 
-async def test_workers_get_them_before_an_order_and_never_older_ones(doors: Doors) -> None:
-    node = doors.node
+async def test_workers_get_them_before_an_order_and_never_older_ones(
+    gateway: GatewayFixture,
+) -> None:
+    node = gateway.node
     stored = StoredPackages(state=lambda: node.state, store=node.store, payloads=node.payloads)
     packages = PackageCache.for_voter(stored, node.limits)
     run = w.RunExecution(
@@ -123,7 +129,7 @@ async def test_workers_get_them_before_an_order_and_never_older_ones(doors: Door
     )
     with pytest.raises(NotFound, match="credentials:test"):
         await packages.needed_by(w.ToWorker(run=run))
-    await put(doors)
+    await put(gateway)
     volatile = w.RunVolatile(process="orders", version="v1", environment=ENVIRONMENT)
     asked = w.ToWorker(request=w.WorkerRequest(volatile=volatile))
     for order in (w.ToWorker(run=run), asked):
@@ -145,7 +151,7 @@ async def test_a_plan_tells_which_credentials_are_missing(node: OneNode) -> None
 
     (told,) = await missing()
     assert told.startswith("the credential desk-token is not set in dev: molecule credential set")
-    doors = Doors(node)
-    await put(doors, name="dev/desk-token")
+    gateway = GatewayFixture(node)
+    await put(gateway, name="dev/desk-token")
     assert CredentialName("dev", "desk-token") in node.state.credentials
     assert await missing() == []

@@ -27,17 +27,17 @@ async def test_the_leader_tells_who_is_late_and_its_process_shows_it(node: OneNo
     )
     looks = DeadlineChecker(
         state=lambda: node.state,
-        propose=lambda commands: node.forwarder.insist(commands, within_s=WITHIN_S),
+        propose=lambda commands: node.forwarder.propose_with_retry(commands, within_s=WITHIN_S),
         now_ms=node.now_ms,
         limits=node.limits,
     )
     await node.deploy("nightly", deadline=c.Deadline(within_ms=1_000))
     await node.submit("e1", process="nightly")
-    await looks.look()
+    await looks.check()
     assert "molecule_deadline_breached_total{" not in metrics.render().decode()
     node.at_ms += 1_001
-    await looks.look()
-    await looks.look()
+    await looks.check()
+    await looks.check()
     told = 'molecule_deadline_breached_total{kind="late",process="nightly"} 1.0'
     assert told in metrics.render().decode()
     (shown,) = (
@@ -72,6 +72,6 @@ async def test_others_have_their_turn_while_a_deep_backlog_is_looked_through(
     looks = DeadlineChecker(
         state=lambda: node.state, propose=propose, now_ms=node.now_ms, limits=node.limits
     )
-    await asyncio.gather(others(), looks.look())
+    await asyncio.gather(others(), looks.check())
     assert len(proposed[0].judge_deadline.late) == 10
     assert turns >= 5

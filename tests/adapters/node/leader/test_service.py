@@ -377,5 +377,5 @@ async def test_a_signal_that_comes_while_its_execution_is_delivered_keeps_its_pa
 async def test_agent_that_takes_nothing_any_more_loses_its_session() -> None:
     session = AgentSession(NodeId("n1"), Limits(session_messages_max=2))
     for number in range(3):
-        session.say(p.ToAgent(heartbeat=p.HeartbeatReply(number=number)))
+        session.send(p.ToAgent(heartbeat=p.HeartbeatReply(number=number)))
     assert [message async for message in session.outgoing()] == []

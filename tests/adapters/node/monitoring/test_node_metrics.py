@@ -90,7 +90,7 @@ async def test_an_execution_is_counted_from_its_acceptance_to_its_end(watched: W
     node = watched.node
     await node.submit("e1")
     node.at_ms += 2 * S
-    await watched.cluster.look()
+    await watched.cluster.update()
     assert watched.figure("executions_active", state="PENDING") == 1
     assert watched.figure("pending_oldest_seconds", process="orders") == 2
     token = await node.start("e2")
@@ -176,7 +176,7 @@ async def test_what_waits_for_time_or_people_is_shown_with_its_age(watched: Watc
     await node.say(put_item=put)
     node.at_ms += 5 * S
     await node.submit("e4")
-    await watched.cluster.look()
+    await watched.cluster.update()
     assert watched.figure("waiting", process="orders", reason="timer") == 1
     assert watched.figure("effects_in_doubt", process="orders") == 1
     assert watched.figure("effects_in_doubt_oldest_seconds", process="orders") == 5
@@ -206,7 +206,7 @@ async def test_lists_that_a_step_collects_are_one_queue_however_many_keys_there_
         )
         await node.say(collect_document=said)
     node.at_ms += 5 * S
-    await watched.cluster.look()
+    await watched.cluster.update()
     queue = {"environment": ENVIRONMENT, "queue": "collect:orders/gather"}
     assert watched.figure("queue_depth", **queue) == 3
     assert watched.figure("queue_oldest_seconds", **queue) == 5
@@ -218,7 +218,7 @@ async def test_an_execution_whose_workers_die_is_shown_in_quarantine(watched: Wa
     token = await node.start("e1", process="poison")
     held = c.ReportWorkerDeath.Held(execution="e1", token=token, running_step="eat", alone=True)
     await node.say(report_worker_death=c.ReportWorkerDeath(node="n1", worker="w1", held=[held]))
-    await watched.cluster.look()
+    await watched.cluster.update()
     assert watched.figure("quarantined", process="poison") == 1
     assert watched.figure("reassignments_total", reason="worker_died") == 1
 
@@ -232,7 +232,7 @@ async def test_dead_letters_that_a_disk_lets_nobody_count_now_end_no_node(
 
     monkeypatch.setattr(watched.node.store, "unresolved_dead_letters", full)
     await watched.cluster.count_dead_letters()
-    await watched.cluster.look()
+    await watched.cluster.update()
     assert watched.figure("dead_letters", process="orders", cause="data") is None
 
 
@@ -259,7 +259,7 @@ async def test_open_dead_letters_are_counted_by_their_cause(watched: Watched) ->
     await node.submit("e2")
     await flushed
     await watched.cluster.count_dead_letters()
-    await watched.cluster.look()
+    await watched.cluster.update()
     assert watched.figure("dead_letters_kept_total", process="orders") == 3
     assert watched.figure("dead_letters", process="orders", cause="data") == 1
     assert watched.figure("dead_letters", process="orders", cause="limit") == 1
@@ -274,10 +274,10 @@ async def test_a_leader_that_starts_again_does_not_count_former_waits_anew(node:
     (known,) = node.state.connections.values()
     known.waited_ms = 90 * S
     again, desk = Watched(node), {"environment": ENVIRONMENT, "connection": "desk"}
-    again.measures.look()
+    again.measures.update()
     assert again.figure("connection_throttled_seconds_total", **desk) is None
     known.waited_ms += 2 * S
-    again.measures.look()
+    again.measures.update()
     assert again.figure("connection_throttled_seconds_total", **desk) == 2
 
 
@@ -286,21 +286,21 @@ async def test_gates_of_connections_are_measured(watched: Watched) -> None:
     await watched.node.deploy("asking", gates=[gate])
     failed = c.RecordCalls(environment=ENVIRONMENT, connection="desk", failures=1)
     watched.throttled[ENVIRONMENT, "desk"] = 1.5
-    watched.measures.look()
+    watched.measures.update()
     desk = {"environment": ENVIRONMENT, "connection": "desk"}
     assert watched.figure("connection_breaker_state", **desk) == 0
     assert watched.figure("connection_throttled_seconds_total", **desk) == 1.5
     pause = c.SteerConnection(environment=ENVIRONMENT, connection="desk", lever="pause")
     await watched.node.say(steer_connection=pause)
-    watched.measures.look()
+    watched.measures.update()
     assert watched.figure("connection_breaker_state", **desk) == 0, "a pause is no fault"
     pause.lever = "resume"
     await watched.node.say(steer_connection=pause)
     await watched.node.say(record_calls=failed)
-    watched.measures.look()
+    watched.measures.update()
     assert watched.figure("connection_breaker_state", **desk) == 2
     watched.leads = False
-    watched.measures.look()
+    watched.measures.update()
     assert watched.figure("connection_breaker_state", **desk) is None
 
 
@@ -319,22 +319,22 @@ async def test_a_voter_whose_leader_fell_silent_says_so_before_another_leads(
     watched: Watched,
 ) -> None:
     watched.metrics.raft.role_changed(3, "n2")
-    watched.measures.look()
+    watched.measures.update()
     heard = watched.figure("raft_has_leader")
     watched.hears_leader = False
-    watched.measures.look()
+    watched.measures.update()
 
     assert (heard, watched.figure("raft_has_leader")) == (1, 0)
 
 
 async def test_a_voter_that_does_not_lead_tells_of_itself_alone(watched: Watched) -> None:
     await watched.node.submit("e1")
-    await watched.cluster.look()
+    await watched.cluster.update()
     watched.leads = False
     await watched.node.submit("e2")
-    await watched.cluster.look()
+    await watched.cluster.update()
     await watched.cluster.count_dead_letters()
-    watched.measures.look()
+    watched.measures.update()
     assert watched.figure("accepted_total", process="orders") == 1
     assert watched.figure("executions_active", state="PENDING") is None
     assert watched.figure("raft_voters", state="up") is None

@@ -54,5 +54,7 @@ async def test_versions_that_no_one_folder_gives_are_refused_with_the_file(node:
 async def test_an_environment_that_is_not_there_is_told_with_those_that_are(node: OneNode) -> None:
     site = Site(node)
     await site.apply()
-    with pytest.raises(NotFound, match=f"no environment prod; there are: dev, {ENVIRONMENT}"):
+    with pytest.raises(
+        NotFound, match=f"no environment prod; existing environments: dev, {ENVIRONMENT}"
+    ):
         await exported(site, "prod")

@@ -72,7 +72,7 @@ async def test_listeners_hear_every_entry_after_it_took_effect(node: OneNode) ->
     def listener(result: EntryResult) -> None:
         heard.append((result.changes.index, "e1" in node.state.executions))
 
-    node.replica.listen(listener)
+    node.replica.add_listener(listener)
     index = node.state.index
     await node.submit("e1")
     assert heard == [(index + 1, True)]

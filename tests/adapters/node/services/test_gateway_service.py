@@ -1,4 +1,4 @@
-"""The gateway's door on a real state: to callers there is one cluster, whichever node answers."""
+"""The gateway service on a real state: callers see one cluster, whichever node answers."""
 
 from pathlib import Path
 
@@ -18,82 +18,88 @@ from molecule.model.errors import (
 from molecule.node.submission.submitter import SubmissionResult
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
-from tests.adapters.node.doors import ADMIN, Call, Doors
+from tests.adapters.node.gateway_fixture import ADMIN, Call, GatewayFixture
 from tests.adapters.node.one_node import ENVIRONMENT, one_node
 
 
-async def test_what_another_node_accepted_a_moment_ago_is_found(doors: Doors) -> None:
-    doors.behind.append("e1")
-    assert (await doors.read("execution", "e1"))["state"] == "PENDING"
+async def test_what_another_node_accepted_a_moment_ago_is_found(gateway: GatewayFixture) -> None:
+    gateway.behind.append("e1")
+    assert (await gateway.read("execution", "e1"))["state"] == "PENDING"
 
 
-async def test_a_key_that_another_node_accepted_a_moment_ago_is_found(doors: Doors) -> None:
+async def test_a_key_that_another_node_accepted_a_moment_ago_is_found(
+    gateway: GatewayFixture,
+) -> None:
     """Who lost the answer to a submission looks so whether it was accepted."""
-    doors.behind.append("e1")
-    assert [one["id"] for one in (await doors.read("executions", key="key of e1"))["items"]] == [
+    gateway.behind.append("e1")
+    assert [one["id"] for one in (await gateway.read("executions", key="key of e1"))["items"]] == [
         "e1"
     ]
-    assert (await doors.read("executions", key="key of e1"))["items"]
-    assert doors.caught_up == 1
-    doors.cut_off = True
-    assert (await doors.read("executions", key="another"))["items"] == []
+    assert (await gateway.read("executions", key="key of e1"))["items"]
+    assert gateway.caught_up == 1
+    gateway.cut_off = True
+    assert (await gateway.read("executions", key="another"))["items"] == []
 
 
 @pytest.mark.parametrize("cursor", ["1.²", "9999999999999999999.1", "1"])
 async def test_a_cursor_that_no_page_gave_is_the_fault_of_who_asks(
-    doors: Doors, cursor: str
+    gateway: GatewayFixture, cursor: str
 ) -> None:
-    await doors.node.submit("e1")
+    await gateway.node.submit("e1")
     with pytest.raises(InvalidInput, match="cursor"):
-        await doors.read("timeline", "e1", cursor=cursor)
+        await gateway.read("timeline", "e1", cursor=cursor)
 
 
-async def test_what_nobody_accepted_is_not_found_behind_everything_committed(doors: Doors) -> None:
+async def test_what_nobody_accepted_is_not_found_behind_everything_committed(
+    gateway: GatewayFixture,
+) -> None:
     with pytest.raises(NotFound, match="e9"):
-        await doors.read("execution", "e9")
-    assert doors.caught_up == 1
+        await gateway.read("execution", "e9")
+    assert gateway.caught_up == 1
 
 
-async def test_what_is_here_is_read_without_asking_the_leader(doors: Doors) -> None:
-    await doors.node.submit("e1")
-    await doors.read("execution", "e1")
-    assert doors.caught_up == 0
+async def test_what_is_here_is_read_without_asking_the_leader(gateway: GatewayFixture) -> None:
+    await gateway.node.submit("e1")
+    await gateway.read("execution", "e1")
+    assert gateway.caught_up == 0
 
 
-async def test_reading_needs_the_token_and_health_does_not(doors: Doors) -> None:
-    assert (await doors.read("health", bearer=""))["ready"] is True
+async def test_reading_needs_the_token_and_health_does_not(gateway: GatewayFixture) -> None:
+    assert (await gateway.read("health", bearer=""))["ready"] is True
     for bearer in ("", "wrong"):
         with pytest.raises(Unauthenticated):
-            await doors.read("cluster", bearer=bearer)
+            await gateway.read("cluster", bearer=bearer)
 
 
-async def test_waiting_gives_the_result_of_an_execution_that_has_ended(doors: Doors) -> None:
-    token = await doors.node.start("e1")
-    await doors.node.say(
+async def test_waiting_gives_the_result_of_an_execution_that_has_ended(
+    gateway: GatewayFixture,
+) -> None:
+    token = await gateway.node.start("e1")
+    await gateway.node.say(
         end_attempt=c.EndAttempt(
             execution="e1", token=token, state="COMPLETED", result=c.Payload(inline=b'["done"]')
         )
     )
     asked = d.AwaitRequest(credentials=ADMIN, executions=["e1"], wait_ms=1000)
-    (result,) = (await doors.door.Await(asked, Call())).results
+    (result,) = (await gateway.service.Await(asked, Call())).results
     assert (result.state, result.result) == ("COMPLETED", b'["done"]')
 
 
 async def test_results_that_are_too_large_together_are_read_one_by_one(tmp_path: Path) -> None:
     """In one message they would end the stream of all callers of a gateway."""
     async with one_node(tmp_path, Limits(document_bytes_max=10)) as node:
-        doors = Doors(node)
+        gateway = GatewayFixture(node)
         for name in ("e1", "e2", "e3"):
             token = await node.start(name)
             result = c.Payload(inline=b'["done"]' if name != "e3" else b"[]")
             said = c.EndAttempt(execution=name, token=token, state="COMPLETED", result=result)
             await node.say(end_attempt=said)
         asked = d.AwaitRequest(credentials=ADMIN, executions=["e1", "e2", "e3"])
-        results = (await doors.door.Await(asked, Call())).results
+        results = (await gateway.service.Await(asked, Call())).results
         assert [one.result for one in results] == [b'["done"]', b"", b"[]"]
         assert [one.error_code for one in results] == ["", "limit_exceeded", ""]
         asked = d.AwaitRequest(credentials=ADMIN, executions=["e2"])
-        assert (await doors.door.Await(asked, Call())).results[0].result == b'["done"]'
+        assert (await gateway.service.Await(asked, Call())).results[0].result == b'["done"]'
 
 
 async def test_results_of_volatile_ones_that_are_too_large_together_are_left_out(
@@ -104,132 +110,138 @@ async def test_results_of_volatile_ones_that_are_too_large_together_are_left_out
         return d.SubmitReply(results=[done, done])
 
     async with one_node(tmp_path, Limits(document_bytes_max=10)) as node:
-        doors = Doors(node)
-        doors.door._volatile = ended
-        results = (await doors.door.submit(d.SubmitRequest(), 60.0)).results
+        gateway = GatewayFixture(node)
+        gateway.service._volatile = ended
+        results = (await gateway.service.submit(d.SubmitRequest(), 60.0)).results
     assert [one.error_code for one in results] == ["", "limit_exceeded"]
 
 
-async def test_cancelling_answers_with_the_execution_as_it_is_now(doors: Doors) -> None:
-    await doors.node.submit("e1")
+async def test_cancelling_answers_with_the_execution_as_it_is_now(gateway: GatewayFixture) -> None:
+    await gateway.node.submit("e1")
     asked = d.ActRequest(
         credentials=ADMIN, action="cancel", id="e1", json=b'{"reason": "not needed"}'
     )
-    answer = orjson.loads((await doors.door.Act(asked, Call())).json)
+    answer = orjson.loads((await gateway.service.Act(asked, Call())).json)
     assert answer["state"] == "CANCELLED"
 
 
-async def test_who_drains_a_node_and_lets_it_work_again_says_why(doors: Doors) -> None:
-    await doors.node.say(register_node=c.RegisterNode(node="n2", life="1", slots=4))
-    await doors.act("drain", "n1", reason="new disk")
-    await doors.act("undrain", "n1", reason="it is in")
-    told = await doors.read("changes", kind="drain")
+async def test_who_drains_a_node_and_lets_it_work_again_says_why(gateway: GatewayFixture) -> None:
+    await gateway.node.say(register_node=c.RegisterNode(node="n2", life="1", slots=4))
+    await gateway.act("drain", "n1", reason="new disk")
+    await gateway.act("undrain", "n1", reason="it is in")
+    told = await gateway.read("changes", kind="drain")
     assert [(one["actor"], one["reason"]) for one in told["items"]] == [
         ("token:admin", "it is in"),
         ("token:admin", "new disk"),
     ]
 
 
-async def test_draining_a_node_tells_what_it_still_holds(doors: Doors) -> None:
-    await doors.node.say(register_node=c.RegisterNode(node="n2", life="1", slots=4))
-    await doors.node.start("e1")
-    told = await doors.act("drain", "n1", timeout_ms=5_000)
+async def test_draining_a_node_tells_what_it_still_holds(gateway: GatewayFixture) -> None:
+    await gateway.node.say(register_node=c.RegisterNode(node="n2", life="1", slots=4))
+    await gateway.node.start("e1")
+    told = await gateway.act("drain", "n1", timeout_ms=5_000)
     assert (told["draining"], told["drained"], told["held"]) == (True, False, 1)
     assert told["drain_actor"] == "token:admin"
-    told = await doors.act("undrain", "n1")
+    told = await gateway.act("undrain", "n1")
     assert (told["draining"], told["drain_actor"]) == (False, "")
 
 
-async def test_drain_without_another_node_is_refused_and_the_plan_says_so(doors: Doors) -> None:
+async def test_drain_without_another_node_is_refused_and_the_plan_says_so(
+    gateway: GatewayFixture,
+) -> None:
     with pytest.raises(Conflict, match="no other node is accepting work"):
-        await doors.act("drain", "n1")
-    plan = await doors.act("plan_drain", "n1")
+        await gateway.act("drain", "n1")
+    plan = await gateway.act("plan_drain", "n1")
     assert plan["refused"]
     assert "no other node is accepting work" in plan["refusals"][0]
 
 
-async def test_plan_of_a_drain_changes_nothing(doors: Doors) -> None:
-    await doors.node.say(register_node=c.RegisterNode(node="n2", life="1", slots=4))
-    await doors.node.start("e1")
-    plan = await doors.act("plan_drain", "n1")
+async def test_plan_of_a_drain_changes_nothing(gateway: GatewayFixture) -> None:
+    await gateway.node.say(register_node=c.RegisterNode(node="n2", life="1", slots=4))
+    await gateway.node.start("e1")
+    plan = await gateway.act("plan_drain", "n1")
     assert (plan["moves"], plan["refused"], plan["draining"]) == ({"n2": 1}, False, False)
-    assert (await doors.read("node", "n1"))["draining"] is False
+    assert (await gateway.read("node", "n1"))["draining"] is False
 
 
 @pytest.mark.parametrize("action", ["drain", "undrain", "plan_drain"])
-async def test_a_node_that_nobody_knows_is_not_drained(doors: Doors, action: str) -> None:
+async def test_a_node_that_nobody_knows_is_not_drained(
+    gateway: GatewayFixture, action: str
+) -> None:
     with pytest.raises(NotFound, match="n9"):
-        await doors.act(action, "n9")
+        await gateway.act(action, "n9")
 
 
-async def test_a_lost_node_is_not_drained(doors: Doors) -> None:
-    await doors.node.say(register_node=c.RegisterNode(node="n2", life="1", slots=4))
-    await doors.node.say(report_node_death=c.ReportNodeDeath(node="n2", life="1"))
+async def test_a_lost_node_is_not_drained(gateway: GatewayFixture) -> None:
+    await gateway.node.say(register_node=c.RegisterNode(node="n2", life="1", slots=4))
+    await gateway.node.say(report_node_death=c.ReportNodeDeath(node="n2", life="1"))
     with pytest.raises(Conflict, match="is lost"):
-        await doors.act("drain", "n2")
+        await gateway.act("drain", "n2")
 
 
 def acts(action: str, process: str, **fields: str) -> d.ActRequest:
     return d.ActRequest(credentials=ADMIN, action=action, id=process, json=orjson.dumps(fields))
 
 
-async def test_pausing_and_resuming_answer_with_the_process_as_it_is_now(doors: Doors) -> None:
-    paused = await doors.door.Act(acts("pause", "orders", reason="a fault there"), Call())
+async def test_pausing_and_resuming_answer_with_the_process_as_it_is_now(
+    gateway: GatewayFixture,
+) -> None:
+    paused = await gateway.service.Act(acts("pause", "orders", reason="a fault there"), Call())
     (told,) = orjson.loads(paused.json)["deployments"]
     assert (told["paused"], told["pause_reason"]) == (True, "a fault there")
 
-    resumed = await doors.door.Act(acts("resume", "orders"), Call())
+    resumed = await gateway.service.Act(acts("resume", "orders"), Call())
     assert orjson.loads(resumed.json)["deployments"][0]["paused"] is False
 
 
 async def test_a_part_of_a_batch_that_is_not_known_here_yet_is_not_refused_for_certain(
-    doors: Doors, monkeypatch: pytest.MonkeyPatch
+    gateway: GatewayFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Accepted through another node, before the disks were full; only its beginning is here."""
     for name in ("e1", "e2"):
-        await doors.node.submit(name)
+        await gateway.node.submit(name)
 
     async def submit(*_: object, within_s: float) -> tuple[list[SubmissionResult], int]:
         assert within_s
         known = (
             SubmissionResult("e2")
-            if doors.caught_up
+            if gateway.caught_up
             else SubmissionResult(refusal=StorageFull("full"))
         )
         return [SubmissionResult("e1"), known], 0
 
-    monkeypatch.setattr(doors.door._submit, "submit", submit)
+    monkeypatch.setattr(gateway.service._submitter, "submit", submit)
     request = d.SubmitRequest(credentials=ADMIN, process="orders", submissions=[d.Submission()] * 2)
-    results = (await doors.door.submit(request, 60.0)).results
+    results = (await gateway.service.submit(request, 60.0)).results
     assert [(one.execution, one.refused_code) for one in results] == [("e1", ""), ("e2", "")]
 
 
 async def test_a_part_that_may_be_accepted_by_now_is_not_refused_for_certain(
-    doors: Doors, monkeypatch: pytest.MonkeyPatch
+    gateway: GatewayFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """There is room again at the second look, and then the answer of the log is lost."""
 
     async def submit(*_: object, within_s: float) -> tuple[list[SubmissionResult], int]:
         assert within_s
-        if doors.caught_up:
+        if gateway.caught_up:
             raise OutcomeUnknown("ask again")
         return [SubmissionResult("e1"), SubmissionResult(refusal=StorageFull("full"))], 0
 
-    monkeypatch.setattr(doors.door._submit, "submit", submit)
+    monkeypatch.setattr(gateway.service._submitter, "submit", submit)
     request = d.SubmitRequest(credentials=ADMIN, process="orders", submissions=[d.Submission()] * 2)
     with pytest.raises(OutcomeUnknown):
-        await doors.door.submit(request, 60.0)
+        await gateway.service.submit(request, 60.0)
 
 
-async def test_what_only_waits_is_told_without_an_error(doors: Doors) -> None:
-    await doors.door.Act(acts("pause", "orders", reason="a fault there"), Call())
+async def test_what_only_waits_is_told_without_an_error(gateway: GatewayFixture) -> None:
+    await gateway.service.Act(acts("pause", "orders", reason="a fault there"), Call())
     request = d.SubmitRequest(
         credentials=ADMIN,
         process="orders",
         environment=ENVIRONMENT,
         submissions=[d.Submission(idempotency_key="k1", input=b"[1]")],
     )
-    (told,) = (await doors.door.submit(request, 60.0)).results
+    (told,) = (await gateway.service.submit(request, 60.0)).results
     assert (told.state, told.error, told.error_code) == ("PENDING", "", "")
 
 
@@ -238,38 +250,42 @@ async def test_what_only_waits_is_told_without_an_error(doors: Doors) -> None:
     [("cancel", "e1"), ("release", "e1"), ("fail", "e1"), ("resolve", "e1"), ("pause", "orders")],
 )
 async def test_every_action_refuses_a_reason_over_the_limit(
-    doors: Doors, action: str, name: str
+    gateway: GatewayFixture, action: str, name: str
 ) -> None:
-    await doors.node.submit("e1")
-    index = doors.node.state.index
+    await gateway.node.submit("e1")
+    index = gateway.node.state.index
     with pytest.raises(LimitExceeded) as refused:
-        await doors.act(action, name, reason="x" * (doors.node.limits.reason_length_max + 1))
+        await gateway.act(action, name, reason="x" * (gateway.node.limits.reason_length_max + 1))
     assert refused.value.facts["limit"] == "reason_length_max"
-    assert doors.node.state.index == index
+    assert gateway.node.state.index == index
 
 
-async def test_a_row_that_was_written_and_cannot_be_shown_is_not_refused(doors: Doors) -> None:
-    doors.cut_off = True
+async def test_a_row_that_was_written_and_cannot_be_shown_is_not_refused(
+    gateway: GatewayFixture,
+) -> None:
+    gateway.cut_off = True
     with pytest.raises(OutcomeUnknown, match="the action was carried out, but"):
-        await doors.act("table_put", f"{ENVIRONMENT}/prices/a", value=1)
-    (table,) = doors.node.state.key_tables.values()
+        await gateway.act("table_put", f"{ENVIRONMENT}/prices/a", value=1)
+    (table,) = gateway.node.state.key_tables.values()
     assert list(table.rows) == ["a"]
 
 
-async def test_pausing_what_is_not_deployed_names_it(doors: Doors) -> None:
+async def test_pausing_what_is_not_deployed_names_it(gateway: GatewayFixture) -> None:
     with pytest.raises(NotFound, match="nothing"):
-        await doors.door.Act(acts("pause", "nothing"), Call())
+        await gateway.service.Act(acts("pause", "nothing"), Call())
 
 
-async def test_what_another_node_deployed_a_moment_ago_can_be_paused(doors: Doors) -> None:
-    doors.deployed_behind.append("ledger")
-    assert (await doors.act("pause", "ledger"))["deployments"][0]["paused"]
+async def test_what_another_node_deployed_a_moment_ago_can_be_paused(
+    gateway: GatewayFixture,
+) -> None:
+    gateway.deployed_behind.append("ledger")
+    assert (await gateway.act("pause", "ledger"))["deployments"][0]["paused"]
 
 
-async def test_a_key_is_settled_once_and_only_when_it_is_held(doors: Doors) -> None:
-    await doors.node.deploy("ledger", keyed=True, on_dead_letter="hold_key")
-    token = await doors.node.start("e1", process="ledger", concurrency_key="N14228")
-    await doors.node.say(
+async def test_a_key_is_settled_once_and_only_when_it_is_held(gateway: GatewayFixture) -> None:
+    await gateway.node.deploy("ledger", keyed=True, on_dead_letter="hold_key")
+    token = await gateway.node.start("e1", process="ledger", concurrency_key="N14228")
+    await gateway.node.say(
         end_attempt=c.EndAttempt(
             execution="e1",
             token=token,
@@ -277,10 +293,12 @@ async def test_a_key_is_settled_once_and_only_when_it_is_held(doors: Doors) -> N
             dead_letters=[c.DeadLetter(document="d")],
         )
     )
-    told = await doors.read("process", "ledger")
+    told = await gateway.read("process", "ledger")
     assert [held["concurrency_key"] for held in told["held_keys"]] == ["N14228"]
 
-    settled = await doors.door.Act(acts("settle_key", "ledger", concurrency_key="N14228"), Call())
+    settled = await gateway.service.Act(
+        acts("settle_key", "ledger", concurrency_key="N14228"), Call()
+    )
     assert orjson.loads(settled.json)["held_keys"] == []
     with pytest.raises(NotFound, match="on hold for dead letters"):
-        await doors.door.Act(acts("settle_key", "ledger", concurrency_key="N14228"), Call())
+        await gateway.service.Act(acts("settle_key", "ledger", concurrency_key="N14228"), Call())

@@ -1,4 +1,4 @@
-"""Requests to listeners at the node's door: whose rules hold, who submits, under which key."""
+"""Requests to listeners: which rules apply, who submits, and under which key."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -19,25 +19,25 @@ from molecule.model.naming.ids import ExecutionId
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w
-from tests.adapters.node.doors import TOKEN, Doors
+from tests.adapters.node.gateway_fixture import TOKEN, GatewayFixture
 from tests.adapters.node.one_node import ENVIRONMENT, one_node
 
 
 @pytest_asyncio.fixture
-async def doors(tmp_path: Path) -> AsyncIterator[Doors]:
+async def gateway(tmp_path: Path) -> AsyncIterator[GatewayFixture]:
     async with one_node(tmp_path) as node:
-        yield Doors(node)
+        yield GatewayFixture(node)
 
 
 LEFT_S = 60.0
 LISTENER = c.Listener(method="POST", path="/o/{id}", reply="accepted", auth="token")
 
 
-async def listen(doors: Doors, **fields: object) -> None:
+async def listen(gateway: GatewayFixture, **fields: object) -> None:
     listener = c.Listener()
     listener.CopyFrom(LISTENER)
     listener.MergeFrom(c.Listener(**fields))  # type: ignore[arg-type]  # its fields
-    await doors.node.say(
+    await gateway.node.say(
         put_version=c.PutVersion(
             process="open",
             version="v1",
@@ -45,7 +45,7 @@ async def listen(doors: Doors, **fields: object) -> None:
             package=c.Payload(inline=b"package"),
         )
     )
-    await doors.node.say(
+    await gateway.node.say(
         activate_version=c.ActivateVersion(
             environment=ENVIRONMENT, process="open", version="v1", trigger_on=True
         )
@@ -62,9 +62,9 @@ def to_listener(path: str = "/o/{id}", *, bearer: str = "", content: str = "") -
     )
 
 
-async def test_gateway_learns_the_listeners_without_a_token(doors: Doors) -> None:
-    await listen(doors)
-    (found,) = (await doors.read("listeners", bearer=""))["items"]
+async def test_gateway_learns_the_listeners_without_a_token(gateway: GatewayFixture) -> None:
+    await listen(gateway)
+    (found,) = (await gateway.read("listeners", bearer=""))["items"]
     assert (found["process"], found["environment"], found["path"]) == (
         "open",
         ENVIRONMENT,
@@ -72,25 +72,31 @@ async def test_gateway_learns_the_listeners_without_a_token(doors: Doors) -> Non
     )
 
 
-async def test_listener_asks_for_a_token_unless_its_version_says_none(doors: Doors) -> None:
-    await listen(doors)
+async def test_listener_asks_for_a_token_unless_its_version_says_none(
+    gateway: GatewayFixture,
+) -> None:
+    await listen(gateway)
     with pytest.raises(Unauthenticated):
-        await doors.door.submit(to_listener(), LEFT_S)
-    reply = await doors.door.submit(to_listener(bearer=TOKEN), LEFT_S)
+        await gateway.service.submit(to_listener(), LEFT_S)
+    reply = await gateway.service.submit(to_listener(bearer=TOKEN), LEFT_S)
     assert reply.results[0].execution
 
 
-async def test_open_listener_submits_in_its_own_name_whatever_the_token(doors: Doors) -> None:
-    await listen(doors, auth="none")
-    reply = await doors.door.submit(to_listener(bearer="wrong"), LEFT_S)
-    execution = doors.node.state.executions[ExecutionId(reply.results[0].execution)]
+async def test_open_listener_submits_in_its_own_name_whatever_the_token(
+    gateway: GatewayFixture,
+) -> None:
+    await listen(gateway, auth="none")
+    reply = await gateway.service.submit(to_listener(bearer="wrong"), LEFT_S)
+    execution = gateway.node.state.executions[ExecutionId(reply.results[0].execution)]
     assert execution.actor == f"trigger:{ENVIRONMENT}/open"
 
 
-async def test_request_to_a_listener_that_is_not_the_active_one_is_refused(doors: Doors) -> None:
-    await listen(doors, auth="none")
+async def test_request_to_a_listener_that_is_not_the_active_one_is_refused(
+    gateway: GatewayFixture,
+) -> None:
+    await listen(gateway, auth="none")
     with pytest.raises(NotFound):
-        await doors.door.submit(to_listener("/old"), LEFT_S)
+        await gateway.service.submit(to_listener("/old"), LEFT_S)
 
 
 def admit(listener: str = "POST /o/{id}") -> d.ActRequest:
@@ -100,25 +106,27 @@ def admit(listener: str = "POST /o/{id}") -> d.ActRequest:
     )
 
 
-async def test_who_has_the_key_of_a_listener_submits_in_its_name(doors: Doors) -> None:
-    await listen(doors, auth="hmac")
-    doors.node.replies = [w.WorkerReply()]
-    await doors.door.Act(admit(), None)
-    (asked,) = doors.node.asked
+async def test_who_has_the_key_of_a_listener_submits_in_its_name(gateway: GatewayFixture) -> None:
+    await listen(gateway, auth="hmac")
+    gateway.node.replies = [w.WorkerReply()]
+    await gateway.service.Act(admit(), None)
+    (asked,) = gateway.node.asked
     assert (asked.door.version, asked.door.environment) == ("v1", ENVIRONMENT)
     assert asked.door.came == w.CameRequest(headers={"x-signature": "s"}, body=b'{"a": 1}')
     request = to_listener()
     request.admitted = "hmac"
-    reply = await doors.door.submit(request, LEFT_S)
-    execution = doors.node.state.executions[ExecutionId(reply.results[0].execution)]
+    reply = await gateway.service.submit(request, LEFT_S)
+    execution = gateway.node.state.executions[ExecutionId(reply.results[0].execution)]
     assert execution.actor == f"trigger:{ENVIRONMENT}/open"
 
 
 @pytest.mark.parametrize("bearer", ["", TOKEN])
-async def test_who_was_not_asked_for_the_key_is_refused(doors: Doors, bearer: str) -> None:
-    await listen(doors, auth="hmac")
+async def test_who_was_not_asked_for_the_key_is_refused(
+    gateway: GatewayFixture, bearer: str
+) -> None:
+    await listen(gateway, auth="hmac")
     with pytest.raises(NotFound):
-        await doors.door.submit(to_listener(bearer=bearer), LEFT_S)
+        await gateway.service.submit(to_listener(bearer=bearer), LEFT_S)
 
 
 @pytest.mark.parametrize(
@@ -130,43 +138,47 @@ async def test_who_was_not_asked_for_the_key_is_refused(doors: Doors, bearer: st
     ],
 )
 async def test_who_has_no_key_hears_so_and_nothing_of_what_is_wrong_inside(
-    doors: Doors, code: str, error: type[MoleculeError], told: str
+    gateway: GatewayFixture, code: str, error: type[MoleculeError], told: str
 ) -> None:
-    await listen(doors, auth="basic")
-    doors.node.replies = [w.WorkerReply(code=code, message="why")]
+    await listen(gateway, auth="basic")
+    gateway.node.replies = [w.WorkerReply(code=code, message="why")]
     with pytest.raises(error, match=told) as refused:
-        await doors.door.Act(admit(), None)
+        await gateway.service.Act(admit(), None)
     assert type(refused.value) is error
 
 
 @pytest.mark.parametrize("auth", ["token", "none"])
-async def test_a_listener_without_a_key_admits_nobody_by_one(doors: Doors, auth: str) -> None:
-    await listen(doors, auth=auth)
+async def test_a_listener_without_a_key_admits_nobody_by_one(
+    gateway: GatewayFixture, auth: str
+) -> None:
+    await listen(gateway, auth=auth)
     with pytest.raises(NotFound):
-        await doors.door.Act(admit(), None)
+        await gateway.service.Act(admit(), None)
 
 
-async def test_dedup_gives_the_key_of_the_process_and_the_caller_is_told(doors: Doors) -> None:
-    await listen(doors, checked=True)
+async def test_dedup_gives_the_key_of_the_process_and_the_caller_is_told(
+    gateway: GatewayFixture,
+) -> None:
+    await listen(gateway, checked=True)
     for key in ("A 1", "42"):
-        doors.node.replies = [w.WorkerReply(stamps=[w.DoorStamp(idempotency_key=key)])]
-        reply = await doors.door.submit(to_listener(bearer=TOKEN), LEFT_S)
+        gateway.node.replies = [w.WorkerReply(stamps=[w.DoorStamp(idempotency_key=key)])]
+        reply = await gateway.service.submit(to_listener(bearer=TOKEN), LEFT_S)
         (result,) = reply.results
-        execution = doors.node.state.executions[ExecutionId(result.execution)]
+        execution = gateway.node.state.executions[ExecutionId(result.execution)]
         assert result.idempotency_key == execution.idempotency_key
     assert result.idempotency_key == f"{ENVIRONMENT}/open/42"
 
 
-async def test_a_stranger_uses_up_no_key_that_others_need(doors: Doors) -> None:
+async def test_a_stranger_uses_up_no_key_that_others_need(gateway: GatewayFixture) -> None:
     nightly = f"{ENVIRONMENT}/nightly/1767229200000"
-    await listen(doors, auth="none")
+    await listen(gateway, auth="none")
     request = to_listener()
     request.submissions[0].idempotency_key = nightly
-    replies = [await doors.door.submit(request, LEFT_S) for _ in range(2)]
+    replies = [await gateway.service.submit(request, LEFT_S) for _ in range(2)]
     assert replies[0].results[0].execution == replies[1].results[0].execution
-    (execution,) = doors.node.state.executions.values()
+    (execution,) = gateway.node.state.executions.values()
     assert execution.idempotency_key == f"{ENVIRONMENT}/open/{nightly}"
-    assert nightly not in doors.node.state.keys
+    assert nightly not in gateway.node.state.keys
 
 
 @pytest.mark.parametrize("is_dedup", [False, True])
@@ -175,46 +187,46 @@ async def test_a_stranger_uses_up_no_key_that_others_need(doors: Doors) -> None:
     [("maintenance", "", {"mode": "refuse"}), ("pause_trigger", f"{ENVIRONMENT}/open", {})],
 )
 async def test_a_request_sent_again_has_its_first_answer_while_nothing_new_is_taken(
-    doors: Doors, lever: str, name: str, fields: dict[str, object], is_dedup: bool
+    gateway: GatewayFixture, lever: str, name: str, fields: dict[str, object], is_dedup: bool
 ) -> None:
     """Its caller may have lost the first one, and would hear that nothing was accepted."""
-    await listen(doors, auth="none", checked=is_dedup)
+    await listen(gateway, auth="none", checked=is_dedup)
 
     async def sent(key: str) -> str:
         request = to_listener()
         request.submissions[0].idempotency_key = "any" if is_dedup else key
         # Who is refused is looked at once more, behind what others accepted meanwhile.
-        doors.node.replies = [w.WorkerReply(stamps=[w.DoorStamp(idempotency_key=key)])] * 2
-        return (await doors.door.submit(request, LEFT_S)).results[0].execution
+        gateway.node.replies = [w.WorkerReply(stamps=[w.DoorStamp(idempotency_key=key)])] * 2
+        return (await gateway.service.submit(request, LEFT_S)).results[0].execution
 
     first = await sent("k1")
-    await doors.act(lever, name, **fields)
+    await gateway.act(lever, name, **fields)
     assert await sent("k1") == first
     with pytest.raises(InMaintenance):
         await sent("k2")
 
 
-async def test_same_content_under_one_key_is_the_same_request(doors: Doors) -> None:
-    await listen(doors)
+async def test_same_content_under_one_key_is_the_same_request(gateway: GatewayFixture) -> None:
+    await listen(gateway)
     first = to_listener(bearer=TOKEN, content="digest")
     again = to_listener(bearer=TOKEN, content="digest")
     again.submissions[0].input = b"[2]"
-    replies = [await doors.door.submit(asked, LEFT_S) for asked in (first, again)]
+    replies = [await gateway.service.submit(asked, LEFT_S) for asked in (first, again)]
     assert replies[0].results[0].execution == replies[1].results[0].execution
 
 
 async def test_caller_is_answered_before_the_end_once_the_answer_is_committed(
-    doors: Doors,
+    gateway: GatewayFixture,
 ) -> None:
-    await listen(doors, reply="result")
+    await listen(gateway, reply="result")
     request = to_listener(bearer=TOKEN)
-    await doors.door.submit(request, LEFT_S)
-    (execution,) = doors.node.state.executions.values()
+    await gateway.service.submit(request, LEFT_S)
+    (execution,) = gateway.node.state.executions.values()
     request.wait_ms = 60_000
-    waiting = asyncio.create_task(doors.door.submit(request, LEFT_S))
+    waiting = asyncio.create_task(gateway.service.submit(request, LEFT_S))
     await asyncio.sleep(0)
     answer = c.HttpAnswer(status=201, body=b"made")
-    await doors.node.say(
+    await gateway.node.say(
         record_checkpoint=c.RecordCheckpoint(
             execution=execution.id,
             token=execution.token,
@@ -225,5 +237,5 @@ async def test_caller_is_answered_before_the_end_once_the_answer_is_committed(
     )
     (result,) = (await waiting).results
     assert (result.answer, result.state) == (answer, "ASSIGNED")
-    (again,) = (await doors.door.submit(request, LEFT_S)).results
+    (again,) = (await gateway.service.submit(request, LEFT_S)).results
     assert (again.execution, again.answer) == (result.execution, answer)

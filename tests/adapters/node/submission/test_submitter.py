@@ -1,4 +1,4 @@
-"""The door for executions: what it refuses, what it stamps, what it answers."""
+"""What the submitter rejects, stamps and returns."""
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -37,7 +37,7 @@ from molecule.wire.v1 import worker_pb2 as w
 from tests.adapters.node.one_node import ENVIRONMENT, WITHIN_S, OneNode, one_node
 
 
-def a_door(
+def make_submitter(
     node: OneNode, limits: Limits | None = None, room: Callable[..., None] = lambda **_: None
 ) -> Submitter:
     return Submitter(
@@ -62,7 +62,7 @@ def a_request(*keys: str, process: str = "orders", content: bytes = b"[1]") -> d
 async def submitted(
     node: OneNode, request: d.SubmitRequest, actor: Actor = ADMIN
 ) -> list[SubmissionResult]:
-    answers, _ = await a_door(node).submit(actor, request, within_s=WITHIN_S)
+    answers, _ = await make_submitter(node).submit(actor, request, within_s=WITHIN_S)
     return answers
 
 
@@ -80,17 +80,21 @@ async def test_hints_of_one_request_promise_no_more_than_the_free_slots(node: On
 
 
 async def test_large_call_commits_in_order_in_several_entries(node: OneNode) -> None:
-    door = a_door(node, node.limits.model_copy(update={"entry_commands_gathered_max": 2}))
+    submitter = make_submitter(
+        node, node.limits.model_copy(update={"entry_commands_gathered_max": 2})
+    )
     before = node.state.index
     request = a_request(*(f"k{number}" for number in range(5)))
-    answers, index = await door.submit(ADMIN, request, within_s=WITHIN_S)
+    answers, index = await submitter.submit(ADMIN, request, within_s=WITHIN_S)
     assert index == node.state.index == before + 3
     assert [answer.execution for answer in answers] == list(node.state.executions)
 
 
 async def test_later_part_of_a_large_call_that_fails_is_refused_alone(node: OneNode) -> None:
-    door = a_door(node, node.limits.model_copy(update={"entry_commands_gathered_max": 2}))
-    insist = node.forwarder.insist
+    submitter = make_submitter(
+        node, node.limits.model_copy(update={"entry_commands_gathered_max": 2})
+    )
+    propose_with_retry = node.forwarder.propose_with_retry
 
     said: list[int] = []
 
@@ -98,10 +102,10 @@ async def test_later_part_of_a_large_call_that_fails_is_refused_alone(node: OneN
         said.append(len(commands))
         if len(said) > 1:
             raise OutcomeUnknown("nobody knows")
-        return await insist(commands, within_s=within_s)
+        return await propose_with_retry(commands, within_s=within_s)
 
-    node.forwarder.insist = once  # type: ignore[assignment]
-    answers, _ = await door.submit(ADMIN, a_request("k1", "k2", "k3"), within_s=WITHIN_S)
+    node.forwarder.propose_with_retry = once  # type: ignore[assignment]
+    answers, _ = await submitter.submit(ADMIN, a_request("k1", "k2", "k3"), within_s=WITHIN_S)
     assert [type(answer.refusal) for answer in answers] == [NoneType, NoneType, OutcomeUnknown]
     assert said == [2, 1]
 
@@ -110,18 +114,20 @@ async def test_behind_one_that_had_no_room_nothing_of_a_large_call_is_accepted(
     node: OneNode,
 ) -> None:
     """There may be room again an entry later, and a later one of its key would overtake it."""
-    door = a_door(node, node.limits.model_copy(update={"entry_commands_gathered_max": 2}))
-    insist = node.forwarder.insist
+    submitter = make_submitter(
+        node, node.limits.model_copy(update={"entry_commands_gathered_max": 2})
+    )
+    propose_with_retry = node.forwarder.propose_with_retry
     full = [Rejected("overloaded", {"limit": "pending_executions_max"})]
 
     async def once_full(commands: Sequence[c.Command], *, within_s: float) -> GroupResult:
         if not full:
-            return await insist(commands, within_s=within_s)
-        result = await insist(commands[:1], within_s=within_s)
+            return await propose_with_retry(commands, within_s=within_s)
+        result = await propose_with_retry(commands[:1], within_s=within_s)
         return GroupResult(result.index, (*result.outcomes, full.pop()))
 
-    node.forwarder.insist = once_full  # type: ignore[assignment]
-    answers, _ = await door.submit(ADMIN, a_request("k1", "k2", "k3"), within_s=WITHIN_S)
+    node.forwarder.propose_with_retry = once_full  # type: ignore[assignment]
+    answers, _ = await submitter.submit(ADMIN, a_request("k1", "k2", "k3"), within_s=WITHIN_S)
     assert [type(answer.refusal) for answer in answers] == [NoneType, Overloaded, Overloaded]
     assert len(node.state.executions) == 1
 
@@ -139,12 +145,12 @@ async def test_a_known_key_has_its_first_answer_also_when_the_disk_is_full(node:
         raise StorageFull("the disk of n1 is full")
 
     (first,) = await submitted(node, a_request("k1"))
-    door = a_door(node, room=full)
-    answers, _ = await door.submit(ADMIN, a_request("k1", "k2"), within_s=WITHIN_S)
+    submitter = make_submitter(node, room=full)
+    answers, _ = await submitter.submit(ADMIN, a_request("k1", "k2"), within_s=WITHIN_S)
     assert answers[0] == SubmissionResult(first.execution, repeated_key=True)
     assert isinstance(answers[1].refusal, StorageFull)
     with pytest.raises(StorageFull):
-        await door.submit(ADMIN, a_request("k2"), within_s=WITHIN_S)
+        await submitter.submit(ADMIN, a_request("k2"), within_s=WITHIN_S)
     assert len(node.state.executions) == 1
 
 
@@ -157,8 +163,8 @@ async def test_a_known_key_needs_no_room_for_its_large_input(
     large = b"[" + b" " * node.limits.payload_inline_bytes_max + b"]"
     (first,) = await submitted(node, a_request("k1", content=large))
     monkeypatch.setattr(node.payloads, "put", full)
-    door = a_door(node, room=full)
-    answers, _ = await door.submit(ADMIN, a_request("k1", content=large), within_s=WITHIN_S)
+    submitter = make_submitter(node, room=full)
+    answers, _ = await submitter.submit(ADMIN, a_request("k1", content=large), within_s=WITHIN_S)
     assert answers == [SubmissionResult(first.execution, repeated_key=True)]
 
 
@@ -176,7 +182,7 @@ async def test_large_input_goes_to_the_documents_and_only_its_name_into_the_log(
     row = await node.store.payload(answer.execution, "input")
     assert row is not None
     assert (row.inline, row.size_bytes) == (None, len(large))
-    assert await node.payloads.kept(row) == large
+    assert await node.payloads.read_row(row) == large
 
 
 async def test_keys_of_a_process_are_stamped_by_a_worker(node: OneNode) -> None:
@@ -243,15 +249,15 @@ async def test_actor_without_the_right_is_refused_first(
 async def test_request_over_a_limit_is_refused_with_its_name(
     node: OneNode, limits: dict[str, int], limit: str
 ) -> None:
-    door = a_door(node, Limits(**limits))
+    submitter = make_submitter(node, Limits(**limits))
     with pytest.raises(LimitExceeded) as refused:
-        await door.submit(ADMIN, a_request("k1", "k2"), within_s=WITHIN_S)
+        await submitter.submit(ADMIN, a_request("k1", "k2"), within_s=WITHIN_S)
     assert refused.value.facts["limit"] == limit
 
 
 async def test_unknown_process_is_not_found_in_words_that_say_where(node: OneNode) -> None:
     with pytest.raises(
-        NotFound, match=r"no process wishes is deployed in environment test.* trigger `called`"
+        NotFound, match=r"process wishes is not deployed in environment test.* trigger `called`"
     ):
         await submitted(node, a_request("k1", process="wishes"))
 
@@ -265,7 +271,7 @@ async def test_environment_may_be_left_out_while_there_is_only_one(node: OneNode
     await node.say(
         activate_version=c.ActivateVersion(environment="prod", process="orders", version="v1")
     )
-    with pytest.raises(Conflict, match="prod, test: name the environment"):
+    with pytest.raises(Conflict, match="prod, test: specify the environment"):
         await submitted(node, request)
 
 

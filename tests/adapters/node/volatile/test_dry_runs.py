@@ -1,4 +1,4 @@
-"""Dry runs at the door of a real node: what they list, and that nothing else knows of them."""
+"""Dry runs on a real node list their effects and leave no trace."""
 
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -28,7 +28,7 @@ from molecule.worker.node_client.cluster_clock import ClusterClock
 from molecule.worker.runtime.process_cache import OpenedProcess
 from molecule.worker.runtime.step_executor import StepExecutor
 from molecule.worker.services import node_requests
-from tests.adapters.node.doors import Doors
+from tests.adapters.node.gateway_fixture import GatewayFixture
 from tests.adapters.node.one_node import OneNode, one_node
 from tests.fakes import target as fake_target
 from tests.fakes.executions import a_process
@@ -48,7 +48,7 @@ class Node:
 
     def __init__(self, node: OneNode) -> None:
         self.node = node
-        self.doors = Doors(node)
+        self.gateway = GatewayFixture(node)
         self.target = Target()
         self.process: RunnableProcess = a_process(READS_AND_TELLS)
         self.processing = StepExecutor()
@@ -103,7 +103,7 @@ class Node:
             self.lease,
             ClusterClock(),
             packages,
-            self.step_executor,
+            self.processing,
             limits,
             settle_ms=10,
             overrides=self.steered,
@@ -131,7 +131,7 @@ async def node(tmp_path: Path) -> AsyncIterator[Node]:
     async with one_node(tmp_path) as real:
         made = Node(real)
         yield made
-        made.step_executor.close()
+        made.processing.close()
 
 
 async def test_what_only_reads_is_asked_and_everything_else_is_listed(node: Node) -> None:
@@ -150,22 +150,22 @@ async def test_the_log_has_a_record_of_it_and_nothing_else(node: Node) -> None:
     before = node.node.state.index
     told = await node.run({"n": 1})
     assert node.node.state.index == before
-    await node.records.report()
+    await node.records.flush()
     assert node.node.state.index == before + 1
     assert not node.node.state.executions
 
-    (row,) = (await node.doors.read("executions"))["items"]
+    (row,) = (await node.gateway.read("executions"))["items"]
     assert (row["id"], row["durability"]) == (told["execution"], "dry run")
-    lines = (await node.doors.read("timeline", told["execution"]))["items"]
+    lines = (await node.gateway.read("timeline", told["execution"]))["items"]
     assert [line["facts"].get("step") for line in lines] == ["read", "tell", "put", None]
     assert lines[-1]["facts"]["dry_run"] is True
     assert lines[-1]["facts"]["effects_not_sent"] == 2
-    why = await node.doors.read("why", told["execution"])
-    assert "it was a dry run" in why["answers"][0]["text"]
+    why = await node.gateway.read("why", told["execution"])
+    assert "this execution was a dry run" in why["answers"][0]["text"]
 
 
 async def test_its_tables_are_copies_that_begin_as_the_real_ones(node: Node) -> None:
-    await node.doors.act("table_put", "test/stock/A1", value={"left": 5}, unique={"ean": "9"})
+    await node.gateway.act("table_put", "test/stock/A1", value={"left": 5}, unique={"ean": "9"})
     node.process = a_process("""
 steps:
   - {id: had, type: table.get, table: stock, key: ean, by: ean, output: {into: had}}
@@ -176,7 +176,7 @@ steps:
     told = await node.run({"ean": "9"})
     assert told["error"]["code"] == "table_taken"
     assert [one["step"] for one in told["effects"]] == ["take"]
-    row = await node.doors.read("row", "test/stock/A1")
+    row = await node.gateway.read("row", "test/stock/A1")
     assert (row["value"], row["unique"]) == ({"left": 5}, {"ean": "9"})
 
 
@@ -287,7 +287,7 @@ async def test_a_worker_without_a_lease_asks_nobody_and_lives_on(node: Node) -> 
 
 
 async def test_rows_that_are_given_stand_for_the_real_ones(node: Node) -> None:
-    await node.doors.act("table_put", "test/stock/A1", value={"left": 5})
+    await node.gateway.act("table_put", "test/stock/A1", value={"left": 5})
     node.process = a_process("steps: [{id: had, type: table.get, table: stock, key: n}]")
     assert (await node.run({"n": "A1"}))["documents"] == [{"left": 5}]
     given = {"stock": {"A1": {"left": 0}}}

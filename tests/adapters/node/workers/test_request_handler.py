@@ -68,7 +68,7 @@ def agent(node: OneNode) -> Iterator[Agent]:
 
 
 @pytest.fixture
-def desk(node: OneNode, agent: Agent) -> WorkerRequestHandler:
+def handler(node: OneNode, agent: Agent) -> WorkerRequestHandler:
     async def nothing_is_behind() -> None:
         return
 
@@ -88,7 +88,7 @@ def desk(node: OneNode, agent: Agent) -> WorkerRequestHandler:
 
 def holding(agent: Agent, execution: str, token: int) -> None:
     run = w.RunExecution(execution=execution, token=token)
-    agent.rounds.heard_leader(p.ToAgent(run=run), now_us=0)
+    agent.core.handle_leader_message(p.ToAgent(run=run), now_us=0)
 
 
 def an_end(execution: str, token: int) -> w.Word:
@@ -107,7 +107,7 @@ async def test_a_leader_that_refuses_a_registration_at_once_is_not_stormed(
         await asyncio.sleep(0)
         raise Forbidden("the call failed: UNIMPLEMENTED: Method not found!")
 
-    monkeypatch.setattr(node.forwarder, "insist", refuse)
+    monkeypatch.setattr(node.forwarder, "propose_with_retry", refuse)
     monkeypatch.setattr(agent, "_leader", lambda: None)
     running = asyncio.create_task(agent.run())
     for _ in range(50):
@@ -175,69 +175,69 @@ async def test_a_receiver_that_does_not_answer_holds_no_other_one_up(
 
 
 async def test_word_that_ends_an_execution_frees_its_place(
-    node: OneNode, agent: Agent, desk: WorkerRequestHandler
+    node: OneNode, agent: Agent, handler: WorkerRequestHandler
 ) -> None:
     token = await node.start("e1")
     holding(agent, "e1", token)
-    answer = await desk.word(an_end("e1", token))
+    answer = await handler.commit_commands(an_end("e1", token))
     assert list(answer.outcomes) == [w.WordOutcome(applied=True)]
-    assert not agent.rounds.holds("e1", token)
+    assert not agent.core.holds("e1", token)
 
 
 async def test_late_word_is_refused_by_the_state_and_frees_its_place(
-    node: OneNode, agent: Agent, desk: WorkerRequestHandler
+    node: OneNode, agent: Agent, handler: WorkerRequestHandler
 ) -> None:
     token = await node.start("e1")
     holding(agent, "e1", token - 1)
-    (outcome,) = (await desk.word(an_end("e1", token - 1))).outcomes
+    (outcome,) = (await handler.commit_commands(an_end("e1", token - 1))).outcomes
     assert (outcome.applied, outcome.code) == (False, "stale_token")
-    assert not agent.rounds.holds("e1", token - 1)
+    assert not agent.core.holds("e1", token - 1)
     assert node.state.executions[ExecutionId("e1")].state is ExecutionState.ASSIGNED
 
 
 async def test_word_that_is_refused_for_another_reason_keeps_its_place(
-    node: OneNode, agent: Agent, desk: WorkerRequestHandler
+    node: OneNode, agent: Agent, handler: WorkerRequestHandler
 ) -> None:
     token = await node.start("e1")
     holding(agent, "e1", token)
     wrong = c.EndAttempt(execution="e1", token=token, state="PENDING?")
     word = w.Word(commands=[c.Command(version=1, end_attempt=wrong)])
-    (outcome,) = (await desk.word(word)).outcomes
+    (outcome,) = (await handler.commit_commands(word)).outcomes
     assert not outcome.applied
-    assert agent.rounds.holds("e1", token)
+    assert agent.core.holds("e1", token)
 
 
-async def test_worker_cannot_say_what_only_others_may(desk: WorkerRequestHandler) -> None:
+async def test_worker_cannot_say_what_only_others_may(handler: WorkerRequestHandler) -> None:
     claim = c.Command(version=1, claim_leadership=c.ClaimLeadership(node="n1"))
     with pytest.raises(Forbidden, match="claim_leadership"):
-        await desk.word(w.Word(commands=[claim]))
+        await handler.commit_commands(w.Word(commands=[claim]))
 
 
 async def test_document_of_an_execution_that_is_not_held_is_refused(
-    agent: Agent, desk: WorkerRequestHandler
+    agent: Agent, handler: WorkerRequestHandler
 ) -> None:
     put = w.DocumentPut(execution="e1", token=3, content=b"large")
     with pytest.raises(StaleToken):
-        await desk.document_put(put)
+        await handler.document_put(put)
     holding(agent, "e1", 3)
-    reference = (await desk.document_put(put)).reference
+    reference = (await handler.document_put(put)).reference
     get = w.DocumentGet(reference=reference)
-    assert (await desk.document_get(get)).content == b"large"
+    assert (await handler.document_get(get)).content == b"large"
 
 
 async def test_who_is_not_held_any_more_need_not_tell_its_call_again(
-    node: OneNode, agent: Agent, desk: WorkerRequestHandler, monkeypatch: pytest.MonkeyPatch
+    node: OneNode, agent: Agent, handler: WorkerRequestHandler, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def nobody_leads(*_: object, **__: object) -> None:
         raise NoLeader("no node leads at the moment")
 
-    monkeypatch.setattr(node.forwarder, "insist", nobody_leads)
+    monkeypatch.setattr(node.forwarder, "propose_with_retry", nobody_leads)
     told = w.GateTold(environment="test", connection="crm", execution="e1", token=3, failed=True)
     with pytest.raises(StaleToken):
-        await desk.gate_told(told)
+        await handler.report_gate_call(told)
     holding(agent, "e1", 3)
     with pytest.raises(NoLeader):
-        await desk.gate_told(told)
+        await handler.report_gate_call(told)
 
 
 def from_trigger(token: int, *keys: str, process: str = "orders") -> w.TriggerSubmit:
@@ -255,9 +255,9 @@ def from_trigger(token: int, *keys: str, process: str = "orders") -> w.TriggerSu
 
 
 async def test_trigger_that_was_moved_submits_nothing(
-    node: OneNode, desk: WorkerRequestHandler
+    node: OneNode, handler: WorkerRequestHandler
 ) -> None:
-    answer = await desk.trigger_submit(from_trigger(99, "k1"))
+    answer = await handler.trigger_submit(from_trigger(99, "k1"))
     assert [(outcome.applied, outcome.code) for outcome in answer.outcomes] == [
         (False, "stale_token")
     ]
@@ -265,19 +265,19 @@ async def test_trigger_that_was_moved_submits_nothing(
 
 
 async def test_trigger_that_was_moved_does_not_learn_that_a_file_may_be_moved(
-    node: OneNode, desk: WorkerRequestHandler
+    node: OneNode, handler: WorkerRequestHandler
 ) -> None:
     """It would move it behind the back of its successor, who has looked for such files already."""
     token = await watched(node)
     asked = w.GroupGet(group="g1", token=token)
-    assert not (await desk.group_get(asked)).group.known
+    assert not (await handler.group_get(asked)).group.known
     await node.say(
         assign_trigger=c.AssignTrigger(
             epoch=node.state.epoch, environment=ENVIRONMENT, process="watched"
         )
     )
     with pytest.raises(StaleToken):
-        await desk.group_get(asked)
+        await handler.group_get(asked)
 
 
 async def watched(node: OneNode) -> int:
@@ -301,102 +301,104 @@ async def watched(node: OneNode) -> int:
     return int(getattr(outcome, "value", 0))
 
 
-async def test_trigger_submits_in_its_own_name(node: OneNode, desk: WorkerRequestHandler) -> None:
+async def test_trigger_submits_in_its_own_name(
+    node: OneNode, handler: WorkerRequestHandler
+) -> None:
     token = await watched(node)
-    answer = await desk.trigger_submit(from_trigger(token, "k1", "k1", process="watched"))
+    answer = await handler.trigger_submit(from_trigger(token, "k1", "k1", process="watched"))
     first, again = answer.outcomes
     assert (first.applied, again.applied, first.execution == again.execution) == (True, True, True)
     execution = node.state.executions[ExecutionId(first.execution)]
     assert execution.actor == "trigger:test/watched"
     await node.say(cancel_execution=c.CancelExecution(execution=first.execution))
-    answer = await desk.trigger_submit(from_trigger(token, "k1", "k2", process="watched"))
+    answer = await handler.trigger_submit(from_trigger(token, "k1", "k2", process="watched"))
     assert [one.answer for one in (first, *answer.outcomes)] == ["", "CANCELLED", ""]
 
 
 async def test_a_node_whose_copy_is_behind_turns_no_message_away(
-    node: OneNode, desk: WorkerRequestHandler, monkeypatch: pytest.MonkeyPatch
+    node: OneNode, handler: WorkerRequestHandler, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its trigger would keep the message as a dead letter: no such process."""
-    monkeypatch.setattr(desk, "_versions", lambda *_: None)
+    monkeypatch.setattr(handler, "_versions", lambda *_: None)
     submit = from_trigger(0, "k1")
     submit.submissions[0].version = "v1"
-    (outcome,) = (await desk.trigger_submit(submit)).outcomes
+    (outcome,) = (await handler.trigger_submit(submit)).outcomes
     assert node.state.executions[ExecutionId(outcome.execution)].version == "v1"
 
 
 async def test_a_trigger_sees_what_waits_in_a_queue_and_takes_it_out(
-    node: OneNode, desk: WorkerRequestHandler
+    node: OneNode, handler: WorkerRequestHandler
 ) -> None:
     token = await node.start("e1")
     put = c.PutItem(execution="e1", token=token, effect_key="f", queue="parcels", value='{"n":1}')
-    answer = await desk.word(w.Word(commands=[c.Command(version=1, put_item=put)]))
+    answer = await handler.commit_commands(w.Word(commands=[c.Command(version=1, put_item=put)]))
     assert [outcome.answer for outcome in answer.outcomes] == ["put"]
     asked = w.GroupGet(group=queue_names.query_name(ENVIRONMENT, "parcels"))
-    (item,) = (await desk.group_get(asked)).group.items
+    (item,) = (await handler.group_get(asked)).group.items
     assert item.value == '{"n":1}'
 
     submit = from_trigger(0, "k1", "k2")
     for submission in submit.submissions:
         submission.item.CopyFrom(c.QueueItem(queue="parcels", serial=item.serial))
-    first, second = (await desk.trigger_submit(submit)).outcomes
+    first, second = (await handler.trigger_submit(submit)).outcomes
     assert (first.applied, second.applied) == (True, False)
     assert second.message == "another execution already took this item from the queue parcels"
-    assert not (await desk.group_get(asked)).group.items
+    assert not (await handler.group_get(asked)).group.items
 
 
 async def test_trigger_of_nothing_deployed_or_over_the_limit_is_refused(
-    node: OneNode, desk: WorkerRequestHandler
+    node: OneNode, handler: WorkerRequestHandler
 ) -> None:
     with pytest.raises(InvalidInput, match="wishes is not deployed"):
-        await desk.trigger_submit(from_trigger(1, "k1", process="wishes"))
+        await handler.trigger_submit(from_trigger(1, "k1", process="wishes"))
     many = [str(number) for number in range(node.limits.submissions_per_batch_max + 1)]
     with pytest.raises(LimitExceeded):
-        await desk.trigger_submit(from_trigger(1, *many))
+        await handler.trigger_submit(from_trigger(1, *many))
 
 
 def told_level(agent: Agent, level: DiskPressure) -> None:
-    agent.rounds.cluster_disk_level = (int(level), "n2")
+    agent.core.cluster_disk_level = (int(level), "n2")
 
 
 async def test_triggers_bring_nothing_new_while_a_disk_is_full(
-    agent: Agent, desk: WorkerRequestHandler
+    agent: Agent, handler: WorkerRequestHandler
 ) -> None:
     told_level(agent, DiskPressure.NO_SUBMISSIONS)
-    with pytest.raises(StorageFull, match="n2 is over submissions_refused_percent"):
-        await desk.trigger_submit(from_trigger(1, "k1"))
+    with pytest.raises(StorageFull, match="n2 exceeds submissions_refused_percent"):
+        await handler.trigger_submit(from_trigger(1, "k1"))
     progress = w.TriggerSubmit(environment=ENVIRONMENT, process="orders", token=1)
     progress.group.group = "g"
-    answer = await desk.trigger_submit(progress)
+    answer = await handler.trigger_submit(progress)
     assert [outcome.code for outcome in answer.outcomes] == ["stale_token"]
 
 
 async def test_what_waits_for_room_does_not_fill_the_log(
-    node: OneNode, desk: WorkerRequestHandler, monkeypatch: pytest.MonkeyPatch
+    node: OneNode, handler: WorkerRequestHandler, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its trigger says it twice a second, for hours."""
     token = await watched(node)
-    await desk.trigger_submit(from_trigger(token, "k1", process="watched"))
+    await handler.trigger_submit(from_trigger(token, "k1", process="watched"))
     monkeypatch.setattr(submission_commands, "limit_reached", lambda *_: "pending_per_process_max")
     before = node.state.index
     with pytest.raises(Overloaded):
-        await desk.trigger_submit(from_trigger(token, "k2", "k3", process="watched"))
+        await handler.trigger_submit(from_trigger(token, "k2", "k3", process="watched"))
     assert node.state.index == before
     # One that is known has its answer, and who was moved hears of that.
-    answer = await desk.trigger_submit(from_trigger(token, "k2", "k1", process="watched"))
+    answer = await handler.trigger_submit(from_trigger(token, "k2", "k1", process="watched"))
     assert [one.code for one in answer.outcomes] == ["overloaded", ""]
-    answer = await desk.trigger_submit(from_trigger(99, "k2", process="watched"))
+    answer = await handler.trigger_submit(from_trigger(99, "k2", process="watched"))
     assert [one.code for one in answer.outcomes] == ["stale_token"]
 
 
 async def test_triggers_bring_no_documents_while_a_disk_is_nearly_full(
-    agent: Agent, desk: WorkerRequestHandler
+    agent: Agent, handler: WorkerRequestHandler
 ) -> None:
     told_level(agent, DiskPressure.NO_DOCUMENTS)
     with pytest.raises(StorageFull, match="documents_refused_percent"):
-        await desk.document_put(w.DocumentPut(token=1, content=b"x" * 100_000))
-    answer = await desk.trigger_submit(from_trigger(99, "k1"))
+        await handler.document_put(w.DocumentPut(token=1, content=b"x" * 100_000))
+    answer = await handler.trigger_submit(from_trigger(99, "k1"))
     assert [outcome.code for outcome in answer.outcomes] == ["stale_token"]
 
 
-async def test_group_that_nobody_knows_is_told_as_unknown(desk: WorkerRequestHandler) -> None:
-    assert not (await desk.group_get(w.GroupGet(group="g1"))).group.known
+async def test_group_that_nobody_knows_is_told_as_unknown(handler: WorkerRequestHandler) -> None:
+    assert not (await handler.group_get(w.GroupGet(group="g1"))).group.known

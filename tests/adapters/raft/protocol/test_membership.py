@@ -137,5 +137,5 @@ async def test_leadership_goes_where_it_is_sent(tmp_path: Path) -> None:
         for name in ("n3", "n1", "n2", "n3"):
             async with asyncio.timeout(120):
                 while (leader := await site.leader()).name != name:
-                    leader.driver.transfer(name)
+                    leader.driver.transfer_leadership(name)
                     await asyncio.sleep(0.1)

@@ -343,7 +343,7 @@ def test_a_generation_is_in_use_only_after_the_switch(tmp_path: Path) -> None:
     folder.close()
     before = opened(tmp_path)
     assert before.generation.number == 1
-    assert not new.folder.exists()
+    assert not new.directory.exists()
 
     new = before.begin_install()
     new_files = DiskFiles(new.journal)

@@ -137,7 +137,7 @@ async def test_leadership_can_be_handed_over(network: Network) -> None:
     rest = "".join(name for name in "abc" if name != leader.name)
     async with asyncio.timeout(120):
         while leader.driver.is_leader:  # each is tried for a while: a disk may be slower
-            leader.driver.transfer()
+            leader.driver.transfer_leadership()
             await asyncio.sleep(0.1)
 
     new = await network.leader(among=rest)
@@ -211,7 +211,7 @@ async def test_a_voter_far_behind_installs_a_snapshot_and_starts_again(network: 
     commands = [b"%d" % number for number in range(200)]
     for data in commands:
         await leader.driver.propose(data)
-    leader.driver.saved(SnapshotMark(leader.machine.last_index, leader.machine.last_term))
+    leader.driver.snapshot_saved(SnapshotMark(leader.machine.last_index, leader.machine.last_term))
     await leader.driver.propose(b"after")
 
     network.connect(behind.name)
@@ -275,7 +275,9 @@ async def test_entries_that_came_meanwhile_are_not_given_up_for_a_snapshot(
         for data in entries[1:]:
             await leader.driver.propose(data)
         await all_have(network, entries)
-        follower.driver.saved(SnapshotMark(follower.machine.last_index, follower.machine.last_term))
+        follower.driver.snapshot_saved(
+            SnapshotMark(follower.machine.last_index, follower.machine.last_term)
+        )
         yield b"0"
 
     late = SnapshotMark(follower.machine.last_index + 1, leader.driver.term)
@@ -371,14 +373,14 @@ async def test_nobody_leads_before_all_voters_have_met(tmp_path: Path) -> None:
 async def test_idle_voters_wake_for_keep_alives_only(network: Network) -> None:
     leader = await network.leader()
     rounds = 0
-    original = leader.driver._replica.round
+    original = leader.driver._replica.tick
 
     def counted(now: float) -> object:
         nonlocal rounds
         rounds += 1
         return original(now)
 
-    leader.driver._replica.round = counted  # type: ignore[method-assign,assignment]  # counts
+    leader.driver._replica.tick = counted  # type: ignore[method-assign,assignment]  # counts
     seconds, loop = 2.0, asyncio.get_running_loop()
     began = loop.time()
     await asyncio.sleep(seconds)

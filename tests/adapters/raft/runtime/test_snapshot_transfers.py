@@ -96,8 +96,8 @@ async def test_a_receiver_that_hangs_keeps_no_other_from_its_snapshot(
     monkeypatch.setattr(snapshot_transfers, "_TURN_SECONDS", 0.05)
     ended: asyncio.Queue[tuple[str, bool]] = asyncio.Queue()
     made = SnapshotTransfers(cast("DataDirectory", None), Hanging(), Hanging())
-    made.want("hanging")
-    made.want("behind")
+    made.request("hanging")
+    made.request("behind")
     sending = asyncio.ensure_future(
         made.send_all(lambda _: None, lambda *answer: ended.put_nowait(answer))
     )

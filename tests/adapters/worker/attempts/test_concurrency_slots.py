@@ -42,7 +42,7 @@ class Cluster:
             self.given.put_nowait(command.give_place.number)
         else:
             self.taken.append(command.take_place)
-        if self.is_suppressed:
+        if self.is_silent:
             await asyncio.Event().wait()
         code = self.refusals.pop(0) if self.refusals else ""
         if code:
@@ -60,7 +60,7 @@ async def through(
     found: ConcurrencySlots, item: PerformRequest, send: Callable[[Permit], Awaitable[Answered]]
 ) -> Answered | NotSent:
     async with asyncio.timeout(60):
-        return await found.through(item, _TWO, send, now_ms=lambda: 9)
+        return await found.send_through(item, _TWO, send, now_ms=lambda: 9)
 
 
 async def test_a_place_is_taken_before_the_request_and_given_back_behind_it() -> None:
@@ -142,7 +142,7 @@ async def test_behind_a_cut_a_place_is_given_back_and_none_is_taken() -> None:
     event = failed(item, ErrorClass.DATA)
 
     async def send(_permit: Permit) -> Answered:
-        line.cut()
+        line.mute()
         return event
 
     found = places(line)
@@ -153,10 +153,10 @@ async def test_behind_a_cut_a_place_is_given_back_and_none_is_taken() -> None:
 
 
 def test_two_permits_end_with_the_earlier_one() -> None:
-    assert Permit(5).within(Permit()) == Permit(5)
-    assert Permit(5).within(Permit(3)) == Permit(3)
+    assert Permit(5).intersect(Permit()) == Permit(5)
+    assert Permit(5).intersect(Permit(3)) == Permit(3)
     with pytest.raises(PermitExpired):
-        Permit().within(Permit(1)).check()
+        Permit().intersect(Permit(1)).check()
 
 
 async def test_requests_beside_each_other_hand_their_place_on() -> None:

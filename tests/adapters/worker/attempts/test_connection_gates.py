@@ -73,7 +73,7 @@ async def through(
         return left.pop(0)
 
     keeper = GateClient(node, w.RunExecution(execution="e1", token=7), Limits())
-    answer = await keeper.through(item, gate, send, now_ms=lambda: 9)
+    answer = await keeper.send_through(item, gate, send, now_ms=lambda: 9)
     assert not left, "what may leave is sent once"
     return answer
 

@@ -143,7 +143,7 @@ async def test_a_deadline_is_not_held_up_by_local_work_after_local_work() -> Non
             return order
 
         def _tell_step(self, execution: str, token: int, step: str) -> Awaitable[None]:
-            heard = super()._report_step(execution, token, step)
+            heard = super()._tell_step(execution, token, step)
             return asyncio.ensure_future(asyncio.sleep(0.005)) if step else heard
 
     steps = "steps: [{id: a, type: map, to: {x: 1}}, {id: b, type: map, to: {x: 2}}]"

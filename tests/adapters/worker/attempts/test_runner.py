@@ -33,14 +33,14 @@ def owners(steps: str, *values: object, node: NodeSide | None = None) -> Owners:
 async def test_an_execution_without_effects_says_one_word() -> None:
     found = owners(LATE, {"minutes": 3})
     ended = await found.run()
-    assert (ended.state, found.node.keywords) == ("COMPLETED", 1)
+    assert (ended.state, found.node.words) == ("COMPLETED", 1)
     assert [document.value for document in found.node.results()] == [{"minutes": 3}]
 
 
 async def test_a_late_flight_costs_one_commit_and_the_completion() -> None:
     found = owners(LATE, {"minutes": 42})
     ended = await found.run()
-    assert (ended.state, found.node.keywords) == ("COMPLETED", 2)
+    assert (ended.state, found.node.words) == ("COMPLETED", 2)
     assert found.target.keys() == ["e1/late/store/0", "e1/late/tell/0"]
     assert found.node.steps == ["late", "late/store", "late/tell"]
 
@@ -52,7 +52,7 @@ async def test_many_documents_go_beside_each_other() -> None:
     )
     await found.run()
     assert found.target.step_counts() == {"each/tell": 20}
-    assert found.node.keywords < 20
+    assert found.node.words < 20
 
 
 async def test_large_documents_are_stored_before_the_word_that_names_them() -> None:
@@ -85,7 +85,7 @@ async def test_a_word_refused_by_token_stops_the_execution_in_silence(code: str)
     found = owners(TELL, 1, node=node)
     await found.attempt()
     assert found.target.received == []
-    assert (node.keywords, node.ended) == (0, None)
+    assert (node.words, node.ended) == (0, None)
 
 
 @pytest.mark.parametrize("code", ["outcome_unknown", "internal"])

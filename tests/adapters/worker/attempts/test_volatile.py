@@ -138,9 +138,9 @@ async def test_it_stops_when_nobody_waits_any_more() -> None:
 async def test_a_person_who_pauses_a_connection_means_its_calls_too() -> None:
     worker = Worker("steps: [{id: read, type: target.read}]")
     of = "test/"  # the fake target is called without a connection
-    worker.services.steered[of] = False
+    worker.services.overrides[of] = False
     assert (await worker.run({"n": 1})).state == "COMPLETED"
-    worker.services.steered[of] = True
+    worker.services.overrides[of] = True
     said = await worker.run({"n": 1})
     assert (said.state, said.error_code) == ("FAILED", "durability")
     assert worker.target.reads == 1

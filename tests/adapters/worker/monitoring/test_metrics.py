@@ -111,7 +111,7 @@ connections:
         )
 
     def _heard(self, message: w.FromWorker) -> None:
-        self.keywords += 1
+        self.words += 1
         self.metrics.workers.add("w1", message.measured)
 
     async def run(self, process: str, value: object = None) -> str:
@@ -152,9 +152,9 @@ async def worker(tmp_path: Path) -> AsyncIterator[Counted]:
 async def test_steps_documents_and_requests_are_counted_and_told_seldom(worker: Counted) -> None:
     for _ in range(5):
         assert await worker.run("orders") == "COMPLETED"
-    assert worker.keywords == 1
+    assert worker.words == 1
     worker.tell()
-    assert worker.keywords == 2
+    assert worker.words == 2
     assert worker.figure("documents_total", process="orders", outcome="completed") == 5
     for step_type in ("sql.query", "map"):
         labels = {"process": "orders", "step_type": step_type}
@@ -164,23 +164,23 @@ async def test_steps_documents_and_requests_are_counted_and_told_seldom(worker: 
     assert worker.figure("connection_request_duration_seconds_count", **stock) == 5
     assert worker.figure("connection_reachable", **stock, node="n1") == 1
     assert worker.figure("connection_pool", **stock, state="free") == 3
-    with worker.metrics.under_way("test", "stock"):
+    with worker.counting.under_way("test", "stock"):
         worker.tell()
     assert worker.figure("connection_pool", **stock, state="used") == 1
     assert worker.figure("connection_pool", **stock, state="free") == 2
     worker.tell()
-    words = worker.keywords
+    words = worker.words
     worker.tell()
-    assert worker.keywords == words
+    assert worker.words == words
 
 
 async def test_what_a_worker_of_its_own_did_last_is_not_lost_with_it(worker: Counted) -> None:
     """It is ended as soon as its execution is over, and may have told something just before."""
-    worker.metrics.tally.count(metric_families.SCHEDULE_MISSED, "orders")
-    worker.metrics.tell()
+    worker.counting.tally.count(metric_families.SCHEDULE_MISSED, "orders")
+    worker.counting.tell()
     order = w.RunExecution(execution="e1", process="orders", environment="test", alone=True)
     done = Finish(ExecutionState.COMPLETED, tuple(documents(1)), None, (), (), ())
-    AttemptMetrics(worker.metrics, order).ends(done)
+    AttemptMetrics(worker.counting, order).record_finish(done)
     assert worker.figure("documents_total", process="orders", outcome="completed") == 1
 
 

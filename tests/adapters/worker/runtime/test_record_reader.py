@@ -33,7 +33,7 @@ async def test_the_next_owner_begins_where_the_last_checkpoint_stands() -> None:
 
     def after(message: w.FromWorker) -> None:
         fetched[-1] += message.HasField("document_get")
-        if node.keywords == 40 and len(fetched) == 1:
+        if node.words == 40 and len(fetched) == 1:
             fetched.append(0)
             raise OwnerDied
 

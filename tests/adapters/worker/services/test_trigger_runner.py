@@ -257,18 +257,18 @@ async def test_a_refusal_is_told_also_when_the_trigger_passes_it_over() -> None:
         await trigger.submit(submissions(1))
     await trigger.submit((), GROUP)
     await trigger.wait(0)
-    told = trigger.health.told()
+    told = trigger.health.snapshot()
     assert (told.failures, told.error, told.succeeded_at_ms) == (1, "limit_exceeded: too many", 0)
 
 
 @pytest.mark.parametrize("round_", ["submits", "waits"])
 async def test_what_was_accepted_or_a_whole_round_is_a_success(round_: str) -> None:
     trigger = a_trigger(Heard())
-    trigger._clock.hear(1_000)
-    trigger.health.failed(OSError(), "no such folder", now_ms=1)
+    trigger._clock.update(1_000)
+    trigger.health.record_failure(OSError(), "no such folder", now_ms=1)
     trigger.health.record_restart()
     await (trigger.submit(submissions(1)) if round_ == "submits" else trigger.wait(0))
-    told = trigger.health.told()
+    told = trigger.health.snapshot()
     assert (told.failures, told.error) == (0, "no such folder")
     assert told.succeeded_at_ms >= 1_000
 
@@ -298,7 +298,7 @@ async def test_each_failure_of_a_trigger_is_counted_and_it_begins_again(
 
     trigger._run_once = run_once  # type: ignore[method-assign]
     await trigger.run()
-    assert (trigger.health.told().failures, trigger.health.told().error) == (3, told)
+    assert (trigger.health.snapshot().failures, trigger.health.snapshot().error) == (3, told)
 
 
 async def test_without_a_lease_nothing_is_submitted() -> None:

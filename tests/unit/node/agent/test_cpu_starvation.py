@@ -16,7 +16,7 @@ def looked_at(*, ran: float, waited: float, count: int = 30) -> tuple[Starvation
     for number in range(count):
         at_us = number * STEP_US
         times = CpuTimes(ran_us=int(at_us * ran), waited_us=int(at_us * waited))
-        starving.note("w1", times, now_us=at_us)
+        starving.add_sample("w1", times, now_us=at_us)
     return starving, (count - 1) * STEP_US
 
 
@@ -42,7 +42,7 @@ def test_what_was_long_ago_does_not_count() -> None:
     starving, now_us = looked_at(ran=0.0, waited=1.0)
     for number in range(1, 25):
         times = CpuTimes(ran_us=number * STEP_US, waited_us=now_us)
-        starving.note("w1", times, now_us=now_us + number * STEP_US)
+        starving.add_sample("w1", times, now_us=now_us + number * STEP_US)
     assert not starving.pop_was_starved("w1", now_us=now_us + 25 * STEP_US)
 
 
@@ -68,7 +68,7 @@ def test_an_idle_worker_is_looked_at_less_often() -> None:
 def test_as_few_looks_as_at_an_idle_worker_tell_that_it_is_starved() -> None:
     starving = StarvationDetector(lease_us=LEASE_US)
     for at_us in range(0, LEASE_US, LEASE_US // 5):
-        starving.note("w1", CpuTimes(ran_us=0, waited_us=at_us), now_us=at_us)
+        starving.add_sample("w1", CpuTimes(ran_us=0, waited_us=at_us), now_us=at_us)
     assert starving.pop_was_starved("w1", now_us=LEASE_US)
 
 

@@ -21,7 +21,7 @@ def told(
         draining=draining,
         drain_left_ms=left_ms,
     )
-    return agent.heard_leader(p.ToAgent(heartbeat=reply), now_us=now_us)
+    return agent.handle_leader_message(p.ToAgent(heartbeat=reply), now_us=now_us)
 
 
 def orders(out: AgentOutbox) -> list[tuple[str, bool]]:
@@ -31,7 +31,7 @@ def orders(out: AgentOutbox) -> list[tuple[str, bool]]:
 
 def busy() -> AgentCore:
     agent = an_agent()
-    agent.heard_leader(a_run("e1", 5), now_us=1)
+    agent.handle_leader_message(a_run("e1", 5), now_us=1)
     agent.worker_ready("w1", now_us=2)
     return agent
 
@@ -45,8 +45,8 @@ def test_each_execution_is_asked_once_to_stop_where_it_can() -> None:
 def test_when_the_time_is_over_it_is_asked_to_stop_at_once() -> None:
     agent = busy()
     told(agent, 1 * S, left_ms=500)
-    assert orders(agent.round(now_us=2 * S)) == [("e1", True)]
-    assert orders(agent.round(now_us=3 * S)) == []
+    assert orders(agent.tick(now_us=2 * S)) == [("e1", True)]
+    assert orders(agent.tick(now_us=3 * S)) == []
 
 
 def test_a_worker_that_gives_nothing_back_is_ended_and_its_work_is_not_charged() -> None:
@@ -54,7 +54,7 @@ def test_a_worker_that_gives_nothing_back_is_ended_and_its_work_is_not_charged()
     agent.worker_status("w1", running("e1", 5), now_us=3)
     told(agent, 1 * S, left_ms=0)
     agent.worker_status("w1", running("e1", 5), now_us=1 * S + LEASE_US)
-    out = agent.round(now_us=1 * S + LEASE_US)
+    out = agent.tick(now_us=1 * S + LEASE_US)
     assert out.kill_workers == ["w1"]
     died = agent.worker_died("w1", evidence="SIGKILL", charges=True, now_us=1 * S + LEASE_US + 1)
     (held,) = died.groups[0][0].report_worker_death.held
@@ -69,7 +69,7 @@ def test_a_leader_that_goes_on_answering_gives_no_worker_more_time() -> None:
         now_us = 1 * S + after_us
         agent.worker_status("w1", running("e1", 5), now_us=now_us)
         ended += [*told(agent, now_us, left_ms=0).kill_workers]
-        ended += [*agent.round(now_us=now_us).kill_workers]
+        ended += [*agent.tick(now_us=now_us).kill_workers]
     assert "w1" in ended
 
 
@@ -82,7 +82,7 @@ def running(execution: str, token: int) -> w.WorkerStatus:
 def test_what_never_began_here_is_given_back_as_it_came() -> None:
     agent = an_agent()
     told(agent, 1 * S)
-    out = agent.heard_leader(a_run("e1", 5), now_us=2 * S)
+    out = agent.handle_leader_message(a_run("e1", 5), now_us=2 * S)
     end = out.groups[0][0].end_attempt
     assert (end.execution, end.token, end.state, end.reason) == ("e1", 5, "PENDING", "drained")
     assert (out.to_workers, out.start_workers) == ([], [])
@@ -91,19 +91,19 @@ def test_what_never_began_here_is_given_back_as_it_came() -> None:
 def test_what_was_given_back_is_not_run_when_it_is_delivered_again() -> None:
     agent = an_agent()
     told(agent, 1 * S)
-    out = agent.heard_leader(a_run("e1", 5), now_us=2 * S)
+    out = agent.handle_leader_message(a_run("e1", 5), now_us=2 * S)
     told(agent, 3 * S, draining=False)
-    assert agent.heard_leader(a_run("e1", 5), now_us=4 * S).start_workers == []
-    agent.told(out.groups[0][0])
-    assert agent.heard_leader(a_run("e1", 6), now_us=5 * S).start_workers[0][0] == "w1"
+    assert agent.handle_leader_message(a_run("e1", 5), now_us=4 * S).start_workers == []
+    agent.report_committed(out.groups[0][0])
+    assert agent.handle_leader_message(a_run("e1", 6), now_us=5 * S).start_workers[0][0] == "w1"
 
 
 def test_an_agent_is_empty_only_when_the_cluster_knows_it() -> None:
     agent = an_agent()
     told(agent, 1 * S)
-    out = agent.heard_leader(a_run("e1", 5), now_us=2 * S)
+    out = agent.handle_leader_message(a_run("e1", 5), now_us=2 * S)
     assert not agent.is_empty
-    agent.told(out.groups[0][0])
+    agent.report_committed(out.groups[0][0])
     assert agent.is_empty
 
 
@@ -111,5 +111,5 @@ def test_a_node_that_is_undrained_asks_nothing_more_and_may_be_drained_again() -
     agent = busy()
     told(agent, 1 * S)
     told(agent, 2 * S, draining=False)
-    assert orders(agent.round(now_us=60 * S)) == []
+    assert orders(agent.tick(now_us=60 * S)) == []
     assert orders(told(agent, 61 * S)) == [("e1", False)]

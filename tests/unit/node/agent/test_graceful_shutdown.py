@@ -81,11 +81,13 @@ async def test_a_busy_leader_is_asked_again_and_a_dead_one_is_not(
     class Busy(Log):
         tries = 0
 
-        async def insist(self, commands: Sequence[c.Command], *, within_s: float) -> GroupResult:
+        async def propose_with_retry(
+            self, commands: Sequence[c.Command], *, within_s: float
+        ) -> GroupResult:
             self.tries += 1
             if self.tries < 3:
                 raise OutcomeUnknown("it may have been committed; ask again with the same key")
-            return await super().insist(commands, within_s=within_s)
+            return await super().propose_with_retry(commands, within_s=within_s)
 
     told = []
 
@@ -113,7 +115,9 @@ async def test_a_long_drain_ends_before_the_supervisor_ends_it(
     monkeypatch.setattr(loop, "time", lambda: clock() + passed_s)
 
     class Busy(Log):
-        async def insist(self, commands: Sequence[c.Command], *, within_s: float) -> GroupResult:
+        async def propose_with_retry(
+            self, commands: Sequence[c.Command], *, within_s: float
+        ) -> GroupResult:
             nonlocal passed_s
             passed_s += within_s
             raise OutcomeUnknown("it may have been committed; ask again with the same key")

@@ -7,7 +7,9 @@ from tests.unit.node.agent.test_core import a_reply, an_agent, beat
 
 def test_trigger_of_a_dead_worker_runs_in_the_next_one() -> None:
     agent = an_agent()
-    agent.heard_leader(p.ToAgent(run_trigger=w.RunTrigger(process="orders", token=1)), now_us=0)
+    agent.handle_leader_message(
+        p.ToAgent(run_trigger=w.RunTrigger(process="orders", token=1)), now_us=0
+    )
     agent.worker_ready("w1", now_us=1)
     agent.worker_died("w1", evidence="SIGKILL", charges=True, now_us=2)
     ready = agent.worker_ready("w2", now_us=3)
@@ -16,13 +18,17 @@ def test_trigger_of_a_dead_worker_runs_in_the_next_one() -> None:
 
 def test_a_node_that_was_given_up_meanwhile_begins_no_trigger_of_the_time_before() -> None:
     agent = an_agent()
-    agent.heard_leader(p.ToAgent(run_trigger=w.RunTrigger(process="orders", token=1)), now_us=0)
+    agent.handle_leader_message(
+        p.ToAgent(run_trigger=w.RunTrigger(process="orders", token=1)), now_us=0
+    )
     agent.worker_ready("w1", now_us=1)
     agent.worker_died("w1", evidence="its lease was over", charges=False, now_us=9_000_000)
-    agent.heard_leader(a_reply(beat(agent, 9_000_000), incarnation=0), now_us=9_000_001)
+    agent.handle_leader_message(a_reply(beat(agent, 9_000_000), incarnation=0), now_us=9_000_001)
     agent.registered(8)
     agent.worker_ready("w2", now_us=9_000_002)
-    out = agent.heard_leader(a_reply(beat(agent, 9_100_000), incarnation=8), now_us=9_100_001)
+    out = agent.handle_leader_message(
+        a_reply(beat(agent, 9_100_000), incarnation=8), now_us=9_100_001
+    )
     assert [message.WhichOneof("kind") for _, message in out.to_workers] == ["lease"]
     assert not agent.heartbeat(now_us=9_200_000, slots=8, wall_clock_ms=0).triggers
 
@@ -35,7 +41,7 @@ def test_a_trigger_is_begun_and_stopped_by_its_newest_token_only() -> None:
         run = w.RunTrigger(environment="test", process="orders", token=token)
         stop = w.StopTrigger(environment="test", process="orders", token=token)
         said = p.ToAgent(stop_trigger=stop) if kind == "stop" else p.ToAgent(run_trigger=run)
-        out = agent.heard_leader(said, now_us=1)
+        out = agent.handle_leader_message(said, now_us=1)
         kinds = [(str(m.WhichOneof("kind")), m) for _, m in out.to_workers]
         return [(kind, getattr(m, kind).token) for kind, m in kinds]
 
@@ -52,6 +58,6 @@ def test_a_trigger_is_begun_and_stopped_by_its_newest_token_only() -> None:
 def test_a_trigger_that_no_worker_was_told_of_is_not_called_held() -> None:
     agent = an_agent()
     run = w.RunTrigger(environment="prod", process="orders", token=3)
-    agent.heard_leader(p.ToAgent(run_trigger=run), now_us=0)
+    agent.handle_leader_message(p.ToAgent(run_trigger=run), now_us=0)
     agent.undelivered(w.ToWorker(run_trigger=run), now_us=2)
     assert not agent.heartbeat(now_us=0, slots=8, wall_clock_ms=0).triggers

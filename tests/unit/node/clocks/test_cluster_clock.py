@@ -22,7 +22,7 @@ class Leader:
 
     def hears(self, **told: int) -> int:
         for node, wall_clock_ms in told.items():
-            self.clock.hear(node, wall_clock_ms=wall_clock_ms, at_us=self.at_us)
+            self.clock.observe_wall_clock(node, wall_clock_ms=wall_clock_ms, at_us=self.at_us)
         return self.clock.now_ms()
 
 

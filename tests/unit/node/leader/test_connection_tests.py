@@ -29,16 +29,16 @@ class Node:
 
     def send(self, message: p.ToAgent) -> None:
         self.heard.append(message.test)
-        if self.record_steps is not None:
-            answer = p.Tested(number=message.test.number, told=self.record_steps)
-            self.tests.told(NodeId(self.name), answer)
+        if self.says is not None:
+            answer = p.Tested(number=message.test.number, told=self.says)
+            self.tests.record_result(NodeId(self.name), answer)
 
 
 async def test_each_node_is_asked_once_and_a_silent_one_is_told_so() -> None:
     tests = ConnectionTestCoordinator(Limits(connection_test_ms_max=1))
     well, silent = w.ConnectionTested(seen="answered"), None
     nodes = {NodeId(name): Node(tests, name, says) for name, says in (("a", well), ("b", silent))}
-    reply = await tests.ask(nodes, ORDER)
+    reply = await tests.run_test(nodes, ORDER)
     assert [(one.node, one.told.seen, one.told.code) for one in reply.nodes] == [
         ("a", "answered", ""),
         ("b", "", "timed_out"),
@@ -49,9 +49,9 @@ async def test_each_node_is_asked_once_and_a_silent_one_is_told_so() -> None:
 async def test_an_answer_that_comes_too_late_is_for_nobody() -> None:
     tests = ConnectionTestCoordinator(Limits(connection_test_ms_max=1))
     nodes = {NodeId("a"): Node(tests, "a", None)}
-    await tests.ask(nodes, ORDER)
-    tests.told(NodeId("a"), p.Tested(number=1, told=w.ConnectionTested(seen="the first")))
-    reply = await tests.ask(nodes, ORDER)
+    await tests.run_test(nodes, ORDER)
+    tests.record_result(NodeId("a"), p.Tested(number=1, told=w.ConnectionTested(seen="the first")))
+    reply = await tests.run_test(nodes, ORDER)
     assert reply.nodes[0].told.code == "timed_out"
 
 

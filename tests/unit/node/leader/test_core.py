@@ -28,7 +28,9 @@ def a_leader() -> LeaderCore:
 def hear(
     leader: LeaderCore, replica: Replica, beat: p.Heartbeat | None = None, *, at_us: int = 0
 ) -> HeartbeatResponse:
-    return leader.hear(replica.state, beat or a_beat(), node=N1, at_us=at_us, cluster_time_ms=1_234)
+    return leader.handle_heartbeat(
+        replica.state, beat or a_beat(), node=N1, at_us=at_us, cluster_time_ms=1_234
+    )
 
 
 def delivery(execution: str, token: int) -> Delivery:
@@ -53,7 +55,7 @@ def test_nodes_are_told_what_was_set_of_the_time_until_the_log_has_it(
 ) -> None:
     replica = Replica()
     replica.state.set_forward_ms = logged_ms
-    answer = a_leader().hear(
+    answer = a_leader().handle_heartbeat(
         replica.state, a_beat(), node=N1, at_us=0, cluster_time_ms=1_234, set_forward_ms=900
     )
     assert answer.messages[0].heartbeat.set_forward_ms == told_ms
@@ -65,7 +67,7 @@ def test_heartbeat_of_an_unknown_life_gets_no_incarnation_and_keeps_nobody_alive
     answer = hear(leader, replica, a_beat(life="stranger"))
     assert [said.heartbeat.incarnation for said in answer.messages] == [0]
     assert answer.deliver == []
-    assert leader.liveness.heard == {}
+    assert leader.liveness.heartbeats == {}
 
 
 def test_what_a_node_tells_of_its_triggers_is_kept_until_it_tells_otherwise() -> None:
@@ -162,7 +164,7 @@ def test_assignment_that_a_heartbeat_does_not_name_is_delivered() -> None:
 def test_delivery_is_repeated_only_once_it_cannot_be_on_its_way() -> None:
     replica, leader = Replica(), a_leader()
     sent = delivery("e1", replica.start("e1"))
-    leader.delivered(N1, sent, now_us=1_000)
+    leader.record_delivery(N1, sent, now_us=1_000)
     assert hear(leader, replica, at_us=1_000 + REPEAT_US).deliver == []
     assert hear(leader, replica, at_us=1_001 + REPEAT_US).deliver == [sent]
 
@@ -170,7 +172,7 @@ def test_delivery_is_repeated_only_once_it_cannot_be_on_its_way() -> None:
 def test_new_session_makes_every_delivery_due_again() -> None:
     replica, leader = Replica(), a_leader()
     sent = delivery("e1", replica.start("e1"))
-    leader.delivered(N1, sent, now_us=0)
+    leader.record_delivery(N1, sent, now_us=0)
     leader.session_opened(N1)
     assert hear(leader, replica).deliver == [sent]
 
@@ -212,7 +214,7 @@ def test_holder_is_stopped_when_its_work_is_taken_not_when_it_ended_it(
 ) -> None:
     replica, leader = Replica(), a_leader()
     token = replica.start("e1")
-    leader.delivered(N1, delivery("e1", token), now_us=0)
+    leader.record_delivery(N1, delivery("e1", token), now_us=0)
     if target == "cancelled":
         result = replica.result(
             cancel_execution=c.CancelExecution(execution="e1", actor=c.Actor(name="admin"))

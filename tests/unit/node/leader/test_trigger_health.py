@@ -50,12 +50,12 @@ def test_a_failing_trigger_is_shown_with_its_last_error() -> None:
 def test_the_lag_of_a_trigger_is_shown_as_far_as_somebody_knows_it() -> None:
     faring = TriggerHealthTracker(error_length_max=9)
     assert (
-        trigger_health.health_fields(a_deployment(), heard(health=faring.told()))["trigger_lag"]
+        trigger_health.health_fields(a_deployment(), heard(health=faring.snapshot()))["trigger_lag"]
         is None
     )
-    faring.lags(0, now_ms=1)
+    faring.record_lag(0, now_ms=1)
     assert (
-        trigger_health.health_fields(a_deployment(), heard(health=faring.told()))["trigger_lag"]
+        trigger_health.health_fields(a_deployment(), heard(health=faring.snapshot()))["trigger_lag"]
         == 0
     )
 
@@ -116,7 +116,7 @@ async def test_nobody_is_asked_when_no_trigger_runs() -> None:
 def an_agent_with_a_trigger() -> AgentCore:
     agent = an_agent()
     run = w.RunTrigger(environment="test", process="files", token=4)
-    agent.heard_leader(p.ToAgent(run_trigger=run), now_us=1)
+    agent.handle_leader_message(p.ToAgent(run_trigger=run), now_us=1)
     agent.worker_ready("w1", now_us=2)
     return agent
 
@@ -162,24 +162,24 @@ def test_a_new_worker_does_not_forget_what_the_one_before_told() -> None:
 def test_failures_in_a_row_are_counted_until_something_is_accepted() -> None:
     faring = TriggerHealthTracker(error_length_max=7)
     for now_ms in (1, 2):
-        faring.failed(OSError(), "no such folder", now_ms=now_ms)
+        faring.record_failure(OSError(), "no such folder", now_ms=now_ms)
         faring.record_restart()
-    assert faring.told() == w.TriggerHealth(failures=2, failed_at_ms=2, error="no such")
-    faring.worked(now_ms=3)
-    assert faring.told() == w.TriggerHealth(succeeded_at_ms=3, failed_at_ms=2, error="no such")
+    assert faring.snapshot() == w.TriggerHealth(failures=2, failed_at_ms=2, error="no such")
+    faring.record_success(now_ms=3)
+    assert faring.snapshot() == w.TriggerHealth(succeeded_at_ms=3, failed_at_ms=2, error="no such")
 
 
 def test_a_round_in_which_something_was_refused_is_no_success() -> None:
     faring = TriggerHealthTracker(error_length_max=100)
-    faring.failed(OSError(), "refused", now_ms=1)
+    faring.record_failure(OSError(), "refused", now_ms=1)
     faring.end_poll(now_ms=2)
-    assert (faring.told().failures, faring.told().succeeded_at_ms) == (1, 0)
+    assert (faring.snapshot().failures, faring.snapshot().succeeded_at_ms) == (1, 0)
     faring.end_poll(now_ms=3)
-    assert (faring.told().failures, faring.told().succeeded_at_ms) == (0, 3)
+    assert (faring.snapshot().failures, faring.snapshot().succeeded_at_ms) == (0, 3)
 
 
 def test_an_error_that_is_seen_twice_on_its_way_out_counts_once() -> None:
     faring, error = TriggerHealthTracker(error_length_max=100), OSError()
-    faring.failed(error, "refused", now_ms=1)
-    faring.failed(error, "refused", now_ms=2)
-    assert (faring.told().failures, faring.told().failed_at_ms) == (1, 1)
+    faring.record_failure(error, "refused", now_ms=1)
+    faring.record_failure(error, "refused", now_ms=2)
+    assert (faring.snapshot().failures, faring.snapshot().failed_at_ms) == (1, 1)

@@ -45,14 +45,14 @@ class Voters:
 
     def notice(self) -> None:
         self.seen.append(self.watch.leader)
-        self.on_configuration.set()
+        self.changed.set()
 
     async def until(self, leader: str) -> None:
         async with asyncio.timeout(60):
             task = asyncio.ensure_future(self.watch.run())
             while self.watch.leader != leader:
-                self.on_configuration.clear()
-                await self.on_configuration.wait()
+                self.changed.clear()
+                await self.changed.wait()
             task.cancel()
 
 
@@ -76,7 +76,7 @@ async def test_voters_that_were_added_are_remembered(tmp_path: Path) -> None:
     voters = Voters(tmp_path, n1=["n1"], n2=["n1"])
     await voters.until("n1")
     assert voters.addresses.voters == ("n1", "n2", "n3")
-    assert voters.addresses.of("n3") == "b:n3"
+    assert voters.addresses.address_of("n3") == "b:n3"
 
 
 async def test_a_change_of_leader_is_told_once(tmp_path: Path) -> None:

@@ -220,7 +220,7 @@ async def test_a_newcomer_also_asks_those_whom_members_name(parts: Parts) -> Non
     await newcomer.try_join()
     await newcomer.try_join()
     assert clients.asked[-1] == "n3 b4 a:4"
-    assert (parts.addresses.of("n3"), parts.addresses.voters) == ("a:3", ("n1", "n2"))
+    assert (parts.addresses.address_of("n3"), parts.addresses.voters) == ("a:3", ("n1", "n2"))
 
 
 @pytest.mark.parametrize(
@@ -253,16 +253,20 @@ async def test_a_newcomer_asks_on_while_its_entry_can_be_lost_with_a_leader(
 def test_members_are_found_again_by_a_process_that_reads_no_log(tmp_path: Path) -> None:
     first = MemberAddresses(a_config(tmp_path))
     assert first.voters == ("n1",)
-    first.follow(Configuration((*VOTERS, Member("n3", "a:3", "b3"))))
+    first.update(Configuration((*VOTERS, Member("n3", "a:3", "b3"))))
     again = MemberAddresses(a_config(tmp_path))
-    assert (again.voters, again.of("n3"), again.of("n9")) == (("n1", "n2", "n3"), "a:3", None)
+    assert (again.voters, again.address_of("n3"), again.address_of("n9")) == (
+        ("n1", "n2", "n3"),
+        "a:3",
+        None,
+    )
 
 
 async def test_a_node_votes_only_when_its_own_copy_says_so(parts: Parts) -> None:
     role = partial(parts.membership.role, birth="b1")
     assert role(wants_in=True) == "voter"
     assert role(wants_in=True, birth="later") == "learner", "an old copy names whom it replaces"
-    parts.addresses.follow(Configuration((Member("n2", "a:2", "b2"),)))
+    parts.addresses.update(Configuration((Member("n2", "a:2", "b2"),)))
     assert role(wants_in=True) == "learner", "an old copy knows nothing of this node"
     parts.group.is_formed = False
     assert role(wants_in=True) == "newcomer"

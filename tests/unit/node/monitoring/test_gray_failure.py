@@ -49,7 +49,7 @@ class Leading:
 
     async def look(self, *, seconds: int = 12) -> None:
         for second in range(seconds):
-            await self.watch.look(now_ms=second * 1_000)
+            await self.watch.check(now_ms=second * 1_000)
 
     def lines(self) -> list[tuple[str, str, str, str]]:
         happenings = self.replica.state.controls.history.values()
@@ -90,7 +90,7 @@ async def test_a_node_that_stands_still_is_emptied_with_the_evidence_before_it()
         leading.replica.start(name, "n2")
     for second in range(8):
         token = leading.replica.start(f"short {second}", "n3")
-        await leading.watch.look(now_ms=second * 1_000)
+        await leading.watch.check(now_ms=second * 1_000)
         leading.replica.end(f"short {second}", token)
     assert leading.replica.state.nodes[NodeId("n2")].drain_actor == "watchdog:n1"
     assert [line[:2] for line in leading.lines()] == [("watchdog", "n2"), ("drain", "n2")]

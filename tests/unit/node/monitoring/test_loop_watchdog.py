@@ -12,18 +12,18 @@ from molecule.supervisor import node_supervisor
 
 def test_so_many_looks_without_a_turn_of_the_loop_are_too_many() -> None:
     still = StallDetector(limit_ms=30_000, every_ms=1_000)
-    verdicts = [still.look(7, now_ms=second * 1_000) for second in range(32)]
+    verdicts = [still.check(7, now_ms=second * 1_000) for second in range(32)]
     assert verdicts.index(True) == 30
 
 
 def test_a_turn_begins_the_count_anew() -> None:
     still = StallDetector(limit_ms=5_000, every_ms=1_000)
-    assert not any(still.look(second // 4, now_ms=second * 1_000) for second in range(100))
+    assert not any(still.check(second // 4, now_ms=second * 1_000) for second in range(100))
 
 
 def test_time_in_which_the_process_was_frozen_does_not_count() -> None:
     still = StallDetector(limit_ms=5_000, every_ms=1_000)
-    assert not any(still.look(7, now_ms=hour * 3_600_000) for hour in range(50))
+    assert not any(still.check(7, now_ms=hour * 3_600_000) for hour in range(50))
 
 
 async def test_it_ends_though_nobody_reads_the_log_any_more(
@@ -65,4 +65,4 @@ async def test_the_process_ends_with_a_code_that_says_why(
     assert ended.wait(30)
     running.cancel()
     assert codes == [EXIT_STALLED] == [node_supervisor.EXIT_STALLED]
-    assert "test_the_process_ends_with_a_code" in watch.where()
+    assert "test_the_process_ends_with_a_code" in watch.loop_stack()

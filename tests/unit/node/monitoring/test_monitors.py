@@ -38,7 +38,7 @@ class Watched:
 
     def look(self, times: int = 3) -> str:
         for _ in range(times):
-            self.watch.look()
+            self.watch.check()
         return self.metrics.render().decode()
 
 
@@ -104,12 +104,12 @@ def test_a_planted_difference_is_found_and_alarmed_once() -> None:
     for name in ("e1", "e2", "e3"):
         assert isinstance(replica.submit(name), Applied)
     conservation, metrics = accounted(replica.machine)
-    conservation.look()
+    conservation.check()
     assert "molecule_conservation_gap 0.0" in metrics.render().decode()
     # One execution vanishes from the table, as no command ever lets it.
     del replica.state.executions[next(iter(replica.state.executions))]
-    conservation.look()
-    conservation.look()
+    conservation.check()
+    conservation.check()
     text = metrics.render().decode()
     assert "molecule_conservation_gap 1.0" in text
     assert 'molecule_alarms_total{name="conservation_gap"} 1.0' in text
@@ -120,5 +120,5 @@ def test_a_total_that_was_counted_twice_is_found() -> None:
     replica.submit("e1")
     replica.state.totals["accepted"] += 1
     conservation, metrics = accounted(replica.machine)
-    conservation.look()
+    conservation.check()
     assert "molecule_conservation_gap 1.0" in metrics.render().decode()

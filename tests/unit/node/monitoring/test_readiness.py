@@ -33,7 +33,7 @@ def test_node_is_ready_once_somebody_leads_and_knows_it() -> None:
     ("leader", "is_formed", "is_registered", "reason"),
     [
         (None, False, True, "not all voters have connected yet"),
-        (None, True, True, "no node leads"),
+        (None, True, True, "has no leader"),
         ("n2", True, False, "has not registered"),
     ],
 )

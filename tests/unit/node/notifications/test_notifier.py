@@ -22,12 +22,12 @@ from tests.unit.node.told_people import Site, a_notice
 
 async def test_what_arrived_stands_in_the_log_so_the_next_leader_does_not_send_it_again() -> None:
     site = Site()
-    await site.notifier.tell(a_notice())
+    await site.notifier.notify(a_notice())
     assert await site.round() == [["a"]]
     assert site.sent[0].environment == ENVIRONMENT
     site.notifier = site.leader()
     assert await site.round() == []
-    await site.notifier.tell(a_notice(state="resolved"))
+    await site.notifier.notify(a_notice(state="resolved"))
     assert await site.round() == [["a"]]
     assert await site.round() == []
     assert site.kept == []
@@ -35,7 +35,7 @@ async def test_what_arrived_stands_in_the_log_so_the_next_leader_does_not_send_i
 
 async def test_a_route_that_only_newer_nodes_understand_hears_all_when_they_lead() -> None:
     site = Site(by_pigeon=True)
-    await site.notifier.tell(a_notice())
+    await site.notifier.notify(a_notice())
     assert await site.round() == []
     assert site.kept == ["a"]
     del site.route["by_pigeon"]
@@ -47,7 +47,7 @@ async def test_a_fault_that_nobody_thought_of_ends_no_leader(
 ) -> None:
     monkeypatch.setattr(notifier, "_EVERY_S", 0)
     site = Site()
-    await site.notifier.tell(a_notice())
+    await site.notifier.notify(a_notice())
     routes, faults = site.notifier._routes.all, [TypeError("a fault of ours")]
 
     async def first_fails(*, unread: list[str] | None = None) -> list[Route]:
@@ -77,8 +77,8 @@ async def test_an_environment_that_cannot_be_read_silences_no_other(
         return await settings(environment)
 
     monkeypatch.setattr(site.notifier._routes, "_settings", some)
-    await site.notifier.tell(a_notice())
-    await site.notifier.tell(a_notice(state="resolved"))
+    await site.notifier.notify(a_notice())
+    await site.notifier.notify(a_notice(state="resolved"))
     assert await site.round() == [["a"]]
     assert await site.round() == []
     assert site.kept == ["a"], "the other routes may still have to hear of it"
@@ -87,7 +87,7 @@ async def test_an_environment_that_cannot_be_read_silences_no_other(
 async def test_what_did_not_arrive_is_sent_again_later_under_the_same_key() -> None:
     site = Site()
     site.arrives = False
-    await site.notifier.tell(a_notice())
+    await site.notifier.notify(a_notice())
     assert [await site.round(), await site.round()] == [[["a"]], []]
     site.now_s += 5
     assert await site.round() == [["a"]]
@@ -103,9 +103,9 @@ async def test_what_did_not_arrive_is_sent_again_later_under_the_same_key() -> N
 
 async def test_one_message_of_a_route_is_under_way_at_a_time() -> None:
     site = Site()
-    await site.notifier.tell(a_notice())
-    first = await site.notifier.round()
-    assert await site.notifier.round() == []
+    await site.notifier.notify(a_notice())
+    first = await site.notifier.tick()
+    assert await site.notifier.tick() == []
     await asyncio.gather(*first)
     assert len(site.sent) == 1
 
@@ -113,12 +113,12 @@ async def test_one_message_of_a_route_is_under_way_at_a_time() -> None:
 async def test_a_rate_holds_tickets_back_and_no_page() -> None:
     site = Site(alerts=["page", "ticket"], rate_limit=1, rate_per_ms=60_000)
     for id_ in ("t1", "t2"):
-        await site.notifier.tell(a_notice(id_, severity="ticket"))
+        await site.notifier.notify(a_notice(id_, severity="ticket"))
         await site.round()
     assert len(site.sent) == 1
-    await site.notifier.tell(a_notice("p"))
+    await site.notifier.notify(a_notice("p"))
     assert await site.round() == [["t2", "p"]]
-    await site.notifier.tell(a_notice("t3", severity="ticket"))
+    await site.notifier.notify(a_notice("t3", severity="ticket"))
     assert await site.round() == []
     site.now_s += 60
     assert await site.round() == [["t3"]]
@@ -143,8 +143,8 @@ async def test_what_no_route_takes_is_counted_once_and_told_when_one_does() -> N
     site = Site(alerts=[])
     registry = CollectorRegistry()
     site.notifier._metrics = NotificationMetrics(registry)
-    await site.notifier.tell(a_notice())
-    await site.notifier.tell(a_notice("late", kind="deadline"))
+    await site.notifier.notify(a_notice())
+    await site.notifier.notify(a_notice("late", kind="deadline"))
     assert [await site.round() for _ in range(3)] == [[], [], []]
     labels = {"route": "", "outcome": "unheard"}
     assert registry.get_sample_value("molecule_notifications_total", labels) == 2
@@ -156,9 +156,9 @@ async def test_what_no_route_takes_is_counted_once_and_told_when_one_does() -> N
 
 async def test_what_no_route_takes_is_dropped_when_it_is_over() -> None:
     site = Site(alerts=[])
-    await site.notifier.tell(a_notice())
+    await site.notifier.notify(a_notice())
     await site.round()
-    await site.notifier.tell(a_notice(state="resolved"))
+    await site.notifier.notify(a_notice(state="resolved"))
     await site.round()
     assert site.kept == []
 
@@ -173,7 +173,7 @@ async def test_messages_are_counted_by_route_and_outcome_from_nothing_on() -> No
 
     await site.round()
     assert (counted("sent"), counted("failed")) == (0, 0)
-    await site.notifier.tell(a_notice())
+    await site.notifier.notify(a_notice())
     site.arrives = False
     await site.round()
     site.arrives, site.now_s = True, site.now_s + 5
@@ -189,19 +189,19 @@ async def test_a_leader_that_was_replaced_does_not_take_a_notice_into_its_hands(
     site = Site()
     site.notifier._epoch = lambda: None
     with pytest.raises(NoLeader):
-        await site.notifier.tell(a_notice())
-    assert await site.notifier.round() == []
+        await site.notifier.notify(a_notice())
+    assert await site.notifier.tick() == []
 
 
 async def test_a_restored_cluster_tells_nobody_until_something_is_let_go() -> None:
     """It may be a sandbox, whose routes lead to people who look after the real one."""
     site = Site(heartbeat_ms=60_000)
-    await site.notifier.tell(a_notice("before"))
+    await site.notifier.notify(a_notice("before"))
     begin = c.BeginGeneration(generation=NOW_MS, cause="restore")
     site.replica.say(begin_generation=begin)
     assert site.kept == []
     site.replica.say(claim_leadership=c.ClaimLeadership(node="n1", rules_version=RULES_VERSION))
-    await site.notifier.tell(a_notice())
+    await site.notifier.notify(a_notice())
     assert await site.round() == []
     site.replica.at_ms += 600_000
     released = c.ReleaseProcess(environment=ENVIRONMENT, process="orders", assume="verify")
@@ -215,7 +215,7 @@ async def test_an_alert_that_somebody_took_on_is_not_repeated_and_its_end_is_tol
     began = c.RecordAlerts.Began(id="d1", name="NoLeader", severity="page", text="No leader")
     site.replica.say(record_alerts=c.RecordAlerts(epoch=epoch, began=[began]))
     notice = notice_for_alert(state.alerts.fired["d1"])
-    await site.notifier.tell(notice)
+    await site.notifier.notify(notice)
     assert await site.round() == [[notice.id]]
     site.replica.at_ms += 10
     site.replica.say(record_alerts=c.RecordAlerts(epoch=epoch))
@@ -224,7 +224,7 @@ async def test_an_alert_that_somebody_took_on_is_not_repeated_and_its_end_is_tol
     site.replica.say(acknowledge_alert=c.AcknowledgeAlert(id="d1", reason="on it"))
     assert await site.round() == []
     site.replica.say(record_alerts=c.RecordAlerts(epoch=epoch, over=["d1"]))
-    await site.notifier.tell(notice_for_alert(state.alerts.fired["d1"]))
+    await site.notifier.notify(notice_for_alert(state.alerts.fired["d1"]))
     assert await site.round() == [[notice.id]]
     assert [order.delivery.notices[0].state for order in site.sent[-2:]] == ["firing", "resolved"]
 
@@ -235,19 +235,19 @@ async def test_what_happens_all_the_time_is_told_once_in_each_window() -> None:
     for second in range(33):
         happened = a_notice("late", kind="deadline", title=f"late ({second + 1} times)")
         site.replica.at_ms = NOW_MS + second * 1_000
-        await site.notifier.tell(replace(happened, at_ms=site.replica.at_ms))
+        await site.notifier.notify(replace(happened, at_ms=site.replica.at_ms))
         sent += [second for _ in await site.round()]
     assert sent == [10, 21, 32]
 
 
 async def test_what_happens_again_while_it_is_told_waits_for_the_next_window() -> None:
     site = Site(group_ms=10_000)
-    await site.notifier.tell(a_notice("late", kind="deadline"))
+    await site.notifier.notify(a_notice("late", kind="deadline"))
     site.replica.at_ms = NOW_MS + 10_000
     site.replica.say(record_alerts=c.RecordAlerts(epoch=site.replica.state.epoch))
-    (message,) = await site.notifier.round()
+    (message,) = await site.notifier.tick()
     again = a_notice("late", kind="deadline", title="late (2 times)")
-    await site.notifier.tell(replace(again, at_ms=NOW_MS + 10_000))
+    await site.notifier.notify(replace(again, at_ms=NOW_MS + 10_000))
     await message
     assert await site.round() == []
     site.replica.at_ms += 10_000
@@ -257,7 +257,7 @@ async def test_what_happens_again_while_it_is_told_waits_for_the_next_window() -
 
 async def test_while_the_log_takes_nothing_people_are_not_told_the_same_each_second() -> None:
     site = Site()
-    await site.notifier.tell(a_notice())
+    await site.notifier.notify(a_notice())
     site.has_majority = False
     assert [await site.round() for _ in range(3)] == [[["a"]], [], []]
     site.now_s += 5
@@ -273,14 +273,14 @@ async def test_the_end_of_more_alerts_than_are_remembered_is_told_of_each() -> N
     began = [c.RecordAlerts.Began(id=id_, name="NoLeader", severity="page") for id_ in ids]
     site.replica.say(record_alerts=c.RecordAlerts(epoch=epoch, began=began))
     for fired in list(state.alerts.fired.values()):
-        await site.notifier.tell(notice_for_alert(fired))
+        await site.notifier.notify(notice_for_alert(fired))
     told = [c.RecordAlerts.Told(id=id_, since_ms=NOW_MS, state="firing") for id_ in ids]
     site.replica.say(record_alerts=c.RecordAlerts(epoch=epoch, told=told))
     assert [len(one) for one in await site.round()] == [len(ids)]
     site.replica.at_ms += 10
     site.replica.say(record_alerts=c.RecordAlerts(epoch=epoch, over=ids))
     for fired in list(state.alerts.fired.values()):
-        await site.notifier.tell(notice_for_alert(fired))
+        await site.notifier.notify(notice_for_alert(fired))
     for _ in range(4):
         await site.round()
     assert site.kept == []
@@ -300,9 +300,9 @@ async def test_a_notice_that_its_receiver_refuses_holds_no_other_one_up() -> Non
     site = Site()
     site.refuses = lambda said: "http_400" if any(n.id == "bad" for n in said.notices) else ""
     for id_ in ("bad", *"abcdefg"):
-        await site.notifier.tell(a_notice(id_))
+        await site.notifier.notify(a_notice(id_))
     assert await _rounds(site, 8) == set("abcdefg")
-    await site.notifier.tell(a_notice("new"))
+    await site.notifier.notify(a_notice("new"))
     assert "new" in await _rounds(site, 4)
     asked = sum(any(n.id == "bad" for n in one.delivery.notices) for one in site.sent)
     site.refuses = lambda _: ""
@@ -314,7 +314,7 @@ async def test_a_message_that_is_too_large_for_its_receiver_is_divided() -> None
     site = Site()
     site.refuses = lambda said: "http_413" if len(said.notices) > 30 else ""
     for number in range(100):
-        await site.notifier.tell(a_notice(f"a{number}"))
+        await site.notifier.notify(a_notice(f"a{number}"))
     assert len(await _rounds(site, 12)) == 100
     assert len(site.sent) < 12
 
@@ -323,9 +323,9 @@ async def test_a_message_that_arrives_while_the_next_ones_are_planned_is_not_sen
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     site = Site()
-    await site.notifier.tell(a_notice())
-    (first,) = await site.notifier.round()
-    await site.notifier.tell(a_notice("over", severity="ticket", state="resolved"))
+    await site.notifier.notify(a_notice())
+    (first,) = await site.notifier.tick()
+    await site.notifier.notify(a_notice("over", severity="ticket", state="resolved"))
     propose = site._propose
 
     async def slowly(commands: Sequence[c.Command]) -> GroupResult:
@@ -334,6 +334,6 @@ async def test_a_message_that_arrives_while_the_next_ones_are_planned_is_not_sen
         return await propose(commands)
 
     monkeypatch.setattr(site.notifier, "_propose", slowly)
-    assert await site.notifier.round() == []
+    assert await site.notifier.tick() == []
     assert await site.round() == []
     assert len(site.sent) == 1

@@ -22,7 +22,7 @@ def a_search(**query: str) -> Search:
 
 def found(replica: Replica, **query: str) -> tuple[list[str], str]:
     scan = Scan(replica.state, a_search(**query))
-    while not scan.look(2):
+    while not scan.advance(2):
         pass
     views, cursor = scan.page()
     return [view["id"] for view in views], cursor
@@ -125,7 +125,7 @@ def test_what_is_parked_is_found_without_looking_at_the_backlog() -> None:
         replica.intend(name, outcome.value, name)
         replica.end(name, outcome.value, "IN_DOUBT")
     scan = Scan(replica.state, a_search(state="IN_DOUBT"))
-    assert scan.look(2)
+    assert scan.advance(2)
     assert [view["id"] for view in scan.page()[0]] == ["e3", "e1"]
 
 
@@ -134,9 +134,9 @@ def test_what_ends_during_a_search_is_left_to_history() -> None:
     outcome = replica.assign("e2")
     assert isinstance(outcome, Applied)
     scan = Scan(replica.state, a_search())
-    assert not scan.look(1)
+    assert not scan.advance(1)
     replica.end("e2", outcome.value)
-    assert scan.look(2)
+    assert scan.advance(2)
     assert [view["id"] for view in scan.page()[0]] == ["e3", "e1"]
 
 

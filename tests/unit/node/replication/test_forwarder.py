@@ -64,7 +64,8 @@ async def with_running(cluster: Cluster, *commands: Commands) -> list[GroupResul
             group.create_task(cluster.forwarder.run()),
         ]
         calls = [
-            group.create_task(cluster.forwarder.insist(each, within_s=30)) for each in commands
+            group.create_task(cluster.forwarder.propose_with_retry(each, within_s=30))
+            for each in commands
         ]
         try:
             return [await call for call in calls]
@@ -103,7 +104,9 @@ async def test_what_must_not_take_effect_twice_is_said_again_only_while_nothing_
     async with asyncio.TaskGroup() as group:
         running = group.create_task(cluster.forwarder.run())
         with pytest.raises(OutcomeUnknown):
-            await cluster.forwarder.insist([a_command()], within_s=30, repeat_unknown=False)
+            await cluster.forwarder.propose_with_retry(
+                [a_command()], within_s=30, repeat_unknown=False
+            )
         running.cancel()
     assert cluster.remote == [1, 1]
 
@@ -111,7 +114,7 @@ async def test_what_must_not_take_effect_twice_is_said_again_only_while_nothing_
 async def test_without_a_leader_nothing_is_said_and_the_refusal_is_definite() -> None:
     cluster = Cluster(None)
     with pytest.raises(NoLeader) as refused:
-        await cluster.forwarder.insist([a_command()], within_s=0.05)
+        await cluster.forwarder.propose_with_retry([a_command()], within_s=0.05)
     assert refused.value.definite
     assert (cluster.local, cluster.remote) == (0, [])
 
@@ -123,7 +126,7 @@ async def test_a_group_that_may_have_committed_is_not_called_refused_at_the_end(
     async with asyncio.TaskGroup() as group:
         running = group.create_task(cluster.forwarder.run())
         with pytest.raises(OutcomeUnknown):
-            await cluster.forwarder.insist([a_command()], within_s=0.1)
+            await cluster.forwarder.propose_with_retry([a_command()], within_s=0.1)
         running.cancel()
 
 
@@ -132,7 +135,7 @@ async def test_a_try_that_is_still_under_way_at_the_end_is_unknown() -> None:
     cluster.forwarder.leader_changed()
     # The proposer does not run: the group waits in its queue and may commit later.
     with pytest.raises(OutcomeUnknown):
-        await cluster.forwarder.insist([a_command()], within_s=0.05)
+        await cluster.forwarder.propose_with_retry([a_command()], within_s=0.05)
 
 
 async def test_what_a_frozen_leader_holds_goes_to_the_next_one() -> None:
@@ -141,7 +144,7 @@ async def test_what_a_frozen_leader_holds_goes_to_the_next_one() -> None:
     cluster.frozen = True
     async with asyncio.TaskGroup() as group:
         running = group.create_task(cluster.forwarder.run())
-        call = group.create_task(cluster.forwarder.insist([a_command()], within_s=30))
+        call = group.create_task(cluster.forwarder.propose_with_retry([a_command()], within_s=30))
         await cluster.asked.wait()
         cluster.frozen = False
         cluster.lead("n3")
@@ -157,7 +160,7 @@ async def test_a_refusal_after_a_try_that_may_have_committed_is_not_definite() -
     async with asyncio.TaskGroup() as group:
         running = group.create_task(cluster.forwarder.run())
         with pytest.raises(OutcomeUnknown):
-            await cluster.forwarder.insist([a_command()], within_s=30)
+            await cluster.forwarder.propose_with_retry([a_command()], within_s=30)
         running.cancel()
 
 
@@ -165,7 +168,7 @@ async def test_a_group_too_large_for_an_entry_is_refused_before_it_travels_with_
     cluster = Cluster("n2", Limits(entry_bytes_max=100))
     cluster.forwarder.leader_changed()
     with pytest.raises(LimitExceeded, match="entry_bytes_max"):
-        await cluster.forwarder.insist([a_command("e" * 200)], within_s=30)
+        await cluster.forwarder.propose_with_retry([a_command("e" * 200)], within_s=30)
     assert cluster.remote == []
 
 

@@ -1,4 +1,4 @@
-"""What the replicated state refuses: one error for each code, whichever door it comes by."""
+"""Each rejection code of the state machine maps to one error, at every entry point."""
 
 import re
 from collections.abc import Mapping
@@ -6,23 +6,24 @@ from pathlib import Path
 
 import pytest
 
+from molecule import cluster
 from molecule.cluster.state.outcome import Rejected
 from molecule.model.errors import Conflict, KeyConflict, MoleculeError, Unavailable, WrongState
 from molecule.node.replication import rejections
 
-CLUSTER = Path(rejections.__file__).parents[1] / "cluster"
-SAID_BY_PEOPLE = (
-    "apply_submissions",
-    "overlap",
-    "apply_deployments",
-    "apply_signals",
-    "apply_dispatches",
-    "apply_draining",
-    "apply_membership",
-    "apply_parked",
-    "levers",
-    "apply_levers",
-    "bulk",
+CLUSTER = Path(cluster.__file__).parent
+OPERATOR_HANDLERS = (
+    "handlers/submission_commands",
+    "rules/overlap",
+    "handlers/deployment_commands",
+    "handlers/signal_commands",
+    "handlers/dispatch_commands",
+    "node_handlers/drain_commands",
+    "node_handlers/membership_commands",
+    "handlers/parked_commands",
+    "handlers/connection_overrides",
+    "handlers/override_commands",
+    "handlers/bulk_commands",
 )
 BY_LEADERS = {"stale_epoch", "not_held", "unknown_life", "no_maintenance", "bulk_over"}
 """Of commands that only leaders and supervisors say."""
@@ -60,7 +61,7 @@ def told(rejected: Rejected) -> MoleculeError:
 
 
 def test_every_code_that_people_can_meet_has_its_error() -> None:
-    source = "\n".join((CLUSTER / f"{name}.py").read_text() for name in SAID_BY_PEOPLE)
+    source = "\n".join((CLUSTER / f"{name}.py").read_text() for name in OPERATOR_HANDLERS)
     codes = set(re.findall(r'Rejected\(\s*"(\w+)"', source))
     assert len(codes) > 20
     assert codes - BY_LEADERS <= set(rejections.ERRORS)

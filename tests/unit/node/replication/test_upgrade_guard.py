@@ -1,4 +1,4 @@
-"""What came with a new version is refused at the door, and stops no old node."""
+"""Features of a new version are rejected at admission, so they cannot stop an old node."""
 
 import asyncio
 from dataclasses import replace

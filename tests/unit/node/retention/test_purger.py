@@ -100,19 +100,23 @@ async def test_counting_goes_on_when_a_full_disk_had_no_room_for_it() -> None:
 async def test_what_is_older_than_its_time_is_due() -> None:
     ended = NOW_MS + 90 * DAY_MS
     bench = Bench(Shelf({COMPLETED: [ended], FAILED: [ended]}))
-    assert await bench.purges.due(DiskPressure.ROOMY) == {COMPLETED: bench.now_ms - 7 * DAY_MS}
+    assert await bench.purges.due_cutoffs(DiskPressure.ROOMY) == {
+        COMPLETED: bench.now_ms - 7 * DAY_MS
+    }
 
 
 async def test_nothing_is_due_where_nothing_is_there() -> None:
     bench = Bench(Shelf())
-    assert await bench.purges.due(DiskPressure.NO_SUBMISSIONS) == {}
+    assert await bench.purges.due_cutoffs(DiskPressure.NO_SUBMISSIONS) == {}
 
 
 async def test_a_class_that_is_too_large_loses_a_tenth_of_its_oldest() -> None:
     ends = [NOW_MS + 99 * DAY_MS + number for number in range(30)]
     used = [Usage("timelines", 30, 10**6), Usage("dead_letters", 10**6, 10**15)]
     bench = Bench(Shelf({RetentionClass.TIMELINES: ends}, used), timelines_bytes_max=100_000)
-    assert await bench.purges.due(DiskPressure.ROOMY) == {RetentionClass.TIMELINES: ends[2] + 1}
+    assert await bench.purges.due_cutoffs(DiskPressure.ROOMY) == {
+        RetentionClass.TIMELINES: ends[2] + 1
+    }
 
 
 async def test_it_keeps_what_ended_a_moment_ago_however_large_it_is() -> None:
@@ -120,7 +124,7 @@ async def test_it_keeps_what_ended_a_moment_ago_however_large_it_is() -> None:
     shelf = Shelf(used=[Usage("completed_documents", 30, 10**6)])
     bench = Bench(shelf, completed_documents_bytes_max=100_000)
     shelf.ends[COMPLETED] = [bench.now_ms - 1_000]
-    assert await bench.purges.due(DiskPressure.ROOMY) == {}
+    assert await bench.purges.due_cutoffs(DiskPressure.ROOMY) == {}
 
 
 async def test_it_loses_no_more_before_it_was_counted_again() -> None:
@@ -128,16 +132,18 @@ async def test_it_loses_no_more_before_it_was_counted_again() -> None:
     ends = [NOW_MS + 99 * DAY_MS + number for number in range(30)]
     used = [Usage("timelines", 30, 10**6)]
     bench = Bench(Shelf({RetentionClass.TIMELINES: ends}, used), timelines_bytes_max=100_000)
-    horizons = await bench.purges.due(DiskPressure.ROOMY)
+    horizons = await bench.purges.due_cutoffs(DiskPressure.ROOMY)
     assert horizons
-    await bench.purges.carry_out(wire.PurgeEnded(epoch=bench.replica.state.epoch), horizons)
-    assert await bench.purges.due(DiskPressure.ROOMY) == {}
+    await bench.purges.purge(wire.PurgeEnded(epoch=bench.replica.state.epoch), horizons)
+    assert await bench.purges.due_cutoffs(DiskPressure.ROOMY) == {}
     bench.is_swept = False  # its rows are counted still
     await bench.active_configuration()
-    assert await bench.purges.due(DiskPressure.ROOMY) == {}
+    assert await bench.purges.due_cutoffs(DiskPressure.ROOMY) == {}
     bench.is_swept = True
     await bench.active_configuration()
-    assert await bench.purges.due(DiskPressure.ROOMY) == {RetentionClass.TIMELINES: ends[5] + 1}
+    assert await bench.purges.due_cutoffs(DiskPressure.ROOMY) == {
+        RetentionClass.TIMELINES: ends[5] + 1
+    }
 
 
 async def test_a_count_that_takes_longer_than_a_round_still_tells_what_is_too_large() -> None:
@@ -155,26 +161,26 @@ async def test_a_count_that_takes_longer_than_a_round_still_tells_what_is_too_la
     shelf.usage = slowly  # type: ignore[method-assign]  # as a large store does
     measuring = asyncio.ensure_future(bench.purges.measure())
     await asyncio.sleep(0)
-    horizons = await bench.purges.due(DiskPressure.ROOMY)
+    horizons = await bench.purges.due_cutoffs(DiskPressure.ROOMY)
     assert list(horizons) == [RetentionClass.HISTORY]
-    await bench.purges.carry_out(wire.PurgeEnded(epoch=bench.replica.state.epoch), horizons)
+    await bench.purges.purge(wire.PurgeEnded(epoch=bench.replica.state.epoch), horizons)
     counting.set()
     await asyncio.sleep(0)
     await asyncio.sleep(0)
     measuring.cancel()
-    assert list(await bench.purges.due(DiskPressure.ROOMY)) == [RetentionClass.TIMELINES]
+    assert list(await bench.purges.due_cutoffs(DiskPressure.ROOMY)) == [RetentionClass.TIMELINES]
 
 
 async def test_when_room_is_scarce_the_oldest_documents_go_before_their_time() -> None:
     ends = [NOW_MS + 99 * DAY_MS + number for number in range(5)]
     bench = Bench(Shelf({COMPLETED: ends, FAILED: ends}))
-    assert await bench.purges.due(DiskPressure.PURGE_EARLY) == {COMPLETED: ends[1] + 1}
+    assert await bench.purges.due_cutoffs(DiskPressure.PURGE_EARLY) == {COMPLETED: ends[1] + 1}
 
 
 async def test_an_early_purge_takes_other_classes_when_the_first_has_nothing() -> None:
     ends = [NOW_MS + 99 * DAY_MS]
     bench = Bench(Shelf({FAILED: ends}))
-    assert await bench.purges.due(DiskPressure.NO_DOCUMENTS) == {FAILED: ends[0] + 1}
+    assert await bench.purges.due_cutoffs(DiskPressure.NO_DOCUMENTS) == {FAILED: ends[0] + 1}
 
 
 async def test_an_early_purge_leaves_what_ended_a_moment_ago_and_all_history() -> None:
@@ -185,7 +191,7 @@ async def test_an_early_purge_leaves_what_ended_a_moment_ago_and_all_history() -
             RetentionClass.HISTORY: [bench.now_ms - 10 * DAY_MS],
         }
     )
-    assert await Bench(shelf).purges.due(DiskPressure.NO_SUBMISSIONS) == {}
+    assert await Bench(shelf).purges.due_cutoffs(DiskPressure.NO_SUBMISSIONS) == {}
 
 
 async def test_a_process_that_says_retain_has_a_horizon_where_something_ended() -> None:
@@ -194,7 +200,7 @@ async def test_a_process_that_says_retain_has_a_horizon_where_something_ended() 
     bench.replica.deploy("brief", retain_ms=2 * DAY_MS)
     (found,) = await bench.purges.due_process_cutoffs()
     assert (found.process, found.before_ms) == ("brief", bench.now_ms - 2 * DAY_MS)
-    await bench.purges.carry_out(wire.PurgeEnded(epoch=1, processes=[found]), {})
+    await bench.purges.purge(wire.PurgeEnded(epoch=1, processes=[found]), {})
     assert await bench.purges.due_process_cutoffs() == []
 
 
@@ -205,7 +211,7 @@ async def test_it_goes_on_in_slices_until_nothing_is_left() -> None:
         bench.replica.end(f"e{number}", token)
     bench.replica.at_ms = bench.now_ms + 1
     command = wire.PurgeEnded(epoch=bench.replica.state.epoch)
-    released = await bench.purges.carry_out(command, {COMPLETED: bench.now_ms + 1})
+    released = await bench.purges.purge(command, {COMPLETED: bench.now_ms + 1})
     assert released == 5
     assert len(bench.said) == 3
     assert bench.replica.state.documents == {}
@@ -220,16 +226,16 @@ async def test_a_purge_that_breaks_off_is_definite_only_before_its_first_part() 
     horizons = {COMPLETED: bench.now_ms + 1}
     bench.leads_for = 0
     with pytest.raises(NoLeader):
-        await bench.purges.carry_out(wire.PurgeEnded(epoch=bench.replica.state.epoch), horizons)
+        await bench.purges.purge(wire.PurgeEnded(epoch=bench.replica.state.epoch), horizons)
     bench.leads_for = 1
     with pytest.raises(OutcomeUnknown):
-        await bench.purges.carry_out(wire.PurgeEnded(epoch=bench.replica.state.epoch), horizons)
+        await bench.purges.purge(wire.PurgeEnded(epoch=bench.replica.state.epoch), horizons)
     assert len(bench.said) == 1
 
 
 async def test_a_refused_command_ends_the_round() -> None:
     bench = Bench(Shelf())
-    released = await bench.purges.carry_out(wire.PurgeEnded(epoch=99), {COMPLETED: 1})
+    released = await bench.purges.purge(wire.PurgeEnded(epoch=99), {COMPLETED: 1})
     assert released == 0
     assert len(bench.said) == 1
     assert not isinstance(bench.replica.say(purge_ended=bench.said[0]), Applied)

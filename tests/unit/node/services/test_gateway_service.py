@@ -1,4 +1,4 @@
-"""The door of the node process: what is said of submissions that may have been accepted."""
+"""How the gateway service reports submissions that may have been accepted."""
 
 import asyncio
 import contextlib
@@ -69,7 +69,7 @@ class Parts:
         return 30.0
 
 
-def a_door(parts: Parts, *, age_s: float | None = 0.0) -> GatewayService:
+def make_service(parts: Parts, *, age_s: float | None = 0.0) -> GatewayService:
     anything: Any = parts
     acts: Any = SimpleNamespace(reads=parts, fresh=ReadBarrier(parts.catch_up, 5.0))
     return GatewayService(
@@ -88,7 +88,7 @@ def a_door(parts: Parts, *, age_s: float | None = 0.0) -> GatewayService:
 
 
 async def submitted(parts: Parts) -> d.SubmitReply:
-    return await a_door(parts).submit(d.SubmitRequest(process="echo", wait_ms=1000), 30.0)
+    return await make_service(parts).submit(d.SubmitRequest(process="echo", wait_ms=1000), 30.0)
 
 
 @pytest.mark.parametrize(
@@ -115,7 +115,7 @@ async def test_a_copy_that_stays_behind_hides_nobody_that_was_accepted() -> None
     parts.is_behind = True
     asked = d.SubmitRequest(process="echo", wait_ms=1000)
     async with asyncio.timeout(10):
-        reply = await a_door(parts).submit(asked, 0.25)
+        reply = await make_service(parts).submit(asked, 0.25)
     assert reply.results[0].execution == "e1"
 
 
@@ -127,17 +127,17 @@ async def test_a_failure_after_acceptance_is_never_definite() -> None:
 
 
 async def test_a_read_tells_how_old_the_copy_is_and_a_fresh_one_is_not() -> None:
-    door = a_door(Parts(), age_s=1.25)
+    service = make_service(Parts(), age_s=1.25)
     asked = d.ReadRequest(resource="execution", id="e1")
-    assert (await door.Read(asked, None)).age_ms == 1250
+    assert (await service.Read(asked, None)).age_ms == 1250
     asked.fresh = True
-    assert (await door.Read(asked, None)).age_ms == 0
+    assert (await service.Read(asked, None)).age_ms == 0
 
 
 async def test_without_any_leader_a_read_is_as_old_as_the_newest_entry() -> None:
     parts = Parts()
     parts.state.time_ms = wall_ms() - 60_000
-    reply = await a_door(parts, age_s=None).Read(d.ReadRequest(resource="execution"), None)
+    reply = await make_service(parts, age_s=None).Read(d.ReadRequest(resource="execution"), None)
     assert reply.age_ms >= 60_000
 
 

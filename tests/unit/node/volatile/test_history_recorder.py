@@ -16,9 +16,9 @@ async def test_one_of_so_many_of_each_process_is_recorded_and_what_failed() -> N
     node = Node()
     node.records._limits = Limits(volatile_sample_every=3)
     for number in range(7):
-        node.records.note(a_record(error=str(number)))
-    node.records.note(a_record("other", error="first"))
-    node.records.note(a_record(state="FAILED", error="failed"))
+        node.records.add(a_record(error=str(number)))
+    node.records.add(a_record("other", error="first"))
+    node.records.add(a_record(state="FAILED", error="failed"))
     assert [one.error for one in await node.read_trace()] == ["0", "3", "6", "first", "failed"]
 
 
@@ -26,7 +26,7 @@ async def test_records_are_one_entry_bounded_in_number_and_size_and_never_wait()
     node = Node(volatile_records_max=2, volatile_record_bytes_max=512)
     steps = [c.StepRecord(step="x" * 200)] * 10
     for _ in range(3):
-        node.records.note(a_record(steps=steps))
+        node.records.add(a_record(steps=steps))
     kept = await node.read_trace()
     assert [len(one.steps) for one in kept] == [0, 0]
     assert len(node.forwarder.said) == 1
@@ -36,8 +36,8 @@ async def test_records_are_one_entry_bounded_in_number_and_size_and_never_wait()
 async def test_records_without_a_leader_are_dropped_and_counted() -> None:
     node = Node()
     node.forwarder.refusal = NoLeader("nobody leads")
-    node.records.note(a_record())
-    await node.records.report()
+    node.records.add(a_record())
+    await node.records.flush()
     node.forwarder.refusal = None
     assert await node.read_trace() == []
     assert node.counts("records_dropped") == {"molecule_volatile_records_dropped_total": 1.0}
@@ -47,13 +47,13 @@ async def test_a_dry_run_is_always_recorded() -> None:
     node = Node()
     node.records._limits = Limits(volatile_sample_every=0)
     for _ in range(3):
-        node.records.note(a_record(dry_run=True))
+        node.records.add(a_record(dry_run=True))
     assert len(await node.read_trace()) == 3
 
 
 async def test_no_sample_means_no_entry() -> None:
     node = Node()
     node.records._limits = Limits(volatile_sample_every=0)
-    node.records.note(a_record(state="FAILED"))
+    node.records.add(a_record(state="FAILED"))
     assert await node.read_trace() == []
     assert node.forwarder.said == []

@@ -24,7 +24,7 @@ async def test_it_runs_on_the_node_that_was_asked_and_nothing_is_proposed() -> N
 async def test_a_durable_process_is_left_alone() -> None:
     node = Node()
     asked = d.SubmitRequest(environment="test", process="orders")
-    assert await node.door.submit(asked, 0) is None
+    assert await node.dispatcher.submit(asked, 0) is None
 
 
 async def test_without_a_place_here_the_least_loaded_other_node_runs_it() -> None:
@@ -178,7 +178,7 @@ async def test_a_node_is_empty_when_the_last_one_ended() -> None:
     node.worker.go_on.clear()
     asked = asyncio.create_task(node.ask())
     await node.worker.begun.wait()
-    emptied = asyncio.create_task(node.host.emptied())
+    emptied = asyncio.create_task(node.host.drain())
     await asyncio.sleep(0)
     assert not emptied.done()
     node.worker.go_on.set()
@@ -189,7 +189,7 @@ async def test_a_node_is_empty_when_the_last_one_ended() -> None:
 async def test_none_begins_on_a_node_that_is_about_to_end() -> None:
     """It ends before its leader says that it drains, and would take this one with it."""
     node = Node()
-    await node.host.emptied()
+    await node.host.drain()
     (result,) = await node.ask()
     assert (result.state, node.worker.ran) == ("COMPLETED", [])
     assert node.others.asked == [("n2", True)]

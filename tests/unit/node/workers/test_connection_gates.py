@@ -59,7 +59,7 @@ class Node:
 
     async def ask(self, name: str, *, connection: str = "crm") -> w.GateAnswer:
         token = self.replica.execution(name).token
-        return await self.gates.ask(
+        return await self.gates.acquire(
             w.GateAsk(environment=ENVIRONMENT, connection=connection, execution=name, token=token)
         )
 
@@ -109,27 +109,27 @@ async def test_a_failure_that_is_told_again_counts_once() -> None:
     node = Node(CRM)
     node.forwarder.refuses = 1
     with pytest.raises(NoLeader):
-        await node.gates.told(a_failure(1))
-    await node.gates.told(a_failure(1))
-    await node.gates.told(a_failure(1))
+        await node.gates.report(a_failure(1))
+    await node.gates.report(a_failure(1))
+    await node.gates.report(a_failure(1))
     assert [command.record_calls.failures for command in node.forwarder.commands] == [1]
 
 
 async def test_a_failure_that_another_word_brought_along_counts_once() -> None:
     node = Node(CRM)
     node.forwarder.refuses = 1
-    told = (node.gates.told(a_failure(1)), node.gates.told(a_failure(2)))
+    told = (node.gates.report(a_failure(1)), node.gates.report(a_failure(2)))
     ends = await asyncio.gather(*told, return_exceptions=True)
     assert [type(end) for end in ends] == [NoLeader, type(None)]
-    await node.gates.told(a_failure(1))
+    await node.gates.report(a_failure(1))
     assert sum(one.record_calls.failures for one in node.forwarder.commands) == 2
-    await node.gates.told(a_failure(1, token=2))
+    await node.gates.report(a_failure(1, token=2))
     assert sum(one.record_calls.failures for one in node.forwarder.commands) == 3
 
 
 async def test_failures_told_together_are_one_command_after_the_first() -> None:
     node = Node(CRM)
-    await asyncio.gather(*(node.gates.told(a_failure(call)) for call in range(10)))
+    await asyncio.gather(*(node.gates.report(a_failure(call)) for call in range(10)))
     said = [command.record_calls.failures for command in node.forwarder.commands]
     assert sum(said) == 10
     assert len(said) <= 2
@@ -139,7 +139,7 @@ async def test_failures_told_together_are_one_command_after_the_first() -> None:
 async def test_what_could_not_be_said_is_said_by_whoever_counted_on_it() -> None:
     node = Node(CRM)
     node.forwarder.refuses = 1
-    told = [node.gates.told(a_failure(call)) for call in range(3)]
+    told = [node.gates.report(a_failure(call)) for call in range(3)]
     ends = await asyncio.gather(*told, return_exceptions=True)
     assert [type(end) for end in ends] == [NoLeader, type(None), type(None)]
     assert crm(node.replica).trips == 1
@@ -188,36 +188,36 @@ async def test_a_copy_that_is_behind_answers_nothing() -> None:
     node.start("e1")
     asked = w.GateAsk(environment=ENVIRONMENT, connection="crm", execution="e1", token=99)
     with pytest.raises(Unavailable):
-        await node.gates.ask(asked)
+        await node.gates.acquire(asked)
 
 
 def test_the_leaders_clock_is_known_ever_better_until_there_is_another_leader() -> None:
     clock = LeaderClockOffset()
-    clock.hear(epoch=1, stamped_us=1_000, asked_us=5_000, answered_us=9_000)
+    clock.observe(epoch=1, stamped_us=1_000, asked_us=5_000, answered_us=9_000)
     assert (clock.low_us, clock.high_us) == (4_000, 8_000)
-    clock.hear(epoch=1, stamped_us=2_000, asked_us=9_000, answered_us=9_500)
+    clock.observe(epoch=1, stamped_us=2_000, asked_us=9_000, answered_us=9_500)
     assert (clock.low_us, clock.high_us) == (7_000, 7_500)
     # Another leader has another clock, also where the bounds of both could be true at once.
-    clock.hear(epoch=2, stamped_us=9_000, asked_us=9_000, answered_us=16_200)
+    clock.observe(epoch=2, stamped_us=9_000, asked_us=9_000, answered_us=16_200)
     assert (clock.low_us, clock.high_us) == (0, 7_200)
 
 
 def test_a_clock_that_was_set_is_learned_anew() -> None:
     clock = LeaderClockOffset()
-    clock.hear(epoch=1, stamped_us=1_000, asked_us=5_000, answered_us=6_000)
-    clock.hear(epoch=1, stamped_us=100_000, asked_us=7_000, answered_us=8_000)
+    clock.observe(epoch=1, stamped_us=1_000, asked_us=5_000, answered_us=6_000)
+    clock.observe(epoch=1, stamped_us=100_000, asked_us=7_000, answered_us=8_000)
     assert (clock.low_us, clock.high_us) == (-93_000, -92_000)
 
 
 async def test_a_node_without_a_copy_of_the_state_waits_by_itself_within_the_permit() -> None:
     node = Node(FAST)
     node.start("e1", "e2", "e3")
-    remote = RemoteGates(node.gates.of_peer, node.forwarder, Limits())
+    remote = RemoteGates(node.gates.acquire_for_peer, node.forwarder, Limits())
 
     async def ask(name: str) -> w.GateAnswer:
         token = node.replica.execution(name).token
         asked = w.GateAsk(environment=ENVIRONMENT, connection="crm", execution=name, token=token)
-        return await remote.ask(asked)
+        return await remote.acquire(asked)
 
     answers = await asyncio.gather(*(ask(name) for name in ("e1", "e2", "e3")))
     assert all(not answer.held and answer.until_boottime_us for answer in answers)

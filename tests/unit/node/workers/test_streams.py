@@ -82,7 +82,7 @@ class Node:
 
     async def incoming(self) -> AsyncIterator[w.FromWorker]:
         yield w.FromWorker(hello=w.WorkerHello(worker="w1"))
-        while (word := await self.keywords.get()) is not None:
+        while (word := await self.words.get()) is not None:
             yield word
 
     def run(self, execution: str, version: str) -> None:
@@ -149,7 +149,7 @@ async def test_a_fault_in_an_answer_to_a_worker_is_told_and_ends_no_node() -> No
     async with asyncio.TaskGroup() as group:
         tasks = await with_worker(node, group)
         # No word of this desk can be answered: it is an error that nobody thought of.
-        node.keywords.put_nowait(w.FromWorker(number=7, word=w.Word()))
+        node.words.put_nowait(w.FromWorker(number=7, word=w.Word()))
         await node.until_told("answer internal")
         for task in tasks:
             task.cancel()
@@ -161,7 +161,7 @@ async def test_a_worker_is_told_that_its_step_is_known_here() -> None:
     async with asyncio.TaskGroup() as group:
         tasks = await with_worker(node, group)
         running = [w.WorkerStatus.Running(execution="e1", token=1, step="work")]
-        node.keywords.put_nowait(w.FromWorker(number=7, status=w.WorkerStatus(running=running)))
+        node.words.put_nowait(w.FromWorker(number=7, status=w.WorkerStatus(running=running)))
         await node.until_told("answer")
         assert node.steps == ["work"]
         for task in tasks:
@@ -173,9 +173,9 @@ async def test_what_a_trigger_said_is_given_up_with_its_worker() -> None:
     node = Node()
     async with asyncio.TaskGroup() as group:
         running, stream = await with_worker(node, group)
-        node.keywords.put_nowait(w.FromWorker(number=7, trigger_submit=w.TriggerSubmit()))
+        node.words.put_nowait(w.FromWorker(number=7, trigger_submit=w.TriggerSubmit()))
         await node.submitting.wait()
-        node.keywords.put_nowait(None)
+        node.words.put_nowait(None)
         await stream
         await node.given_up.wait()
         running.cancel()
@@ -240,7 +240,7 @@ async def test_a_question_whose_package_is_not_here_yet_is_answered_with_the_rea
     node.links = WorkerStreams(node, lacking, Limits())  # type: ignore[arg-type]  # as above
     async with asyncio.TaskGroup() as group:
         tasks = await with_worker(node, group)
-        reply = await node.links.ask(w.WorkerRequest(door=w.EvaluateDoor()))
+        reply = await node.links.request(w.WorkerRequest(door=w.EvaluateDoor()))
         for task in tasks:
             task.cancel()
     assert reply.code == "not_found"
@@ -249,7 +249,7 @@ async def test_a_question_whose_package_is_not_here_yet_is_answered_with_the_rea
 async def test_a_question_that_no_worker_answers_in_time_is_refused() -> None:
     node = Node(Limits(worker_reply_ms_max=0))
     with pytest.raises(Unavailable, match="worker_reply_ms_max"):
-        await node.links.ask(w.WorkerRequest())
+        await node.links.request(w.WorkerRequest())
 
 
 async def test_a_worker_that_takes_no_more_messages_loses_its_stream() -> None:
@@ -267,27 +267,27 @@ async def test_replies_that_go_on_come_before_the_last_one() -> None:
     node, heard = Node(), list[str]()
     async with asyncio.TaskGroup() as group:
         tasks = await with_worker(node, group)
-        link = await node.links.opened()
+        link = await node.links.wait_for_worker()
         asked = group.create_task(
-            link.ask(w.WorkerRequest(), lambda more: heard.append(more.volatile.error))
+            link.request(w.WorkerRequest(), lambda more: heard.append(more.volatile.error))
         )
         await node.until_told("request")
         first = w.WorkerReply(number=1, goes_on=True, volatile=w.VolatileSaid(error="first"))
-        node.keywords.put_nowait(w.FromWorker(reply=first))
-        node.keywords.put_nowait(w.FromWorker(reply=w.WorkerReply(number=1, message="last")))
+        node.words.put_nowait(w.FromWorker(reply=first))
+        node.words.put_nowait(w.FromWorker(reply=w.WorkerReply(number=1, message="last")))
         assert (await asked).message == "last"
         for task in tasks:
             task.cancel()
     assert heard == ["first"]
-    assert link.asked == 0
+    assert link.pending_requests == 0
 
 
 async def test_a_request_that_nobody_waits_for_is_stopped_at_the_worker() -> None:
     node = Node()
     async with asyncio.TaskGroup() as group:
         tasks = await with_worker(node, group)
-        link = await node.links.opened()
-        asked = group.create_task(link.ask(w.WorkerRequest()))
+        link = await node.links.wait_for_worker()
+        asked = group.create_task(link.request(w.WorkerRequest()))
         await node.until_told("request")
         asked.cancel()
         await node.until_told("stop_request")

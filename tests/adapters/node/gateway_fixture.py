@@ -57,25 +57,25 @@ class Call:
         return None
 
 
-def holders(node: OneNode) -> ReplicaLocator:
+def single_voter_locator(node: OneNode) -> ReplicaLocator:
     """Return a replica locator for a single voter that stores every document."""
 
     async def nothing_is_missing(index: int) -> tuple[int, list[str]]:
         return index, []
 
-    async def nobody(_voter: str, _index: int) -> MissingDocuments:
+    async def no_other_voter(_voter: str, _index: int) -> MissingDocuments:
         raise NoLeader("there is no other voter")
 
     return ReplicaLocator(
         me="n1",
         voters=lambda: ["n1"],
-        missing_at=nobody,
+        missing_at=no_other_voter,
         missing_here=nothing_is_missing,
         referenced=lambda: (node.state.index, len(node.state.documents)),
     )
 
 
-def a_look_at(node: OneNode) -> QueryDispatcher:
+def query_dispatcher(node: OneNode) -> QueryDispatcher:
     """Return the query dispatcher of the node."""
     return QueryDispatcher(
         config=node.config,
@@ -88,7 +88,7 @@ def a_look_at(node: OneNode) -> QueryDispatcher:
     )
 
 
-class Doors:
+class GatewayFixture:
     """A node's gateway service with all its actions, and switches for injecting failures.
 
     Executions listed in `behind` reach the node's replica only when a read barrier runs.
@@ -116,14 +116,14 @@ class Doors:
             ask_worker=node.ask_worker,
             limits=limits,
         )
-        reads = a_look_at(node)
+        reads = query_dispatcher(node)
         self.approvals = ApprovalActions(
             forwarder=node.forwarder, reads=reads.approvals, limits=limits
         )
-        self.door = GatewayService(
+        self.service = GatewayService(
             identifier=Authenticator(hashlib.sha256(TOKEN.encode()).hexdigest()),
             submitter=submit,
-            actions=self._acts(node, reads, submit),
+            actions=self._actions(node, reads, submit),
             replica=node.replica,
             store=node.store,
             payloads=node.payloads,
@@ -133,7 +133,9 @@ class Doors:
             limits=limits,
         )
 
-    def _acts(self, node: OneNode, reads: QueryDispatcher, submit: Submitter) -> ActionDispatcher:
+    def _actions(
+        self, node: OneNode, reads: QueryDispatcher, submit: Submitter
+    ) -> ActionDispatcher:
         site, limits, forwarder = Site(node), node.limits, node.forwarder
         not_here: Any = None
         return ActionDispatcher(
@@ -148,7 +150,7 @@ class Doors:
                 ask_worker=node.ask_worker,
                 limits=limits,
             ),
-            controls=self._levers(node, reads),
+            controls=self._controls(node, reads),
             deploy=site.deploy,
             apply_plan=site.apply_plan,
             versions=site.versions,
@@ -158,7 +160,7 @@ class Doors:
             nodes=DrainActions(
                 forwarder=forwarder,
                 state=lambda: node.state,
-                replica_locator=holders(node),
+                replica_locator=single_voter_locator(node),
                 limits=limits,
             ),
             tables=TableActions(forwarder=forwarder, state=lambda: node.state, limits=limits),
@@ -173,10 +175,12 @@ class Doors:
             retention=not_here,
         )
 
-    def _levers(self, node: OneNode, reads: QueryDispatcher) -> ControlDispatcher:
-        kept = StoredPackages(state=lambda: node.state, store=node.store, payloads=node.payloads)
+    def _controls(self, node: OneNode, reads: QueryDispatcher) -> ControlDispatcher:
+        packages = StoredPackages(
+            state=lambda: node.state, store=node.store, payloads=node.payloads
+        )
         sources = SourceQueries(
-            state=lambda: node.state, read=kept.read, ask_worker=node.ask_worker
+            state=lambda: node.state, read=packages.read, ask_worker=node.ask_worker
         )
         return ControlDispatcher(
             controls=OperatorControls(
@@ -208,9 +212,11 @@ class Doors:
         )
 
     def _processes(self, node: OneNode) -> ProcessActions:
-        kept = StoredPackages(state=lambda: node.state, store=node.store, payloads=node.payloads)
+        packages = StoredPackages(
+            state=lambda: node.state, store=node.store, payloads=node.payloads
+        )
         sources = SourceQueries(
-            state=lambda: node.state, read=kept.read, ask_worker=node.ask_worker
+            state=lambda: node.state, read=packages.read, ask_worker=node.ask_worker
         )
         return ProcessActions(
             forwarder=node.forwarder,
@@ -231,20 +237,20 @@ class Doors:
             forwarder=node.forwarder,
             state=lambda: node.state,
             addresses=MemberAddresses(node.config),
-            replica_locator=holders(node),
+            replica_locator=single_voter_locator(node),
             change=self._change,
             leader=lambda: self.leader,
         )
 
     def upgrades(self, node: OneNode) -> UpgradeActions:
         """Return upgrade actions whose process check raises the first of `recheck_errors`."""
-        self.against: list[MoleculeError] = []
+        self.recheck_errors: list[MoleculeError] = []
         self.level = DiskPressure.ROOMY
         self.ends: dict[str, CertificateExpiry | None] = {}
 
         async def recheck(_actor: Actor, _environment: str) -> list[str]:
-            if self.against:
-                raise self.against[0]
+            if self.recheck_errors:
+                raise self.recheck_errors[0]
             return []
 
         async def certificates() -> ExpiryByNode:
@@ -255,7 +261,7 @@ class Doors:
             state=lambda: node.state,
             forwarder=node.forwarder,
             addresses=MemberAddresses(node.config),
-            replica_locator=holders(node),
+            replica_locator=single_voter_locator(node),
             admission=lambda: (self.level, "n1"),
             recheck=recheck,
             certificates=certificates,
@@ -276,13 +282,13 @@ class Doors:
 
     async def act(self, action: str, name: str, /, **fields: object) -> Any:
         request = d.ActRequest(credentials=ADMIN, action=action, id=name, json=orjson.dumps(fields))
-        return orjson.loads((await self.door.Act(request, Call())).json)
+        return orjson.loads((await self.service.Act(request, Call())).json)
 
     async def retry(self, execution: str) -> str:
         """Resubmit the input of an execution and return the ID of the new execution."""
         again = d.Submission(idempotency_key=f"again {execution}")
         asked = d.SubmitRequest(credentials=ADMIN, retry_of=execution, submissions=[again])
-        (told,) = (await self.door.submit(asked, 5.0)).results
+        (told,) = (await self.service.submit(asked, 5.0)).results
         assert not told.refused_code, told.refused_message
         return told.execution
 
@@ -311,4 +317,4 @@ class Doors:
         request = d.ReadRequest(
             credentials=d.Credentials(bearer=bearer), resource=resource, id=name, query=query
         )
-        return orjson.loads((await self.door.Read(request, Call())).json)
+        return orjson.loads((await self.service.Read(request, Call())).json)
