@@ -28,7 +28,7 @@ services:
     cap_drop: [ALL]
     tmpfs: [/tmp]
     command:
-      [cluster, create, /cluster/files, --once, --node, n1=n1, --node, n2=n2, --node, n3=n3]
+      [cluster, create, /cluster/files, --if-missing, --node, n1=n1, --node, n2=n2, --node, n3=n3]
     volumes: ["files:/cluster"]
   n1:
     <<: *node

@@ -5,9 +5,17 @@ environment variables. Every limit in the product is a named field of `Limits`, 
 duration is a field of `Timing`.
 """
 
-from typing import Annotated, Final, Literal, Self
+from collections.abc import Mapping
+from typing import Annotated, Any, Final, Literal, Self
 
-from pydantic import Field, field_validator, model_validator
+from pydantic import (
+    AliasChoices,
+    AliasGenerator,
+    ConfigDict,
+    Field,
+    field_validator,
+    model_validator,
+)
 
 from molecule.model.settings.backup_settings import BackupSettings
 from molecule.model.settings.limits import ExpressionLimits, WatchdogLimits
@@ -16,6 +24,22 @@ from molecule.model.settings.telemetry_settings import TelemetrySettings
 
 NODE_NAME: Final = r"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"
 Name = Annotated[str, Field(pattern=NODE_NAME)]
+
+FORMER_LIMIT_NAMES: Final = {
+    "documents_missing_reported_max": "documents_missing_told_max",
+    "gateway_response_ms": "door_answer_ms",
+    "gateway_retry_ms": "door_repeat_ms",
+    "gateway_wait_for_leader_ms": "door_wait_for_leader_ms",
+    "stale_commands_recorded_max": "late_words_told_max",
+    "timeline_iterations_max": "rounds_told_max",
+    "volatile_steps_recorded_max": "volatile_steps_told_max",
+    "worker_command_ms_max": "worker_word_ms_max",
+}
+"""The name that each renamed limit had in release 0.2.0. Both names are accepted."""
+_MAY_BE_ZERO: Final = frozenset(
+    {"volatile_grace_ms", "volatile_sample_every", "volatile_steps_recorded_max"}
+)
+"""Limits for which 0 means "none" and cannot be mistaken for "unlimited"."""
 
 
 class Timing(Settings):
@@ -45,8 +69,26 @@ class Timing(Settings):
         return self
 
 
+def _former_name(name: str) -> str:
+    return FORMER_LIMIT_NAMES.get(name, name)
+
+
+def _accepted_names(name: str) -> str | AliasChoices:
+    return AliasChoices(name, _former_name(name)) if name in FORMER_LIMIT_NAMES else name
+
+
 class Limits(Settings, ExpressionLimits, WatchdogLimits):
     """Limits on waits, queues, retries and sizes. A rejection names the field it exceeded."""
+
+    # Limits are serialized under their former names, because those are protobuf field names and
+    # JSON keys that nodes of release 0.2.0 read.
+    model_config = ConfigDict(
+        alias_generator=AliasGenerator(
+            validation_alias=_accepted_names, serialization_alias=_former_name
+        ),
+        populate_by_name=True,
+        serialize_by_alias=True,
+    )
 
     submission_body_bytes_max: int = 8 * 1024 * 1024
     submissions_per_batch_max: int = 1000
@@ -91,9 +133,9 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
     join_token_ms_default: int = 3_600_000
     join_token_ms_max: int = 604_800_000
     short_lived_node_kept_ms: int = 3_600_000
-    documents_missing_told_max: int = 10_000
+    documents_missing_reported_max: int = 10_000
     documents_missing_ms_max: int = 10_000
-    worker_word_ms_max: int = 60_000
+    worker_command_ms_max: int = 60_000
     worker_reply_ms_max: int = 60_000
     worker_late_step_ms_max: int = 600_000
     worker_messages_max: int = 50_000
@@ -101,13 +143,13 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
     metric_process_labels_max: int = 200
     page_size_max: int = 1_000
     timeline_rows_per_execution_max: int = 2_000
-    rounds_told_max: int = 10
+    timeline_iterations_max: int = 10
     """Iterations of a `repeat` whose steps appear in the timeline. Later ones record only
     errors.
     """
     timeline_text_length_max: int = 2_000
     trigger_error_length_max: int = 300
-    late_words_told_max: int = 20
+    stale_commands_recorded_max: int = 20
     dead_letters_per_execution_max: int = 1_000
     intents_open_per_execution_max: int = 1_000
     undo_per_execution_max: int = 1_000
@@ -121,10 +163,10 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
     apply_slice_ms: int = 5
     plan_commands_per_round_max: int = 256
     plan_nodes_not_chosen_max: int = 16
-    door_wait_for_leader_ms: int = 15_000
+    gateway_wait_for_leader_ms: int = 15_000
     connection_test_ms_max: int = 5_000
-    door_answer_ms: int = 1_000
-    door_repeat_ms: int = 100
+    gateway_response_ms: int = 1_000
+    gateway_retry_ms: int = 100
     probe_ms_max: int = 2_000
     http_requests_max: int = 12_000
     http_header_bytes_max: int = 32 * 1024
@@ -222,13 +264,14 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
     volatile_tries_max: int = Field(3, ge=1, le=10)
     volatile_bytes_max: int = Field(8 * 1024 * 1024, ge=64 * 1024, le=12 * 1024 * 1024)
     volatile_grace_ms: int = Field(300, ge=0, le=5_000)
-    volatile_steps_told_max: int = Field(50, ge=0, le=100)
+    volatile_steps_recorded_max: int = Field(50, ge=0, le=100)
     volatile_sample_every: int = Field(
         100,
         ge=0,
         le=1_000_000,
         description=(
-            "Record one in this many volatile executions. 1 records all, and 0 records none."
+            "Record one in this many volatile executions, and every failed one. 1 records all, "
+            "and 0 records only dry runs."
         ),
     )
     volatile_records_max: int = Field(
@@ -239,6 +282,16 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
     )
     volatile_record_bytes_max: int = Field(4 * 1024, ge=512, le=4 * 1024)
     volatile_report_ms: int = Field(1_000, ge=100, le=60_000)
+
+    @model_validator(mode="before")
+    @classmethod
+    def _one_name_each(cls, values: Any) -> Any:
+        if isinstance(values, Mapping):
+            for name, former in FORMER_LIMIT_NAMES.items():
+                if name in values and former in values:
+                    message = f"{name} and its former name {former} are both set; remove {former}"
+                    raise ValueError(message)
+        return values
 
 
 class Peer(Settings):
@@ -334,7 +387,7 @@ class NodeConfig(Settings):
     @field_validator("limits")
     @classmethod
     def _nothing_unlimited(cls, limits: Limits) -> Limits:
-        small = [name for name, value in limits.model_dump().items() if value < 1]
+        small = [name for name, value in limits if value < 1 and name not in _MAY_BE_ZERO]
         if small:
             message = f"{', '.join(small)} must be at least 1; limits cannot be disabled"
             raise ValueError(message)

@@ -39,7 +39,9 @@ def describe_field(name: str, field: Field) -> FieldDoc:
     """Extract the documented properties of a field."""
     kind = "map of expressions" if field.kind is FieldKind.MAPPING else field.kind.value
     default = "required" if field.required else default_value(field.default)
-    return FieldDoc(name, kind, tuple(field.choices), default, field.doc)
+    notes = [f"Formerly `{field.former_name}`."] if field.former_name else []
+    notes += [f"`{new}` was formerly `{old}`." for old, new in field.former_choices]
+    return FieldDoc(name, kind, tuple(field.choices), default, " ".join([field.doc, *notes]))
 
 
 def field_table(fields: Mapping[str, Field]) -> str:

@@ -10,7 +10,7 @@ from typing import Final
 from pydantic import BaseModel
 
 from chaos.report.record import reliability
-from molecule.config import Limits, NodeConfig, Timing
+from molecule.config import FORMER_LIMIT_NAMES, Limits, NodeConfig, Timing
 from molecule.definition.resources import notification_routes
 from molecule.model.alerting.alert_catalog import ALERTS
 from molecule.model.runtime.execution_states import ACTIVE, PARKED, TERMINAL, TRANSITIONS
@@ -71,13 +71,21 @@ def _defaults_table(model: type[BaseModel], heading: str) -> str:
     return table(("Name", heading), rows)
 
 
+def _limits() -> str:
+    renamed = ", ".join(f"`{old}` (now `{new}`)" for new, old in FORMER_LIMIT_NAMES.items())
+    return (
+        f"{_defaults_table(Limits, 'Default')}\n\n"
+        f"These former names still work, but setting both names of a limit is an error: {renamed}."
+    )
+
+
 GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
     "states": state_diagram,
     "metrics": metric_reference.metrics,
     "settings": partial(_settings_table, NodeConfig),
     "backups": partial(_settings_table, BackupSettings),
     "timings": partial(_defaults_table, Timing, "Default (ms)"),
-    "limits": partial(_defaults_table, Limits, "Default"),
+    "limits": _limits,
     "components": component_reference.components,
     "routes": partial(component_reference.field_table, notification_routes.FIELDS),
     "performance": performance,

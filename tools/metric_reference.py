@@ -8,6 +8,7 @@ from prometheus_client import CollectorRegistry
 
 from molecule.api.middleware.metrics import GatewayMetrics
 from molecule.config import Limits
+from molecule.telemetry.metric_alias import MetricAlias
 from molecule.telemetry.node_metrics import NodeMetrics
 from tools.markdown_format import code_list, table
 
@@ -38,13 +39,28 @@ def metrics() -> str:
         (f"`{name}`", kind, code_list(labels), source, description)
         for name, kind, labels, source, description in all_metrics()
     )
-    return table(("Name", "Type", "Labels", "Source", "Description"), rows)
+    listing = table(("Name", "Type", "Labels", "Source", "Description"), rows)
+    renamed = ", ".join(f"`{old}` (now `{new}`)" for old, new in _former_names())
+    return f"{listing}\n\nRenamed metrics are also exported under their former names: {renamed}."
+
+
+def _former_names() -> Iterator[tuple[str, str]]:
+    for collector in _collectors(NodeMetrics(software="", limits=Limits()).registry):
+        if isinstance(collector, MetricAlias):
+            for old, new in zip(collector.collect(), collector.metric.collect(), strict=True):
+                suffix = "_total" if new.type == "counter" else ""
+                yield old.name + suffix, new.name + suffix
+
+
+def _collectors(registry: CollectorRegistry) -> list[Any]:
+    # The public API does not expose the labels of a metric that has no samples yet.
+    return list(registry._collector_to_names)  # noqa: SLF001
 
 
 def _registered(registry: CollectorRegistry, source: str) -> Iterator[Metric]:
-    # The public API does not expose the labels of a metric that has no samples yet.
-    collectors: list[Any] = list(registry._collector_to_names)  # noqa: SLF001
-    for collector in collectors:
+    for collector in _collectors(registry):
+        if isinstance(collector, MetricAlias):
+            continue
         for family in collector.collect():
             kind, name = family.type, family.name
             labels = getattr(collector, "_labelnames", None)

@@ -243,7 +243,7 @@ def real_retry_timing(limits: Limits) -> RetryTiming:
     return RetryTiming(
         now_s=lambda: asyncio.get_running_loop().time(),
         pause_s=asyncio.sleep,
-        repeat_s=limits.door_repeat_ms / 1000,
+        repeat_s=limits.gateway_retry_ms / 1000,
     )
 
 

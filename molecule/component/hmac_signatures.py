@@ -43,7 +43,7 @@ class Signature:
         *,
         prefix: str = "",
         algorithm: str = HASHES[0],
-        written: str = ENCODINGS[0],
+        encoding: str = ENCODINGS[0],
         timestamp: str = "",
         signed: str = "",
     ) -> None:
@@ -59,12 +59,12 @@ class Signature:
             )
         if algorithm not in HASHES:
             raise InvalidConfig(f"algorithm: must be one of {', '.join(HASHES)}")
-        if written not in ENCODINGS:
-            raise InvalidConfig(f"written: must be one of {', '.join(ENCODINGS)}")
+        if encoding not in ENCODINGS:
+            raise InvalidConfig(f"encoding: must be one of {', '.join(ENCODINGS)}")
         self.timestamp = _validate_header_name(timestamp, "timestamp")
         self._prefix = prefix
         self._algorithm = algorithm
-        self._written = written
+        self._encoding = encoding
         default = f"{{{self.timestamp}}}.{{body}}" if self.timestamp else "{body}"
         # After the split, literal text is at even indexes and placeholder names are at odd ones.
         self._parts = _PLACEHOLDER.split(signed or default)
@@ -127,11 +127,11 @@ class Signature:
         )
 
     def _digest(self, content: bytes, key: bytes) -> str:
-        return _ENCODERS[self._written](hmac.digest(key, content, self._algorithm))
+        return _ENCODERS[self._encoding](hmac.digest(key, content, self._algorithm))
 
     def _normalize(self, text: str) -> bytes:
         """Normalize a signature, because senders differ in hex case and base64 padding."""
-        return _bytes(text.lower() if self._written == "hex" else text.rstrip("="))
+        return _bytes(text.lower() if self._encoding == "hex" else text.rstrip("="))
 
 
 def _validate_header_name(name: str, field: str) -> str:

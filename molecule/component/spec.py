@@ -5,7 +5,7 @@ component never reads another component's spec. Any field that a spec does not d
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -72,6 +72,17 @@ class Field:
     """For an expression field: True if it is evaluated against the target system's response or the
     output of the nested steps, instead of the input document.
     """
+    former_name: str = ""
+    """An earlier name of the field. Files may use either name, but not both."""
+    former_choices: tuple[tuple[str, str], ...] = ()
+    """Pairs of an earlier choice that is still accepted and the choice that it is read as."""
+
+    def formerly(self, name: str = "", *, choices: Mapping[str, str] | None = None) -> "Field":
+        """Return a copy that also accepts an earlier field name, or earlier `{old: new}` choices.
+
+        The component sees only the current names.
+        """
+        return replace(self, former_name=name, former_choices=tuple((choices or {}).items()))
 
     @classmethod
     def expression(cls, doc: str, *, required: bool = True, of_answer: bool = False) -> "Field":
@@ -200,6 +211,11 @@ class Field:
         return cls(FieldKind.ANY, doc, required, default)
 
 
+def former_names(fields: Mapping[str, Field]) -> dict[str, str]:
+    """Map the former name of each renamed field to its current name."""
+    return {declared.former_name: name for name, declared in fields.items() if declared.former_name}
+
+
 @dataclass(frozen=True, slots=True)
 class Example:
     """An example configuration and its expected result. The contract test runs it.
@@ -260,7 +276,7 @@ class Spec:
     documents, so a later error cannot be attributed to one input.
     """
     hands_back: bool = False
-    """True if the step's output goes directly to the end of the called process or the execution."""
+    """The former name of `returns`. Setting either one sets both."""
     per: Per = "document"
     effect: Effect | None = Effect.PURE
     connection: bool = False
@@ -307,6 +323,14 @@ class Spec:
     across_failover: str = (
         "The step runs again from the last checkpoint. It has no external effects."
     )
+    returns: bool = False
+    """True if the step's output goes directly to the end of the called process or the execution."""
+
+    def __post_init__(self) -> None:
+        """Keep `returns` and its former name equal."""
+        returns = self.returns or self.hands_back
+        object.__setattr__(self, "returns", returns)
+        object.__setattr__(self, "hands_back", returns)
 
     @property
     def runs(self) -> bool:

@@ -13,7 +13,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.component.exact_numbers import decimal_of
-from molecule.expression.expression import data_error, told
+from molecule.expression.expression import data_error, format_value
 
 TYPES: Final = re.compile(
     r"BOOLEAN|INTEGER|BIGINT|HUGEINT|DOUBLE|VARCHAR|DATE|TIME|TIMESTAMP|TIMESTAMPTZ|UUID|JSON"
@@ -118,7 +118,7 @@ def _number_converter(name: str, kind: str, places: int) -> Callable[[Any], str]
         number = decimal_of(value)
         if number is None or not _fits_decimal_places(number, places):
             where = f"columns.{name}"
-            raise data_error(f"{where}: {told(value)} is not a valid {kind}", field=where)
+            raise data_error(f"{where}: {format_value(value)} is not a valid {kind}", field=where)
         return format(number, "f")
 
     return convert

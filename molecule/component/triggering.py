@@ -36,7 +36,7 @@ class Stamp:
     """
 
 
-class Door(Protocol):
+class Stamper(Protocol):
     """Computes a submission's `Stamp` and applies the trigger's checks to its input.
 
     The stamp comes from the process's `concurrency.by` and `track` expressions.
@@ -48,6 +48,10 @@ class Door(Protocol):
         Raises `StepError` (data) if an expression returns a value that cannot be used as a string.
         """
         ...
+
+
+Door = Stamper
+"""The name in release 0.2.0."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,7 +162,7 @@ class TriggerContext(Protocol):
     environment: str
     client: Any
     """The opened connector for the trigger's connection, or None if it has no connection."""
-    door: Door
+    stamper: Stamper
     tables: Mapping[str, Table]
     on_since_ms: int
     """The cluster time since which the trigger has been continuously enabled."""
@@ -195,18 +199,42 @@ class TriggerContext(Protocol):
         """Sleep for `seconds`."""
         ...
 
-    def tell_lag(self, messages: int) -> None:
+    def report_lag(self, messages: int) -> None:
         """Report the number of messages waiting at the source."""
 
-    def tell_fired(self, late_ms: int) -> None:
+    def report_fired(self, late_ms: int) -> None:
         """Count a scheduled execution that fired `late_ms` after its due time."""
 
-    def tell_missed(self, times: int) -> None:
+    def report_missed(self, times: int) -> None:
         """Count scheduled times that were missed and will not be fired."""
 
     def now_ms(self) -> int:
         """Return the current cluster time in milliseconds."""
         ...
+
+    # Triggers written for release 0.2.0 use the names below. A context inherits them by
+    # subclassing this protocol.
+
+    @property
+    def door(self) -> Stamper:
+        """The former name of `stamper`."""
+        return self.stamper
+
+    @door.setter
+    def door(self, stamper: Stamper) -> None:
+        self.stamper = stamper
+
+    def tell_lag(self, messages: int) -> None:
+        """Call `report_lag` by its former name."""
+        self.report_lag(messages)
+
+    def tell_fired(self, late_ms: int) -> None:
+        """Call `report_fired` by its former name."""
+        self.report_fired(late_ms)
+
+    def tell_missed(self, times: int) -> None:
+        """Call `report_missed` by its former name."""
+        self.report_missed(times)
 
 
 class Trigger(Protocol):

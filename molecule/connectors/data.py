@@ -34,14 +34,14 @@ _PRIVATE: Final = "PRIVATE KEY-----"
                 "The previous key, which `data.verify` and `data.decrypt` also accept "
                 "during key rotation."
             ),
-            "written": Field.choice(
+            "encoding": Field.choice(
                 "Encoding of the keys. Ed25519 keys are always PEM.",
                 ("text", "hex", "base64"),
                 default="text",
-            ),
+            ).formerly("written"),
         },
         addresses=("credential", "previous"),
-        example=Example(config='{credential: "env:PARTNER_KEY", written: base64}'),
+        example=Example(config='{credential: "env:PARTNER_KEY", encoding: base64}'),
     ),
 )
 class Data:
@@ -56,7 +56,7 @@ class Data:
             raise InvalidConfig("credential is missing: set it to env:NAME or file:PATH")
         previous = settings.optional_text("previous")
         self._references = (newest,) if previous is None else (newest, previous)
-        self._encoding = settings.text("written")
+        self._encoding = settings.text("encoding")
         self._credential = credential
         self._texts: tuple[str, ...] = ()
 

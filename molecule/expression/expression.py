@@ -69,7 +69,7 @@ class Expression:
             return bool(value)
         raise data_error(
             f"{self.field}: {_preview(self.source)} must return true or false, but returned "
-            f"{told(value)}",
+            f"{format_value(value)}",
             field=self.field,
         )
 
@@ -87,7 +87,7 @@ class Expression:
             return str(value)
         raise data_error(
             f"{self.field}: {_preview(self.source)} must return a non-empty string, but "
-            f"returned {told(value)}",
+            f"returned {format_value(value)}",
             field=self.field,
         )
 
@@ -199,12 +199,16 @@ def refuse(fault: ExpressionError, *, field: str, source: str) -> NoReturn:
     ) from None
 
 
-def told(value: Any) -> str:
+def format_value(value: Any) -> str:
     """Format a value for an error message, as truncated JSON or "nothing" for `NOTHING`."""
     if value is NOTHING:
         return "nothing"
     text = orjson.dumps(value, default=str).decode()
     return text if len(text) <= _PREVIEW_LENGTH else f"{text[:_PREVIEW_LENGTH]}..."
+
+
+told = format_value
+"""The name in release 0.2.0."""
 
 
 def _run(program: Program, value: Any, properties: Mapping[str, Any], names: Names) -> str | None:

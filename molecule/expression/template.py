@@ -11,7 +11,13 @@ from decimal import Decimal
 from typing import Any
 
 from molecule.expression.engine import Engine, ExpressionError
-from molecule.expression.expression import NOTHING, Expression, compile_one, data_error, told
+from molecule.expression.expression import (
+    NOTHING,
+    Expression,
+    compile_one,
+    data_error,
+    format_value,
+)
 from molecule.expression.names import Names
 from molecule.model.document import Document
 
@@ -53,7 +59,7 @@ class StringTemplate:
             return _format_scalar(value)
         raise data_error(
             f"{self.field}: ${{{part.source}}} must return a string, number or boolean, "
-            f"but returned {told(value)}",
+            f"but returned {format_value(value)}",
             field=self.field,
         )
 

@@ -80,7 +80,7 @@ class Document:
             return {}
         return self.value if isinstance(self.value, dict) else None
 
-    def told(self) -> "Document":
+    def summarized(self) -> "Document":
         """Return the document as it is shown and retained after its execution finishes.
 
         A `Stored` value is replaced by its name and size. Other values are unchanged.
@@ -88,3 +88,7 @@ class Document:
         if not isinstance(self.value, Stored):
             return self
         return self.with_value({"name": self.value.name, "size_bytes": self.value.size_bytes})
+
+    def told(self) -> "Document":
+        """Call `summarized` by its former name."""
+        return self.summarized()

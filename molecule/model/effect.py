@@ -38,8 +38,11 @@ class ErrorClass(StrEnum):
     """Raised by a `raise` step. The error's `code` is matched instead of the class."""
 
 
-TAKES_BACK: Final = "takes back "
+COMPENSATION_PREFIX: Final = "takes back "
 """The prefix of a compensation step's timeline detail, followed by the compensated step.
 
 This string is stored and parsed, so it must not change.
 """
+
+TAKES_BACK: Final = COMPENSATION_PREFIX
+"""The name in release 0.2.0."""

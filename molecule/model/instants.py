@@ -28,7 +28,11 @@ def milliseconds(value: Any) -> int | None:
     return since_ms if 0 <= since_ms <= MS_MAX else None
 
 
-def shown(at_ms: int) -> str:
+def format_utc(at_ms: int) -> str:
     """Format a timestamp in UTC to the second, such as `2026-11-26T02:30:00Z`."""
     at = datetime.fromtimestamp(min(max(at_ms, 0), MS_MAX) / 1_000, UTC)
     return at.strftime("%Y-%m-%dT%H:%M:%SZ")
+
+
+shown = format_utc
+"""The name in release 0.2.0."""

@@ -85,7 +85,7 @@ class DryRunTargets(MockTargets):
         if self._opened.gate(step.connection).is_gated or step.guard.is_gated:
             whose = "its guard" if step.guard.is_gated else step.connection
             reason = (
-                f"{whose} has a circuit breaker, rate limit or `at_once`, which a dry run "
+                f"{whose} has a circuit breaker, rate limit or `concurrency`, which a dry run "
                 "cannot use"
             )
             raise MissingAnswer(missing_answer_message(item, reason))
@@ -218,6 +218,6 @@ def _history_record(result: RunResult, limits: Limits) -> w.VolatileSaid:
         error=failure.message if failure else "",
         step=failure.step if failure else "",
         steps=assignment_client.step_records(
-            result.steps[: limits.volatile_steps_told_max], limits
+            result.steps[: limits.volatile_steps_recorded_max], limits
         ),
     )

@@ -247,7 +247,7 @@ class MockHttpClient:
     """Replaces the client of an `http` connection, and returns the test case's responses."""
 
     response_bytes_max = 8 * 1024 * 1024
-    refuses_by_503 = False
+    treat_503_as_definite = False
     base_url = "https://rehearsal.invalid"
 
     def __init__(self, take: Callable[[], Any]) -> None:

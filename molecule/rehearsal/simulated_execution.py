@@ -153,7 +153,7 @@ class SimulatedExecution:
         Raises `MissingAnswer`, `EndlessExecution`, or `StepError` if the input is rejected on
         submission.
         """
-        self._process.door.stamp(self._inputs, now_ms=self._now_ms)
+        self._process.stamper.stamp(self._inputs, now_ms=self._now_ms)
         await self._keys.fill(self._case.tables, self._case.queues)
         await self._keys.load_previous_sets(
             diff_baselines.previous_sets(self._process, self._case.last)

@@ -162,7 +162,7 @@ class _CaseRunner:
             Document(DocumentId("0"), each, properties=request) for each in self.case.documents
         ]
         try:
-            process.door.stamp(documents, now_ms=self.case.at_ms)
+            process.stamper.stamp(documents, now_ms=self.case.at_ms)
         except StepError as error:
             if error.error_code == "schema":
                 raise

@@ -163,7 +163,7 @@ class DocumentsService(PeerDocumentsServicer):
         del context
         self._may_call(caller())
         index, digests = await self._missing(request.index)
-        listed = digests[: self._limits.documents_missing_told_max]
+        listed = digests[: self._limits.documents_missing_reported_max]
         return peer_documents_pb2.MissingDocumentsReply(
             count=len(digests), digests=listed, index=index
         )

@@ -280,7 +280,7 @@ def _explain_wait(
     if facts.get("connection"):
         text += f" (connection {facts['connection']})"
     if until_ms:
-        text += f", until {instants.shown(until_ms)} at the latest"
+        text += f", until {instants.format_utc(until_ms)} at the latest"
     doubts = view.get("doubts", ())
     if doubts:
         text += (

@@ -140,7 +140,7 @@ def gate_causes(state: ClusterState, execution_id: str) -> Iterator[Cause]:
         }
         text = (
             f"too many calls to {name} failed, so its circuit breaker opened for "
-            f"{open_ms} ms, until {instants.shown(connection.open_until_ms)}; calls then "
+            f"{open_ms} ms, until {instants.format_utc(connection.open_until_ms)}; calls then "
             "resume with a single probe, and each success allows one more"
         )
         yield Cause(text, connection.opened_index, connection.opened_at_ms, facts)
@@ -209,7 +209,7 @@ def _gate_queue_cause(state: ClusterState, execution: Execution, connection: Con
         text += (
             f"; the rate limit is {policy.rate_limit} per {policy.rate_per_ms} ms and is "
             f"reserved for the next {booked_ms} ms, so its turn is expected at about "
-            f"{instants.shown(turn_us // 1_000)}"
+            f"{instants.format_utc(turn_us // 1_000)}"
         )
     return Cause(text, facts=facts)
 
@@ -294,7 +294,7 @@ def _straggler_details(state: ClusterState, straggler: Straggler) -> tuple[dict[
         facts: dict[str, Any] = {"reason": "key_held_by_straggler", "node": straggler.node}
         return facts, f"{held}, but node {straggler.node} has not confirmed that it stopped running"
     facts = {"reason": "key_held_by_straggler", "until_ms": straggler.until_ms}
-    until = instants.shown(straggler.until_ms)
+    until = instants.format_utc(straggler.until_ms)
     return facts, f"{held}, but its last request may be in flight until {until}"
 
 

@@ -10,7 +10,7 @@ rows written later could fall before the cursor and never be deleted.
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from molecule.model.effect import TAKES_BACK
+from molecule.model.effect import COMPENSATION_PREFIX
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.storage.flush_statements import Statement
 from molecule.storage.row_checksums import checksum
@@ -113,7 +113,7 @@ def select_expired(
     at_ms, _, execution = place.partition("/")
     values = [before_ms, int(at_ms or -1), execution, limit]
     if unit.process:
-        return _BY_PROCESS, [unit.environment, TAKES_BACK.encode(), unit.process, *values]
+        return _BY_PROCESS, [unit.environment, COMPENSATION_PREFIX.encode(), unit.process, *values]
     return (_BY_STATE, [unit.state, *values]) if unit.state else (_BY_END, values)
 
 

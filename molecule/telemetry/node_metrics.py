@@ -19,6 +19,7 @@ from molecule.telemetry.cluster_metrics import ClusterMetrics
 from molecule.telemetry.exposition import MetricsFormat
 from molecule.telemetry.gate_metrics import GateMetrics
 from molecule.telemetry.labels import LabelLimiter, SeriesCache, SnapshotGauge
+from molecule.telemetry.metric_alias import MetricAlias
 from molecule.telemetry.notification_metrics import NotificationMetrics
 from molecule.telemetry.os_metrics import RESTARTS, OsMetrics, RestartCollector
 from molecule.telemetry.override_metrics import OverrideMetrics
@@ -87,16 +88,20 @@ class NodeMetrics:
             registry=registry,
         )
         self._stale_commands = Counter(
-            "molecule_raft_stale_words_rejected",
+            "molecule_stale_commands_rejected",
             "Worker commands rejected because their fencing token was stale; reported by "
             "the leader.",
             registry=registry,
         )
         self._dead_letters = Counter(
-            "molecule_dead_letters_kept",
+            "molecule_dead_letters_created",
             "Failed documents that were stored as dead letters; reported by the leader.",
             ("process",),
             registry=registry,
+        )
+        registry.register(MetricAlias(self._stale_commands, "molecule_raft_stale_words_rejected"))
+        registry.register(
+            MetricAlias(self._dead_letters, "molecule_dead_letters_kept", ("process",))
         )
         self._breaches = Counter(
             "molecule_deadline_breached",

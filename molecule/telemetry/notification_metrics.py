@@ -2,6 +2,8 @@
 
 from prometheus_client import CollectorRegistry, Counter, Gauge
 
+from molecule.telemetry.metric_alias import MetricAlias
+
 
 class NotificationMetrics:
     """The notification metrics of a node process. Only the leader sends notifications."""
@@ -15,11 +17,12 @@ class NotificationMetrics:
             registry=registry,
         )
         self._waiting = Gauge(
-            "molecule_notices_kept",
+            "molecule_notifications_stored",
             "Notifications that are still active or not yet delivered to every route; "
             "reported by the leader.",
             registry=registry,
         )
+        registry.register(MetricAlias(self._waiting, "molecule_notices_kept"))
 
     def delivery_finished(self, route: str, outcome: str) -> None:
         """Count a delivery with its outcome."""

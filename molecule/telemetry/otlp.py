@@ -17,6 +17,7 @@ from molecule.config import NodeConfig
 from molecule.model.encoding import trace_context
 from molecule.model.encoding.trace_context import Sampling
 from molecule.model.errors import InvalidConfig
+from molecule.model.settings.optional_extras import install_hint
 from molecule.telemetry.spans import Export, Span, SpanRecorder
 
 if TYPE_CHECKING:
@@ -119,10 +120,7 @@ def sampling(environ: Mapping[str, str], *, default: float) -> tuple[float, bool
 
 def _check_installed() -> None:
     if find_spec("opentelemetry") is None or find_spec("opentelemetry.sdk") is None:
-        message = (
-            "exporting traces requires the telemetry extra: pip install "
-            "'molecule-runtime[telemetry]'"
-        )
+        message = f"exporting traces requires OpenTelemetry: {install_hint('telemetry')}"
         raise InvalidConfig(message)
 
 

@@ -67,12 +67,12 @@ ACROSS_FAILOVER: Final = (
 
 _DECOMPRESSED_BYTES_MAX: Final = 64 * 1024 * 1024
 """Maximum size of a decompressed message."""
-KEPT_TOGETHER: Final = 50
+DEAD_LETTERS_PER_ENTRY: Final = 50
 """Maximum number of dead letters in one log entry."""
 PART_BYTES: Final = 8 * 1024 * 1024
 """Size of the parts into which a message that is too large for one dead letter is split."""
 _KEY_LENGTH_MAX: Final = 100
-NEVER: Final = frozenset({"limit_exceeded", "invalid_input"})
+PERMANENT_REJECTIONS: Final = frozenset({"limit_exceeded", "invalid_input"})
 """Reason codes of rejections caused by the message itself, which no retry can fix."""
 _TIME_SLICE_S: Final = 0.02
 
@@ -127,9 +127,9 @@ class Intake:
         parsed = await asyncio.to_thread(self._documents, messages)
         dead_letters: list[BadRecord] = []
         pending: list[_PendingSubmission] = []
-        turns = Turns()
+        time_slicer = TimeSlicer()
         for message, documents in zip(messages, parsed, strict=True):
-            await turns.give()
+            await time_slicer.give()
             prepared = (
                 documents
                 if isinstance(documents, str)
@@ -172,10 +172,10 @@ class Intake:
 
     def _dead_letters(self, message: Message, reason: str) -> list[BadRecord]:
         place = f"{self._trigger} {message.id}"
-        return letters(place, reason, message.content, self._facts(message))
+        return to_dead_letters(place, reason, message.content, self._facts(message))
 
 
-class Turns:
+class TimeSlicer:
     """Yields to the event loop periodically while a trigger prepares many submissions.
 
     Expressions can be slow, and other tasks share the worker. A worker that blocks for seconds is
@@ -192,7 +192,9 @@ class Turns:
             self._started_s = time.perf_counter()
 
 
-def letters(place: str, reason: str, content: bytes, facts: Mapping[str, Any]) -> list[BadRecord]:
+def to_dead_letters(
+    place: str, reason: str, content: bytes, facts: Mapping[str, Any]
+) -> list[BadRecord]:
     """Split `content` into dead letters that fit the size limit.
 
     All of the content is stored, because no other copy exists once it is acknowledged.
@@ -227,7 +229,7 @@ async def submit_each(
     try:
         earlier = await context.submit(submissions, group)
     except SubmissionRefused as error:
-        if error.reason_code not in NEVER:
+        if error.reason_code not in PERMANENT_REJECTIONS:
             raise
         if len(submissions) == 1:
             return {0: error.message}
@@ -246,7 +248,7 @@ def key_of(context: TriggerContext, kind: str, name: bytes) -> str:
     return f"{context.environment}/{context.process}/{kind}/{hashlib.sha256(name).hexdigest()}"
 
 
-def in_turn(stamp: Stamp, key: str) -> Stamp:
+def with_ordering_key(stamp: Stamp, key: str) -> Stamp:
     """Return `stamp` with the ordering key as its concurrency key, unless it already has one."""
     if not key or stamp.concurrency_key:
         return stamp
@@ -256,7 +258,7 @@ def in_turn(stamp: Stamp, key: str) -> Stamp:
     return replace(stamp, concurrency_key=key)
 
 
-def shown(value: Any) -> Any:
+def header_to_json(value: Any) -> Any:
     """Convert a header value to JSON. Bytes become UTF-8 text if valid, and otherwise base64."""
     if value is None or isinstance(value, bool | int | float | str):
         return value
@@ -268,9 +270,9 @@ def shown(value: Any) -> Any:
     if isinstance(value, datetime):
         return value.isoformat()
     if isinstance(value, Mapping):
-        return {str(name): shown(item) for name, item in value.items()}
+        return {str(name): header_to_json(item) for name, item in value.items()}
     if isinstance(value, Iterable):
-        return [shown(item) for item in value]
+        return [header_to_json(item) for item in value]
     return str(value)
 
 
@@ -295,15 +297,17 @@ def _decompress(content: bytes, compression: str) -> bytes:
 def _submission(
     context: TriggerContext, message: Message, documents: Sequence[Document]
 ) -> TriggerSubmission | str:
+    # A context that an extension wrote for release 0.2.0, such as a test double, has only `door`.
+    stamper = getattr(context, "stamper", None) or context.door
     try:
-        stamp = context.door.stamp(documents, now_ms=context.now_ms())
+        stamp = stamper.stamp(documents, now_ms=context.now_ms())
     except StepError as error:
         return error.message
     # Include the body, because some senders reuse an id and all but one message would be lost.
     name = stamp.idempotency_key.encode() or message.id.encode() + b"\0" + message.content
     kind = "dedup" if stamp.idempotency_key else "message"
     key = key_of(context, kind, name)
-    stamp = in_turn(stamp, message.ordering_key)
+    stamp = with_ordering_key(stamp, message.ordering_key)
     return TriggerSubmission(
         tuple(documents),
         key,
@@ -331,8 +335,8 @@ async def _write_dead_letters(context: TriggerContext, dead_letters: Sequence[Ba
     group = f"{context.environment}/{context.process}/messages"
     progress = await context.group(group)
     through, rejected = progress.through, progress.rejected
-    for start in range(0, len(dead_letters), KEPT_TOGETHER):
-        batch = tuple(dead_letters[start : start + KEPT_TOGETHER])
+    for start in range(0, len(dead_letters), DEAD_LETTERS_PER_ENTRY):
+        batch = tuple(dead_letters[start : start + DEAD_LETTERS_PER_ENTRY])
         # `through` must increase, or the cluster treats the dead letters as already written. Use
         # the clock, because an abandoned command may still commit in the meantime.
         through = max(through + 1, context.now_ms())
@@ -341,3 +345,12 @@ async def _write_dead_letters(context: TriggerContext, dead_letters: Sequence[Ba
             group, "messages", through, closed=False, rejected=rejected, bad_records=batch
         )
         await context.submit((), record)
+
+
+# The names in release 0.2.0.
+KEPT_TOGETHER: Final = DEAD_LETTERS_PER_ENTRY
+NEVER: Final = PERMANENT_REJECTIONS
+Turns = TimeSlicer
+in_turn = with_ordering_key
+letters = to_dead_letters
+shown = header_to_json

@@ -21,7 +21,14 @@ from molecule.connectors.redis.connector import Reader, Redis
 from molecule.expression.names import Names
 from molecule.model import instants
 from molecule.model.document import Document
-from molecule.triggers.messages import ACROSS_FAILOVER, ERRORS, FIELDS, Intake, Message, shown
+from molecule.triggers.messages import (
+    ACROSS_FAILOVER,
+    ERRORS,
+    FIELDS,
+    Intake,
+    Message,
+    header_to_json,
+)
 from molecule.triggers.streams import FROM, GROUP, group_of
 
 _CONSUMER: Final = "molecule"
@@ -173,7 +180,7 @@ class RedisStream:
         at_ms = int(entry_id.partition("-")[0])
         facts = {
             "stream": self._stream,
-            "at": instants.shown(at_ms),
+            "at": instants.format_utc(at_ms),
             "headers": _decode_fields(fields),
         }
         name = f"{self._stream}/{entry_id}"
@@ -184,7 +191,7 @@ class RedisStream:
             group_info = dict(zip(pairs[::2], pairs[1::2], strict=True))
             # The lag is unavailable before Redis 7, and after entries were deleted.
             if group_info[b"name"] == group.encode() and group_info.get(b"lag") is not None:
-                context.tell_lag(group_info[b"lag"])
+                context.report_lag(group_info[b"lag"])
 
 
 def _now_s() -> float:
@@ -198,4 +205,4 @@ def _parse_id(id_: bytes) -> tuple[int, int]:
 
 
 def _decode_fields(fields: dict[bytes, bytes]) -> dict[str, Any]:
-    return {str(shown(name)): shown(value) for name, value in fields.items()}
+    return {str(header_to_json(name)): header_to_json(value) for name, value in fields.items()}

@@ -11,11 +11,12 @@ from typing import Any
 from molecule.component.contract import Table
 from molecule.component.queue_clients import QueuedItem
 from molecule.component.triggering import (
-    Door,
     GroupProgress,
     GroupRecord,
     Stamp,
+    Stamper,
     SubmissionRefused,
+    TriggerContext,
     TriggerSubmission,
 )
 from molecule.model.document import Document
@@ -127,12 +128,12 @@ class OpenDoor:
 
 
 @dataclass
-class Context:
+class Context(TriggerContext):
     """One life of a trigger: ends with `Died` at the call `dies_at`, with `Idle` after `rounds`."""
 
     cluster: Cluster
     client: Any
-    door: Door = field(default_factory=OpenDoor)
+    stamper: Stamper = field(default_factory=OpenDoor)
     rounds: int = 4
     dies_at: int = -1
     process: str = "late"
@@ -186,13 +187,13 @@ class Context:
         if self.rounds == 0:
             raise Idle
 
-    def tell_lag(self, messages: int) -> None:
+    def report_lag(self, messages: int) -> None:
         self.lags.append(messages)
 
-    def tell_fired(self, late_ms: int) -> None:
+    def report_fired(self, late_ms: int) -> None:
         self.fired_late_ms.append(late_ms)
 
-    def tell_missed(self, times: int) -> None:
+    def report_missed(self, times: int) -> None:
         self.missed += times
 
     def now_ms(self) -> int:

@@ -223,7 +223,7 @@ class NarrowDoor:
 async def test_a_record_that_the_door_refuses_is_kept_apart(tmp_path: Path) -> None:
     (tmp_path / "flights-1.csv").write_text("a\nx\nNA\ny\n")
     cluster = Cluster(finished=True)
-    await live(tmp_path, cluster, door=NarrowDoor())
+    await live(tmp_path, cluster, stamper=NarrowDoor())
     assert [s.stamp.concurrency_key for s in cluster.executions.values()] == ["x", "y"]
     assert cluster.bad == [("flights-1.csv:3", "options.concurrency.by: a must give a text")]
 

@@ -63,7 +63,7 @@ async def test_a_delete_that_finds_nothing_is_done_only_where_it_may_have_happen
     request = step.prepare(a_document({}), a_context())
 
     class Target:
-        refuses_by_503 = False
+        treat_503_as_definite = False
 
         async def send(self, *_: Any) -> tuple[int, dict[str, str], bytes]:
             return 404, {}, b""

@@ -68,7 +68,7 @@ async def take(cluster: Cluster, *messages: Message, dies_at: int = -1, **fields
     place = Environment("dev")
     version = VersionId("v")
     door = ProcessStamper(definition.options, place, definition.name, version, Limits(), component)
-    await component.intake.take(Context(cluster, None, door=door, dies_at=dies_at), messages)
+    await component.intake.take(Context(cluster, None, stamper=door, dies_at=dies_at), messages)
 
 
 def a_message(content: bytes = b'{"id": 1}', id_: str = "orders/7", **fields: Any) -> Message:

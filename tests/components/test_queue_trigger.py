@@ -62,7 +62,7 @@ async def test_executions_of_one_key_run_in_turn_unless_the_process_has_a_key_of
     (submission,) = cluster.executions.values()
     assert submission.stamp.concurrency_key == "ann"
     cluster = filled({"id": "a"}, key="ann")
-    await live(cluster, door=OpenDoor("id"))
+    await live(cluster, stamper=OpenDoor("id"))
     (submission,) = cluster.executions.values()
     assert submission.stamp.concurrency_key == "a"
     cluster = filled({"id": "a"}, key="long" * 100)
@@ -91,7 +91,7 @@ class Choosy(OpenDoor):
 
 async def test_what_is_no_input_is_set_aside_and_holds_up_nothing() -> None:
     cluster = filled(1, "no key", 2)
-    await live(cluster, door=Choosy())
+    await live(cluster, stamper=Choosy())
     assert cluster.values() == [1, 2]
     assert [item.value for item in cluster.queues["parcels.failed"].values()] == ["no key"]
 

@@ -58,7 +58,7 @@ async def test_a_row_is_written_behind_its_key_and_its_lock(
     client, database = await a_database(monkeypatch)
     row = {"flight": "A", "minutes": "12", "at": "2026-03-01T10:00:00+02:00"}
     assert (await performed(client, UPSERT, row)).detail.endswith("inserted")
-    first = database.sent.index("INSERT INTO molecule_effects (effect_key) VALUES (:told)")
+    first = database.sent.index("INSERT INTO molecule_effects (effect_key) VALUES (:effect_key)")
     assert database.sent[first + 1].endswith("FOR UPDATE WAIT 5")
     assert database.sent[first + 2].startswith('UPDATE "LATE" SET "MINUTES"=')
     assert database.sent[first + 3].startswith('INSERT INTO "LATE" ("FLIGHT", ')

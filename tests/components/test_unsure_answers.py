@@ -156,7 +156,7 @@ def test_a_log_that_mariadb_cannot_write_leaves_its_commit_unknown() -> None:
 
 
 @pytest.mark.parametrize(
-    ("method", "headers", "refuses_by_503", "found"),
+    ("method", "headers", "treat_503_as_definite", "found"),
     [
         ("POST", {}, False, UNKNOWN),
         ("POST", {"Retry-After": "1"}, False, DEFINITE),
@@ -165,11 +165,11 @@ def test_a_log_that_mariadb_cannot_write_leaves_its_commit_unknown() -> None:
     ],
 )
 async def test_a_503_says_that_nothing_happened_only_when_the_service_speaks_of_itself(
-    method: str, headers: dict[str, str], refuses_by_503: bool, found: ErrorClass
+    method: str, headers: dict[str, str], treat_503_as_definite: bool, found: ErrorClass
 ) -> None:
     """Envoy says it, too, when a service hangs up that had the request."""
     client = MockHttpClient(lambda: {"status": 503, "headers": headers})
-    client.refuses_by_503 = refuses_by_503
+    client.treat_503_as_definite = treat_503_as_definite
     operation = a_step(f"{{type: http.request, connection: desk, method: {method}}}").component
     request = operation.prepare(a_document({}), a_context())
     with pytest.raises(StepError) as raised:
@@ -179,5 +179,5 @@ async def test_a_503_says_that_nothing_happened_only_when_the_service_speaks_of_
 
 def test_a_connection_says_that_its_service_refuses_by_503() -> None:
     base = "base_url: 'https://desk.example.com'"
-    assert not a_client("http", f"{{{base}}}").refuses_by_503
-    assert a_client("http", f"{{{base}, refuses_by_503: true}}").refuses_by_503
+    assert not a_client("http", f"{{{base}}}").treat_503_as_definite
+    assert a_client("http", f"{{{base}, treat_503_as_definite: true}}").treat_503_as_definite

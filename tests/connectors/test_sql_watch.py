@@ -239,7 +239,7 @@ async def test_it_may_begin_behind_what_is_there(client: Sql, database: Database
 async def test_executions_of_one_key_run_in_turn(client: Sql, database: Database) -> None:
     await database.change("N1", "N2", "N1")
     cluster = Cluster()
-    await looks(a_trigger("sql.watch", **CHANGES), client, cluster, 1, door=OpenDoor("tail"))
+    await looks(a_trigger("sql.watch", **CHANGES), client, cluster, 1, stamper=OpenDoor("tail"))
     keys = [submission.stamp.concurrency_key for submission in cluster.executions.values()]
     assert keys == ["N1", "N2", "N1"]
 

@@ -400,7 +400,7 @@ FAILOVERS: Final = Dashboard(
         Panel(
             "Stale commands rejected and workers fenced",
             (
-                ("sum(increase(molecule_raft_stale_words_rejected_total[1h]))", "rejected"),
+                ("sum(increase(molecule_stale_commands_rejected_total[1h]))", "rejected"),
                 ("sum(increase(molecule_raft_self_fenced_total[1h]))", "fenced"),
             ),
             description="Both show that fencing works. Neither is an error in itself.",

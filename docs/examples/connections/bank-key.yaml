@@ -1,3 +1,3 @@
 connection: bank-key
 connector: data
-options: {written: base64}
+options: {encoding: base64}

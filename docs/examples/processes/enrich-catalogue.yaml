@@ -8,12 +8,12 @@ steps:
   - id: all
     type: foreach
     size: 200
-    at_once: 12
+    concurrency: 12
     spread: true
     steps:
       - id: each
         type: foreach
-        at_once: 10
+        concurrency: 10
         steps:
           - id: sales
             type: http.request

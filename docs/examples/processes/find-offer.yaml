@@ -7,7 +7,7 @@ steps:
   - {id: each, type: split, path: 'suppliers.{"supplier": $, "article": $$.article}'}
   - id: asking
     type: foreach
-    at_once: 5
+    concurrency: 5
     steps:
       - id: ask
         type: http.request

@@ -11,7 +11,7 @@ options: {max_failed: 5%}
 steps:
   - id: customers
     type: foreach
-    at_once: 4
+    concurrency: 4
     steps:
       - {id: test, type: stop, when: name = "TEST"}
       - id: clean

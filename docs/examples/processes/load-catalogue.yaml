@@ -16,7 +16,7 @@ steps:
   - id: each
     type: foreach
     size: 500
-    hand_on: false
+    pass_output: false
     steps:
       - {id: row, type: map, to: {article: article, name: name}}
       - {id: together, type: combine}

@@ -9,7 +9,7 @@ steps:
     path: '$map(lines, function($line, $at) {$merge([$line, {"order": $$.number, "place": $at + 1}])})'
   - id: each
     type: foreach
-    at_once: 4
+    concurrency: 4
     steps:
       - id: price
         type: sql.query

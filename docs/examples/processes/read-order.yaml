@@ -10,5 +10,5 @@ steps:
     paths:
       edi: {is: [acme, beta], steps: [{id: lines, type: call, process: order-of-text}]}
     default: [{id: shop, type: call, process: order-of-shop}]
-  - {id: once, type: dedup, key: number, window: 7d, under_way: fail}
+  - {id: once, type: dedup, key: number, window: 7d, in_progress: fail}
   - {id: keep, type: file.write, connection: files, path: "orders/${number}.json", timeout: 10s}

@@ -4,7 +4,7 @@ description: Send the bank a signed payout with an encrypted account number.
 owner: shop@example.com
 trigger: {type: manual}
 steps:
-  - {id: hide, type: data.encrypt, connection: bank-key, from: iban, associated: number, written: base64, output: {into: iban}}
+  - {id: hide, type: data.encrypt, connection: bank-key, from: iban, associated: number, encoding: base64, output: {into: iban}}
   - {id: write, type: map, to: {content: $serialize($)}}
   - {id: sign, type: data.sign, connection: bank-key, from: content, output: {into: signature}}
   - {id: send, type: http.request, connection: bank, method: PUT, path: "/payouts/${signature}", timeout: 10s}

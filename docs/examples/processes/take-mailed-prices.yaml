@@ -20,6 +20,6 @@ steps:
         to: "${from.address}"
         subject: "Re: ${subject}"
         text: There was no file in your mail. Please send it again.
-        answers: "${id}"
+        in_reply_to: "${id}"
         effect: idempotent  # a duplicate email is better than none
         timeout: 30s

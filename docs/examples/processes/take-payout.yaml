@@ -10,7 +10,7 @@ steps:
     body:
       - {id: check, type: data.verify, connection: bank-key, from: content, signature: signature}
       - {id: read, type: map, to: $parse(content)}
-      - {id: show, type: data.decrypt, connection: bank-key, from: iban, associated: number, written: base64, charset: utf-8, output: {into: iban}}
+      - {id: show, type: data.decrypt, connection: bank-key, from: iban, associated: number, encoding: base64, charset: utf-8, output: {into: iban}}
       - {id: thank, type: respond, status: 200}
     catch:
       - errors: [bad_signature, not_decrypted]

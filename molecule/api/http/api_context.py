@@ -69,7 +69,7 @@ class ApiContext:
                 read_request, timeout_s=left_s + self._worker_timeout_s(by_worker)
             ),
             retry_timing=self.retry_timing,
-            within_s=self.limits.door_wait_for_leader_ms / 1000,
+            within_s=self.limits.gateway_wait_for_leader_ms / 1000,
         )
         # Reads have no side effects, so they are safe to retry.
         reply = await with_definite_errors(pending)
@@ -92,7 +92,7 @@ class ApiContext:
         act_request.credentials.CopyFrom(request_caller(request).credentials())
         was_unknown = False
         # The node process waits equally long for a leader. Allow time for its error to arrive.
-        slack_s = self.limits.door_answer_ms / 1000 + self._worker_timeout_s(by_worker)
+        slack_s = self.limits.gateway_response_ms / 1000 + self._worker_timeout_s(by_worker)
 
         async def attempt(left_s: float) -> ReadReply:
             nonlocal was_unknown
@@ -106,7 +106,7 @@ class ApiContext:
             reply = await retry.call_with_retries(
                 attempt,
                 retry_timing=self.retry_timing,
-                within_s=self.limits.door_wait_for_leader_ms / 1000,
+                within_s=self.limits.gateway_wait_for_leader_ms / 1000,
                 repeat_unknown=repeat_unknown,
             )
         except (Unavailable, NotFound) as error:

@@ -173,7 +173,7 @@ async def submit(
 ) -> list[SubmissionOutcome]:
     """Send submissions and return their outcomes in order, before the caller's deadline.
 
-    The deadline is `wait_ms`, or `door_wait_for_leader_ms` if the caller waits only for acceptance.
+    The deadline is `wait_ms`, or `gateway_wait_for_leader_ms` if the caller waits only for acceptance.
     Until then, submissions with transient rejections are retried under their keys.
 
     At the deadline, these rejections are reported as `OutcomeUnknown`. With `as_refused`, they are
@@ -203,7 +203,7 @@ async def submit(
         )
         try:
             reply = await node_client.submit(
-                request, timeout_s=left_s + limits.door_answer_ms / 1000
+                request, timeout_s=left_s + limits.gateway_response_ms / 1000
             )
         except MoleculeError as error:
             was_unknown = was_unknown or not error.definite
@@ -212,7 +212,7 @@ async def submit(
         return not any(_should_retry(answer) for answer in answers.values())
 
     try:
-        within_s = (wait_ms or limits.door_wait_for_leader_ms) / 1000
+        within_s = (wait_ms or limits.gateway_wait_for_leader_ms) / 1000
         await call_with_retries(
             attempt, retry_timing=retry_timing, within_s=within_s, is_settled=bool
         )

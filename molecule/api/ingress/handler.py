@@ -120,7 +120,7 @@ async def _authenticate(
     pending = retry.call_with_retries(
         lambda left_s: api.door.act(act_request, timeout_s=left_s),
         retry_timing=api.retry_timing,
-        within_s=api.limits.door_wait_for_leader_ms / 1000,
+        within_s=api.limits.gateway_wait_for_leader_ms / 1000,
     )
     await with_definite_errors(pending)
     return route.auth

@@ -124,7 +124,7 @@ class RouteTable:
     async def _read(self, arrived_s: float, *, fresh: bool) -> list[ListenerRoute]:
         read_request = ReadRequest(resource="listeners", fresh=fresh)
         # Time spent waiting for the lock counts towards the deadline.
-        until_s = arrived_s + self._limits.door_wait_for_leader_ms / 1000
+        until_s = arrived_s + self._limits.gateway_wait_for_leader_ms / 1000
         pending = retry.call_with_retries(
             lambda left_s: self._node_client.read(read_request, timeout_s=left_s),
             retry_timing=self._retry_timing,

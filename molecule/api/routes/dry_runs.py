@@ -47,7 +47,7 @@ def router(api: ApiContext) -> APIRouter:
 
         def attempt(left_s: float) -> Awaitable[ReadReply]:
             act_request.wait_ms = int(left_s * 1_000)
-            return api.door.act(act_request, timeout_s=left_s + limits.door_answer_ms / 1_000)
+            return api.door.act(act_request, timeout_s=left_s + limits.gateway_response_ms / 1_000)
 
         # Safe to retry, because a dry run sends no effects.
         pending = retry.call_with_retries(

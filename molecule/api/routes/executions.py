@@ -306,8 +306,8 @@ async def _submit(
 async def _wait_for(
     request: Request, api: ApiContext, execution: str, *, wait_ms: int
 ) -> AwaitReply:
-    within_s = (wait_ms or api.limits.door_wait_for_leader_ms) / 1000
-    slack_s = api.limits.door_answer_ms / 1000
+    within_s = (wait_ms or api.limits.gateway_wait_for_leader_ms) / 1000
+    slack_s = api.limits.gateway_response_ms / 1000
 
     async def attempt(left_s: float) -> AwaitReply:
         await_request = AwaitRequest(

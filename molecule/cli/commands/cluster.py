@@ -11,7 +11,7 @@ from molecule.cli.client.options import SHARED, CommonOptions, ExpiredOk, parse_
 from molecule.cli.commands import backup, maintenance
 from molecule.cli.commands.node import COLUMNS
 from molecule.cli.diagnostics.postmortem import postmortem
-from molecule.model.instants import shown
+from molecule.model.instants import format_utc
 
 _LAZY_COMMANDS: Final = (
     (
@@ -179,7 +179,7 @@ def _alerts(firing: Sequence[dict[str, Any]]) -> dict[str, str]:
 def _maintenance(maintenance: dict[str, Any]) -> dict[str, str]:
     if maintenance.get("mode", "off") == "off":
         return {}
-    until = f" until {shown(maintenance['until_ms'])}" if maintenance["until_ms"] else ""
+    until = f" until {format_utc(maintenance['until_ms'])}" if maintenance["until_ms"] else ""
     because = f": {maintenance['reason']}" if maintenance["reason"] else ""
     effect = (
         "submissions are rejected"

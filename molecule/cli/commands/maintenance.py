@@ -34,8 +34,8 @@ def changes(
         str,
         Parameter(
             help=(
-                "Show only these kinds of change, such as deployment, rollback, settings, node "
-                "or `lever` (operator overrides)."
+                "Show only this kind of change, such as deployment, rollback, settings, node "
+                "or override."
             )
         ),
     ] = "",
@@ -52,7 +52,8 @@ def changes(
     query = non_empty(
         since=resolve_relative_time(since),
         until=resolve_relative_time(until),
-        kind=kind,
+        # The API and its stored history call an override a `lever`.
+        kind="lever" if kind == "override" else kind,
         subject=subject,
     )
     call = ApiRequest("list changes", "GET", "/api/v1/cluster/changes", query=query | page.query())

@@ -48,12 +48,13 @@ def create(
     days: Annotated[
         int, Parameter(help="Validity of the node certificates in days. Default: 365.")
     ] = 365,
-    once: Annotated[
+    if_missing: Annotated[
         bool, Parameter(help="Do nothing if FOLDER already contains the files of a cluster.")
     ] = False,
+    once: Annotated[bool, Parameter(show=False)] = False,  # The name in release 0.2.0.
 ) -> None:
     """Generate the files for a new cluster whose nodes run on separate machines."""
-    if once and (folder / cluster_folder.CONTEXT_FILE).exists():
+    if (if_missing or once) and (folder / cluster_folder.CONTEXT_FILE).exists():
         output.print_status(f"{folder} already exists")
         return
     hosts = dict(node_bundles.parse_node_host(each) for each in node)

@@ -219,7 +219,7 @@ def log_level(
 
 
 @app.command
-def settle_key(
+def release_key(
     process: _Process,
     key: Annotated[
         str, Parameter(help="The concurrency key, as shown by `molecule process show`.")
@@ -232,6 +232,9 @@ def settle_key(
     _send_action(
         "settle-key", process, non_empty(concurrency_key=key, environment=environment), shared
     )
+
+
+app.command(release_key, name="settle-key", show=False)  # The name in release 0.2.0.
 
 
 def _send_action(verb: str, process: str, body: dict[str, Any], shared: CommonOptions) -> None:

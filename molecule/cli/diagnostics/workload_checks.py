@@ -181,7 +181,6 @@ def _libraries(snapshot: ClusterSnapshot) -> Iterator[Finding]:
             for extra in sorted(needed & set(node.response("checkup").get("extras_missing", ()))):
                 message = f"missing the `{extra}` libraries, which processes in {environment} need"
                 hint = (
-                    f"on that machine, run pip install 'molecule-runtime[{extra}]', then "
-                    "restart the node"
+                    f"on that machine, {optional_extras.install_hint(extra)}, then restart the node"
                 )
                 yield Finding("fault", node.id, message, hint)

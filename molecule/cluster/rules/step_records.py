@@ -18,7 +18,7 @@ from molecule.cluster.rules import (
 from molecule.cluster.state.changes import Changes, DeadLetterRow
 from molecule.cluster.state.cluster_state import ClusterState, Group
 from molecule.cluster.state.execution import Execution, ensure_progress
-from molecule.model.effect import TAKES_BACK
+from molecule.model.effect import COMPENSATION_PREFIX
 from molecule.model.naming.ids import LetterId
 from molecule.wire.v1 import commands_pb2 as wire
 
@@ -40,10 +40,10 @@ def record_steps(
     for step in steps:
         ensure_progress(execution).steps += 1
         # Always record compensations: a retry looks them up here so that it does not repeat them.
-        is_compensation = step.detail.startswith(TAKES_BACK)
+        is_compensation = step.detail.startswith(COMPENSATION_PREFIX)
         changes.add_event(state, execution, "step", step_facts(state, step), always=is_compensation)
         if is_compensation and execution.origin:
-            compensated_step = step.detail.partition("\n")[0].removeprefix(TAKES_BACK)
+            compensated_step = step.detail.partition("\n")[0].removeprefix(COMPENSATION_PREFIX)
             origin_facts = {"execution": execution.id, "step": truncate(state, compensated_step)}
             changes.add_event_to_origin(state, execution, "taken_back", origin_facts)
 

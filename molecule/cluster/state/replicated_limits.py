@@ -38,7 +38,7 @@ class Bounds:
     dead_letters_per_execution_max: int = _limits.dead_letters_per_execution_max
     timeline_rows_per_execution_max: int = _limits.timeline_rows_per_execution_max
     timeline_text_length_max: int = _limits.timeline_text_length_max
-    late_words_told_max: int = _limits.late_words_told_max
+    late_words_told_max: int = _limits.stale_commands_recorded_max
     signals_per_execution_max: int = _limits.signals_per_execution_max
     table_rows_max: int = _limits.table_rows_max
     table_row_bytes_max: int = _limits.table_row_bytes_max
@@ -64,9 +64,9 @@ def from_wire(message: wire.Bounds) -> Bounds:
 
 def to_wire(limits: Limits, timing: Timing) -> wire.Bounds:
     """Encode the limits that a leader with this configuration puts into its claim."""
-    return wire.Bounds(
-        **{name: getattr(timing if name.startswith("lease_") else limits, name) for name in NAMES}
-    )
+    # A renamed limit is serialized under its former name, which is its protobuf field name.
+    values = limits.model_dump() | timing.model_dump()
+    return wire.Bounds(**{name: values[name] for name in NAMES})
 
 
 def clamp_duration(value_ms: int) -> int:

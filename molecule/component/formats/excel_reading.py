@@ -26,6 +26,7 @@ from molecule.component.formats.records import (
 )
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.settings.optional_extras import install_hint
 
 ROWS_MAX: Final = 1_048_576
 COLUMNS_MAX: Final = 16_384
@@ -58,7 +59,7 @@ def missing_library_error(name: str) -> StepError:
     """Return the error for an Excel library that is not installed on this node."""
     return StepError(
         f"format excel requires the {name} library, which is not installed on this node; "
-        "install molecule-runtime[excel]",
+        f"{install_hint('excel')}",
         error_class=ErrorClass.PERMANENT,
         error_code="missing_library",
     )

@@ -23,6 +23,7 @@ from molecule.component.sql_columns import columns_of
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.settings.optional_extras import install_hint
 
 _PATH: Final = "memory://file.parquet"
 _SETTINGS: Final[dict[str, Any]] = {
@@ -58,7 +59,7 @@ class _InMemoryDatabase:
         except ImportError:
             raise StepError(
                 "format parquet requires the duckdb and fsspec libraries on this node; "
-                "install molecule-runtime[parquet]",
+                f"{install_hint('parquet')}",
                 error_class=ErrorClass.PERMANENT,
                 error_code="missing_library",
             ) from None

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.settings.optional_extras import install_hint
 
 TEXT: Final = "_"
 _XML: Final = {"xml": "http://www.w3.org/XML/1998/namespace"}
@@ -25,7 +26,7 @@ def import_etree() -> Any:
     except ImportError:
         raise StepError(
             "format xml requires the lxml library, which is not installed on this node; "
-            "install molecule-runtime[xml]",
+            f"{install_hint('xml')}",
             error_class=ErrorClass.PERMANENT,
             error_code="missing_library",
         ) from None

@@ -17,7 +17,7 @@ _FIELDS: Final = {
     "bearer": {"type"},
     "basic": {"type", "user"},
     "api_key": {"type", "header"},
-    "hmac": {"type", "signature", "prefix", "algorithm", "written", "timestamp", "signed"},
+    "hmac": {"type", "signature", "prefix", "algorithm", "encoding", "timestamp", "signed"},
     OAUTH2: {"type", "client", "scope", "audience", "as"},
 }
 _REQUIRED_FIELD: Final = {"basic": "user", OAUTH2: "client"}
@@ -33,6 +33,10 @@ def read_auth(auth: Any, *, has_credential: bool, has_token_url: bool) -> dict[s
     if not isinstance(auth, dict) or auth.get("type") not in _FIELDS:
         raise InvalidConfig(f"auth.type: must be one of {', '.join(_FIELDS)}")
     kind = auth["type"]
+    if kind == "hmac" and "written" in auth:
+        if "encoding" in auth:
+            raise InvalidConfig("auth: encoding and its former name written are both set")
+        auth = {"encoding" if name == "written" else name: value for name, value in auth.items()}
     if unknown := set(auth) - _FIELDS[kind]:
         raise InvalidConfig(f"auth: unknown field {min(unknown)}")
     if not all(isinstance(value, str) for value in auth.values()):

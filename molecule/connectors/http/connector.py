@@ -108,11 +108,11 @@ _REQUEST_STATE: ContextVar[_RequestState] = ContextVar("molecule_http_sending")
                 ("verify", "off"),
                 required=False,
             ),
-            "refuses_by_503": Field.boolean(
+            "treat_503_as_definite": Field.boolean(
                 "Treat every 503, even from a proxy, as proof that the request had no "
                 "effect. Otherwise a write that gets a 503 without `Retry-After` is in "
                 "doubt."
-            ),
+            ).formerly("refuses_by_503"),
             "response_bytes_max": Field.integer(
                 "Maximum size of a response body.",
                 default=8 * 1024 * 1024,
@@ -134,7 +134,7 @@ class Http:
         self.base_url = settings.text("base_url").rstrip("/")
         self._token_url = settings.optional_text("token_url")
         self.response_bytes_max = settings.integer("response_bytes_max")
-        self.refuses_by_503 = settings.boolean("refuses_by_503")
+        self.treat_503_as_definite = settings.boolean("treat_503_as_definite")
         self._pool = settings.integer("pool")
         self._ca_file = settings.optional_text("ca") or settings.optional_text("ca_file")
         self._headers = dict(settings.text_map("headers"))

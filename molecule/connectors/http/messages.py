@@ -82,16 +82,16 @@ def status_error(
     headers: Mapping[str, str],
     content: bytes,
     *,
-    refuses_by_503: bool = False,
+    treat_503_as_definite: bool = False,
 ) -> StepError:
     """Return the error for an unsuccessful status.
 
-    `refuses_by_503` is the connection setting of that name.
+    `treat_503_as_definite` is the connection setting of that name.
     """
     is_write = request.body["method"] not in SAFE_METHODS
     # A proxy also returns 503 if the target received the request and then disconnected. A
     # `Retry-After` header shows that the responder rejected the request itself.
-    is_definite = refuses_by_503 or not is_write or "retry-after" in headers
+    is_definite = treat_503_as_definite or not is_write or "retry-after" in headers
     if status == _TOO_MANY_REQUESTS or (status == _UNAVAILABLE and is_definite):
         error_class = ErrorClass.TRANSIENT_DEFINITE
     elif (

@@ -25,7 +25,7 @@ from molecule.connectors.http.messages import (
     status_error,
     with_query,
 )
-from molecule.expression.expression import NOTHING, Expression, data_error, told
+from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
@@ -214,7 +214,9 @@ class HttpPaginate:
         if next_value is NOTHING or next_value is None or next_value is False or next_value == "":
             return None
         if isinstance(next_value, bool) or not isinstance(next_value, str | int):
-            raise data_error(f"next: must return a string, got {told(next_value)}", field="next")
+            raise data_error(
+                f"next: must return a string, got {format_value(next_value)}", field="next"
+            )
         if self._by == "next":
             return _relative_path(client.base_url, path, str(next_value))
         return _set_query_parameter(path, self._parameter, str(next_value))

@@ -46,7 +46,7 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
         reads_outside=True,
         errors=(
             "transient.definite: connection failure, 429, and 503 for a read, with "
-            "`Retry-After` or with `refuses_by_503`. transient.unknown: timeout or reset "
+            "`Retry-After` or with `treat_503_as_definite`. transient.unknown: timeout or reset "
             "after sending, 408, other 5xx except 501 and 505, and for a write 301 to "
             "303 or any failure after such a redirect. permanent: all other statuses. "
             "limit: response too large."
@@ -133,9 +133,13 @@ class HttpRequest:
             # from a proxy that has just started and has no routes yet.
             return Reply((None,), f"{detail}: already deleted")
         if status not in range(200, 300):
-            refuses_by_503 = client.refuses_by_503
+            treat_503_as_definite = client.treat_503_as_definite
             raise status_error(
-                request, status, headers, content or b"", refuses_by_503=refuses_by_503
+                request,
+                status,
+                headers,
+                content or b"",
+                treat_503_as_definite=treat_503_as_definite,
             )
         is_read = self._method in SAFE_METHODS
         if content is None and is_read:

@@ -54,9 +54,9 @@ _ADDRESS_FIELDS: Final = ("to", "cc", "bcc", "reply_to")
                 "fetched email, which need no `name`.",
                 default=[],
             ),
-            "answers": Field.template(
+            "in_reply_to": Field.template(
                 "Message `id` of the email that this one replies to.", default=""
-            ),
+            ).formerly("answers"),
             "recipients_max": Field.integer(
                 "Fail if an email has more than this many recipients.",
                 default=20,
@@ -120,7 +120,7 @@ class MailSend:
         self._text = config.optional_template("text")
         self._html = config.optional_template("html")
         self._attachments = config.template("attachments")
-        self._in_reply_to = config.template("answers")
+        self._in_reply_to = config.template("in_reply_to")
         self._recipients_max = config.integer("recipients_max")
         if all(self._address_templates[name].shape == [] for name in ("to", "cc", "bcc")):
             raise InvalidConfig("to is missing: set at least one of to, cc and bcc")

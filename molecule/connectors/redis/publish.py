@@ -55,9 +55,9 @@ _ADD_ONCE: Final = """
             "exactly_once": Field.boolean(
                 "Store the effect key in Redis, so that a retry adds no second entry."
             ),
-            "remember": Field.duration(
+            "dedup_ttl": Field.duration(
                 "How long Redis keeps the effect key when `exactly_once` is set.", default="7d"
-            ),
+            ).formerly("remember"),
         },
         effect=None,
         connection=True,
@@ -107,15 +107,15 @@ class RedisPublish:
         self._headers = config.template("headers")
         self._length_max = config.integer("length_max")
         self._is_exactly_once = config.boolean("exactly_once")
-        self._remember_ms = config.duration_ms("remember")
+        self._dedup_ttl_ms = config.duration_ms("dedup_ttl")
         if (self._stream is None) == (self._channel is None):
             raise InvalidConfig("stream: set exactly one of stream and channel")
         if self._channel is not None and self._is_exactly_once:
             raise InvalidConfig("exactly_once: requires a stream, because a channel stores nothing")
         if self._channel is not None and (self._length_max or self._headers.shape != {}):
             raise InvalidConfig("channel: cannot be combined with headers or length_max")
-        if self._remember_ms <= 0:
-            raise InvalidConfig("remember: must be greater than 0")
+        if self._dedup_ttl_ms <= 0:
+            raise InvalidConfig("dedup_ttl: must be greater than 0")
         self.effect = Effect.IDEMPOTENT if self._is_exactly_once else Effect.ONCE
 
     def prepare(self, document: Document, context: StepContext) -> Request:
@@ -152,7 +152,7 @@ class RedisPublish:
         entry = self._xadd_arguments(request.body["fields"], call)
         if self._is_exactly_once:
             keys = (stream, f"molecule:effect:{call.effect_key}")
-            command = ("EVAL", _ADD_ONCE, 2, *keys, self._remember_ms, *entry)
+            command = ("EVAL", _ADD_ONCE, 2, *keys, self._dedup_ttl_ms, *entry)
             id_, is_duplicate = await client.execute(command, call)
         else:
             id_, is_duplicate = await client.execute(("XADD", stream, *entry), call), 0

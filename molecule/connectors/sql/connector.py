@@ -34,6 +34,7 @@ from molecule.connectors.support.unreachable import unreachable
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, MoleculeError, StepError
 from molecule.model.naming.ids import EffectKey
+from molecule.model.settings.optional_extras import install_hint
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
@@ -142,7 +143,7 @@ class Sql:
         except ImportError as failure:
             raise StepError(
                 f"sql requires the library {failure.name}, which is missing on this node: "
-                f"install molecule-runtime[{self.dialect.extra}]",
+                f"{install_hint(self.dialect.extra)}",
                 error_class=ErrorClass.PERMANENT,
                 error_code="missing_library",
             ) from None

@@ -5,9 +5,10 @@ import ssl
 from molecule.connectors.support.unreachable import unreachable
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.settings.optional_extras import EXTRAS, install_hint
 
 
-def no_answer(told: str, code: str, *, sent: bool | None) -> StepError:
+def no_answer(message: str, code: str, *, sent: bool | None) -> StepError:
     """Return a transient error for a request that received no response.
 
     If `sent` is true, the request may have reached the target, so the outcome is unknown. Otherwise
@@ -15,7 +16,7 @@ def no_answer(told: str, code: str, *, sent: bool | None) -> StepError:
     """
     error_class = ErrorClass.TRANSIENT_UNKNOWN if sent else ErrorClass.TRANSIENT_DEFINITE
     when = {None: "", True: ", after sending", False: ", before sending"}[sent]
-    return StepError(f"{told}{when}", error_class=error_class, error_code=code)
+    return StepError(f"{message}{when}", error_class=error_class, error_code=code)
 
 
 def broken(error: Exception, *, sent: bool | None) -> StepError:
@@ -32,12 +33,12 @@ def broken(error: Exception, *, sent: bool | None) -> StepError:
     return no_answer(message, "unreachable", sent=sent)
 
 
-def refused(told: str, code: str, error_class: ErrorClass = ErrorClass.PERMANENT) -> StepError:
+def refused(message: str, code: str, error_class: ErrorClass = ErrorClass.PERMANENT) -> StepError:
     """Return the error for a request that the target rejected.
 
     The request had no effect, unless `error_class` marks the outcome as unknown.
     """
-    return StepError(told, error_class=error_class, error_code=code)
+    return StepError(message, error_class=error_class, error_code=code)
 
 
 def reason(error: StepError, server: str) -> StepError:
@@ -62,8 +63,9 @@ def missing_library(connector: str, library: str) -> StepError:
 
     A missing library is detected only when a connection is opened.
     """
+    # The connector of an extension has no extra of ours.
+    hint = install_hint(connector) if connector in EXTRAS else "install it where Molecule runs"
     return refused(
-        f"{connector} requires the library {library}, which is missing on this node: "
-        f"install molecule-runtime[{connector}]",
+        f"{connector} requires the library {library}, which is missing on this node: {hint}",
         "missing_library",
     )

@@ -20,9 +20,13 @@ _REDUCING_STEPS: Final = frozenset({"aggregate", "stop", "return"})
 def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> None:
     """Warn about each `split` that would fail and each `foreach` that may buffer the file.
 
-    `root` is the process's YAML. A `foreach` that sets `hand_on` explicitly is not reported.
+    `root` is the process's YAML. A `foreach` that sets `pass_output` explicitly is not reported.
     """
-    decided = {(node.line, node.column) for _, node in all_nodes(root) if "hand_on" in node.items}
+    decided = {
+        (node.line, node.column)
+        for _, node in all_nodes(root)
+        if node.items.keys() & {"pass_output", "hand_on"}
+    }
     for step in definition.all_steps():
         for steps in step.paths.values():
             _check_steps(steps, definition.file, decided, findings)
@@ -51,7 +55,7 @@ def _check_steps(
         position = (foreach.place.line, foreach.place.column)
         if position not in decided and foreach.paths["steps"][-1].type not in _REDUCING_STEPS:
             what = "this foreach keeps the output of all iterations over a large file in memory"
-            hint = "set `hand_on: false` to discard the output, or `hand_on: true` if it is small"
+            hint = "set `pass_output: false` to discard the output, or `pass_output: true` if it is small"
             findings.warn(position, foreach.path, what, hint)
 
 

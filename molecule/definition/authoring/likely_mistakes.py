@@ -172,13 +172,13 @@ class MistakeChecker:
             self.findings.warn(
                 (node.line, node.column), where, what, "set one explicitly, such as `timeout: 5s`"
             )
-        if step.type == "dedup" and "under_way" not in node.items:
+        if step.type == "dedup" and not node.items.keys() & {"in_progress", "under_way"}:
             what = (
                 "a duplicate that arrives while the first execution is running is dropped, "
                 "so it is lost if that execution fails"
             )
             hint = (
-                "set `under_way: fail` to have the duplicate retried, or `under_way: "
+                "set `in_progress: fail` to have the duplicate retried, or `in_progress: "
                 "duplicate` to confirm this"
             )
             self.findings.warn((node.line, node.column), where, what, hint)
@@ -187,10 +187,11 @@ class MistakeChecker:
             if name in node.items:
                 self._check_expression(node.items[name], f"{where}.{name}", fields)
         for name, declared in step.spec.fields.items():
-            field_node = node.items.get(name)
+            key = declared.former_name if declared.former_name in node.items else name
+            field_node = node.items.get(key)
             if field_node is None:
                 continue
-            at = f"{where}.{name}"
+            at = f"{where}.{key}"
             visible = self._visible_fields(step, node, name, fields)
             if declared.kind is FieldKind.EXPRESSION:
                 self._check_expression(field_node, at, None if declared.of_answer else visible)

@@ -230,7 +230,12 @@ def _component_schema(component: Component) -> Schema:
     if not isinstance(spec, Spec):
         return {}
     fields: dict[str, Schema] = {"type": {"const": component.type}}
-    required = [name for name, declared in spec.fields.items() if declared.required]
+    # A renamed field may be set under either name, so only the parser can tell that it is missing.
+    required = [
+        name
+        for name, declared in spec.fields.items()
+        if declared.required and not declared.former_name
+    ]
     if component.kind != "trigger":
         left_out = frozenset() if component.kind == "operation" else _OPERATION_ONLY_FIELDS
         fields |= {
@@ -246,7 +251,7 @@ def _component_schema(component: Component) -> Schema:
             "description": "The name of a connection defined in connections/.",
         }
         required.append("connection")
-    fields |= {name: _field_schema(declared) for name, declared in spec.fields.items()}
+    fields |= _field_schemas(spec.fields)
     return _object_schema(fields, tuple(required), doc=spec.summary)
 
 
@@ -256,7 +261,7 @@ def _path_schemas(spec: Spec) -> dict[str, Schema]:
         catch = _object_schema({"errors": _TEXTS, "steps": _STEPS}, ("steps",))
         schemas[spec.catch_path] = {"type": "array", "items": catch}
     if spec.named_paths:
-        path_fields = {name: _field_schema(declared) for name, declared in spec.path_fields.items()}
+        path_fields = _field_schemas(spec.path_fields)
         path = (
             _object_schema({"steps": _STEPS, **path_fields}, ("steps",)) if path_fields else _STEPS
         )
@@ -266,6 +271,20 @@ def _path_schemas(spec: Spec) -> dict[str, Schema]:
             "additionalProperties": path,
         }
     return schemas
+
+
+def _field_schemas(fields: Mapping[str, Field]) -> dict[str, Schema]:
+    schemas = {}
+    for name, declared in fields.items():
+        schemas[name] = _field_schema(declared)
+        if declared.former_name:
+            schemas[declared.former_name] = _deprecated(_value_schema(declared), name)
+    return schemas
+
+
+def _deprecated(schema: Schema, new_name: str) -> Schema:
+    """Mark a former name, which editors then accept without suggesting it."""
+    return {**schema, "deprecationMessage": f"Renamed to `{new_name}`.", "doNotSuggest": True}
 
 
 def _field_schema(declared: Field) -> Schema:
@@ -282,6 +301,9 @@ def _value_schema(declared: Field) -> Schema:
     number: Schema = {"type": "integer", "minimum": declared.minimum, "maximum": declared.maximum}
     is_choice_or_number = declared.kind is FieldKind.CHOICE and declared.maximum is not None
     choice = _enum_schema(*declared.choices)
+    if declared.former_choices:
+        former = (_deprecated({"const": old}, new) for old, new in declared.former_choices)
+        choice = {"anyOf": [choice, *former]}
     return {
         FieldKind.EXPRESSION: _EXPRESSION,
         FieldKind.MAPPING: {"anyOf": [_EXPRESSION, mapping]} if declared.or_expression else mapping,

@@ -47,7 +47,7 @@ def check_step(reader: ValueReader, node: YamlNode, where: str, component: Compo
     if not isinstance(spec, Spec):
         return
     has_paths = spec.paths or spec.named_paths or spec.calls
-    ends = spec.hands_back or component.type == "stop"
+    ends = spec.returns or component.type == "stop"
     if has_paths or spec.waits or ends:
         what = (
             f"{component.type} is not allowed inside `undo`, whose steps cannot have nested "

@@ -2,7 +2,7 @@
 
     breaker: {failures: 5, within: 30s, open: 60s}
     rate: {limit: 50, per: 1s, burst: 10}
-    at_once: 20
+    concurrency: 20
 
 Invariant: a `breaker` or `rate` must be written in full. Only `burst` has a default.
 """
@@ -19,6 +19,8 @@ from molecule.model.settings.gate_policy import (
     GatePolicy,
 )
 
+CONCURRENCY: Final = "concurrency"
+FORMER_CONCURRENCY: Final = "at_once"
 _BREAKER: Final = ("failures", "within", "open")
 _RATE: Final = ("limit", "per")
 _DURATION_MS_MAX: Final = 86_400_000
@@ -46,10 +48,11 @@ def read_gate(
 
 
 def _read_concurrency_limit(root: YamlNode, reader: ValueReader, *, before: str) -> int:
-    field_node = root.items.get("at_once")
+    key = reader.key_of(root, CONCURRENCY, FORMER_CONCURRENCY, before.removesuffix("."))
+    field_node = root.items.get(key)
     if field_node is None:
         return 0
-    return reader.integer(field_node, f"{before}at_once", minimum=1, maximum=AT_ONCE_MAX) or 0
+    return reader.integer(field_node, f"{before}{key}", minimum=1, maximum=AT_ONCE_MAX) or 0
 
 
 def _read_section(

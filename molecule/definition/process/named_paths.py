@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from molecule.component.config import Config
-from molecule.component.spec import Spec
+from molecule.component.spec import Spec, former_names
 from molecule.definition.process.model import StepNode
 from molecule.definition.syntax.safe_yaml import YamlNode
 
@@ -95,7 +95,7 @@ class NamedPathParser:
             return Config({})
         if not reader.is_map(node, where):
             return None
-        reader.reject_unknown_fields(node, ("steps", *fields), where)
+        reader.reject_unknown_fields(node, ("steps", *fields), where, former=former_names(fields))
         if "steps" not in node.items:
             reader.report(node, where, "steps is missing", "add `steps:` with at least one step")
             return None

@@ -8,7 +8,7 @@ from typing import Final
 from molecule.component.listener_protocols import ListeningTrigger
 from molecule.component.queue_clients import EndSubscription
 from molecule.component.registry import Registry
-from molecule.component.spec import Spec
+from molecule.component.spec import Spec, former_names
 from molecule.config import Limits
 from molecule.definition.process import (
     collect_checks,
@@ -210,7 +210,9 @@ class _ProcessParser:
         if not isinstance(spec, Spec):
             return None
         allowed = ("type", *spec.fields, *(("connection",) if spec.connection else ()))
-        self.reader.reject_unknown_fields(node, allowed, "trigger")
+        self.reader.reject_unknown_fields(
+            node, allowed, "trigger", former=former_names(spec.fields)
+        )
         connection = None
         if spec.connection or spec.may_name:
             connection = self.steps.connection(node, component, "trigger", spec.may_name)

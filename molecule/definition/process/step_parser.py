@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.registry import Component, Registry
-from molecule.component.spec import Spec
+from molecule.component.spec import Spec, former_names
 from molecule.config import Limits
 from molecule.definition.process import compensation, guard_steps, ignored_fields
 from molecule.definition.process.common_step_fields import COMMON_FIELDS, CommonFieldReader
@@ -251,9 +251,9 @@ class StepParser:
     def _check_return_allowed(
         self, node: YamlNode, spec: Spec, where: str, scope: StepScope
     ) -> None:
-        if spec.hands_back and scope.verify:
+        if spec.returns and scope.verify:
             self.reader.report(node, where, "a return step is not allowed inside `verify`")
-        elif spec.hands_back and scope.branches:
+        elif spec.returns and scope.branches:
             what = "a return step is not allowed inside a path of branch or parallel"
             self.reader.report(
                 node,
@@ -357,7 +357,9 @@ class StepParser:
             self.reader.report(
                 node.items["when"], f"{where}.when", what, "add a filter step before it"
             )
-        self.reader.reject_unknown_fields(node, allowed, where, unsupported)
+        self.reader.reject_unknown_fields(
+            node, allowed, where, unsupported, former=former_names(spec.fields)
+        )
 
     def _paths(
         self, node: YamlNode, spec: Spec, where: str, nested_scope: StepScope

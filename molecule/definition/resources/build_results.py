@@ -239,4 +239,4 @@ class RunnableProcess:
     environment: Environment
     connections: Mapping[str, Connection]
     tables: Mapping[str, Table]
-    door: ProcessStamper
+    stamper: ProcessStamper

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from molecule.component.registry import Component, Registry
-from molecule.component.spec import ConnectorSpec, FieldKind
+from molecule.component.spec import ConnectorSpec, FieldKind, former_names
 from molecule.config import Limits
 from molecule.definition.process import gate_settings
 from molecule.definition.resources.build_results import Connection, Environment
@@ -30,7 +30,7 @@ _CONNECTION_FIELDS = (
     "auth",
     "breaker",
     "rate",
-    "at_once",
+    gate_settings.CONCURRENCY,
 )
 _ENVIRONMENT_FIELDS = ("environment", "values", "connections", "triggers", "routes")
 _SWITCH = {"on": True, "off": False, "true": True, "false": False}
@@ -56,7 +56,9 @@ def read_connection(
     reader = ValueReader(findings, registry.expressions, limits)
     if root is None or not reader.is_map(root, ""):
         return None
-    reader.reject_unknown_fields(root, _CONNECTION_FIELDS, "")
+    reader.reject_unknown_fields(
+        root, _CONNECTION_FIELDS, "", former=(gate_settings.FORMER_CONCURRENCY,)
+    )
     _check_name(root, "connection", stem, reader)
     field_node = root.items.get("connector")
     type_ = reader.text(field_node, "connector") if field_node else None
@@ -74,7 +76,9 @@ def read_connection(
     if not isinstance(spec, ConnectorSpec):
         return None
     settings = _shared_settings(root, reader)
-    for name in spec.addresses:
+    former = former_names(spec.fields)
+    addresses = (*spec.addresses, *(old for old, new in former.items() if new in spec.addresses))
+    for name in addresses:
         if name in settings.items:
             reader.report(
                 settings.items[name],
@@ -83,8 +87,8 @@ def read_connection(
                 f"connections.{stem} in each file in environments/",
             )
     allowed = {name for name in spec.fields if name not in spec.addresses}
-    others = {name: at for name, at in settings.keys.items() if name not in spec.addresses}
-    reader.reject_unknown_fields(replace(settings, keys=others), allowed, "options")
+    others = {name: at for name, at in settings.keys.items() if name not in addresses}
+    reader.reject_unknown_fields(replace(settings, keys=others), allowed, "options", former=former)
     gate = gate_settings.read_gate(root, reader, connection=stem)
     return ConnectionFile(stem, component, spec, file, settings, gate)
 
@@ -100,8 +104,16 @@ def resolve_connection(
     """Merge a connection file with an environment's `overrides`. Return None on error."""
     where = f"connections.{connection.name}"
     reader = ValueReader(findings, registry.expressions, limits)
-    reader.reject_unknown_fields(overrides, connection.spec.fields, where)
-    merged = replace(overrides, items={**connection.settings.items, **overrides.items})
+    former = former_names(connection.spec.fields)
+    reader.reject_unknown_fields(overrides, connection.spec.fields, where, former=former)
+    # The environment overrides a renamed field whichever name each file uses.
+    overridden = {former.get(key, key) for key in overrides.items}
+    shared = {
+        key: item
+        for key, item in connection.settings.items.items()
+        if former.get(key, key) not in overridden
+    }
+    merged = replace(overrides, items=shared | overrides.items)
     config = reader.config(merged, connection.spec.fields, where)
     if config is None:
         return None
@@ -155,8 +167,10 @@ def preserve_literal_strings(
     connections = dict(environment.connections)
     for name, overrides in connection_nodes.items():
         fields = files[name].spec.fields if name in files else {}
+        former = former_names(fields)
         for field, node in overrides.items.items():
-            is_texts = field in fields and fields[field].kind is FieldKind.TEXT_MAP
+            declared = fields.get(former.get(field, field))
+            is_texts = declared is not None and declared.kind is FieldKind.TEXT_MAP
             if is_texts and node.kind == "map":
                 texts = {key: _as_written(item) for key, item in node.items.items()}
                 connections[name] = {**connections[name], field: texts}

@@ -68,8 +68,9 @@ class ValueReader:
         values: dict[str, Any] = {}
         is_valid = True
         for name, declared in fields.items():
-            field_node = node.items.get(name)
-            at = f"{where}.{name}" if where else name
+            key = self.key_of(node, name, declared.former_name, where)
+            field_node = node.items.get(key)
+            at = f"{where}.{key}" if where else key
             if field_node is None or (field_node.value is None and field_node.kind == "scalar"):
                 if declared.required:
                     self.report(node, where, f"{name} is missing", declared.doc)
@@ -77,12 +78,25 @@ class ValueReader:
                 else:
                     values[name] = self._default(declared, at)
                 continue
-            value = self._field(declared, field_node, at, name)
+            value = self._field(declared, field_node, at, key)
             is_valid = is_valid and value is not _MISSING
             values[name] = value
         if not is_valid:
             return None
         return Config(values, paths=paths, in_verify=in_verify, catches=catches, named=named)
+
+    def key_of(self, node: YamlNode, name: str, former_name: str, where: str) -> str:
+        """Return the name under which a map sets a field. Record an error if it uses both."""
+        if not former_name or former_name not in node.items:
+            return name
+        if name in node.items:
+            self.report(
+                node.items[former_name],
+                f"{where}.{former_name}" if where else former_name,
+                f"{name} and its former name {former_name} are both set",
+                f"remove {former_name}",
+            )
+        return former_name
 
     def reject_unknown_fields(
         self,
@@ -90,10 +104,15 @@ class ValueReader:
         allowed: Collection[str],
         where: str,
         unsupported: Mapping[str, str] | None = None,
+        *,
+        former: Collection[str] = (),
     ) -> None:
-        """Report each key that is not `allowed`. Keys in `unsupported` get their own message."""
+        """Report each key that is not `allowed`. Keys in `unsupported` get their own message.
+
+        The `former` names of renamed fields are accepted but never suggested.
+        """
         for key, position in node.keys.items():
-            if key in allowed:
+            if key in allowed or key in former:
                 continue
             at = f"{where}.{key}" if where else key
             if unsupported and key in unsupported:
@@ -230,6 +249,8 @@ class ValueReader:
 
     def _choice(self, declared: Field, node: YamlNode, where: str, name: str) -> str | None:
         del name
+        if renamed := dict(declared.former_choices).get(node.text):
+            return renamed
         if declared.maximum is None or not isinstance(node.value, int) or node.value is True:
             return self.choice(node, where, declared.choices)
         result = self.integer(node, where, minimum=declared.minimum, maximum=declared.maximum)

@@ -222,7 +222,7 @@ def _result(run: Run, state: ExecutionState, failure: Failure | None) -> tuple[D
         )
     if state is not ExecutionState.COMPLETED:
         return ()
-    return tuple(document.told() for document in _merge_roots(run, ended, run.returned.items))
+    return tuple(document.summarized() for document in _merge_roots(run, ended, run.returned.items))
 
 
 def _merge_roots(

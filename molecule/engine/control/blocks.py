@@ -185,7 +185,7 @@ def _start_next_path(run: Run, block: Paths) -> None:
 def _item_ended(run: Run, block: Foreach, child: Sequence) -> None:
     number = int(child.name)
     del block.active[number]
-    if not block.node.component.hands_on:
+    if not block.node.component.passes_output:
         child.documents = DocumentList()
     if block.node.component.ordered:
         block.early[number] = child.documents

@@ -151,7 +151,7 @@ def _apply_outcomes(run: Run, frame: Local, results: tuple[Outcome, ...]) -> Non
     by_path: dict[str, DocumentList] = {}
     by_index = _outcomes_by_index(frame, results)
     chosen = set(frame.chosen)
-    is_plain = node.output.mode is OutputMode.REPLACE and not node.spec.hands_back
+    is_plain = node.output.mode is OutputMode.REPLACE and not node.spec.returns
     for place, document in enumerate(sequence.documents):
         outcome = by_index.get(place)
         if is_plain and isinstance(outcome, tuple) and len(outcome) == 1:
@@ -162,7 +162,7 @@ def _apply_outcomes(run: Run, frame: Local, results: tuple[Outcome, ...]) -> Non
         if outcome is None and place not in chosen:
             onward.append(document)
         if isinstance(outcome, tuple):
-            if node.spec.hands_back:
+            if node.spec.returns:
                 early_return.return_documents(run, sequence, [emit.document for emit in outcome])
                 continue
             if any(emit.document.id != document.id for emit in outcome):

@@ -53,12 +53,12 @@ def decision_value(signal: StoredSignal) -> dict[str, Any]:
     return {
         "choice": fields["choice"],
         "by": fields["by"],
-        "at": instants.shown(signal.at_ms),
+        "at": instants.format_utc(signal.at_ms),
         "comment": fields["comment"],
     }
 
 
 def timeout_decision_value(question: Question, pending: Pending) -> dict[str, Any]:
     """Return the value that a document receives when the approval times out."""
-    at = instants.shown(pending.due_ms)
+    at = instants.format_utc(pending.due_ms)
     return {"choice": question.on_timeout, "by": DECIDED_BY_TIMEOUT, "at": at, "comment": ""}

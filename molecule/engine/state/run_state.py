@@ -46,7 +46,7 @@ from molecule.engine.state.frames import (
 )
 from molecule.engine.state.stream_frame import Streamed
 from molecule.model.document import Document
-from molecule.model.effect import TAKES_BACK, ErrorClass
+from molecule.model.effect import COMPENSATION_PREFIX, ErrorClass
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import DocumentId, EffectKey, ExecutionId, SignalId
 
@@ -348,13 +348,13 @@ class Run:
 
     def record_in_timeline(self, sequence: Sequence, node: StepNode, note: StepNote) -> None:
         """Queue a timeline entry, unless a limit is exceeded; the last row reports that."""
-        iterations_max = self.limits.rounds_told_max
+        iterations_max = self.limits.timeline_iterations_max
         is_late = any(block.round > iterations_max for block in enclosing_repeats(sequence))
         compensation = enclosing_compensation(sequence)
         if (node.config.in_verify or (is_late and compensation is None)) and not note.error:
             return
         if compensation is not None:
-            prefix = f"{TAKES_BACK}{compensation.current.value['step']}"
+            prefix = f"{COMPENSATION_PREFIX}{compensation.current.value['step']}"
             note = replace(note, detail="\n".join(filter(None, (prefix, note.detail))))
         self.note_count += 1
         # Compensations are always recorded, so that the work is not retried with the same effect
@@ -370,7 +370,9 @@ class Run:
     ) -> None:
         """Queue a dead letter, or fail the execution if that would exceed the limit."""
         if self.count_dead_letters(1, failure.step):
-            self.unsent.dead_letters.append(FailedDocument(document.told(), failure, stood_at))
+            self.unsent.dead_letters.append(
+                FailedDocument(document.summarized(), failure, stood_at)
+            )
             self.documents_failed += counts
 
     def count_dead_letters(self, count: int, step: str) -> bool:

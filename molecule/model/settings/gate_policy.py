@@ -1,6 +1,6 @@
 """Define the policy of a connection gate, which decides when calls must wait.
 
-A gate combines a circuit breaker, a rate limit and a concurrency limit (`at_once`). All three apply
+A gate combines a circuit breaker, a rate limit and a concurrency limit. All three apply
 across the whole cluster. A value of zero disables the corresponding limit.
 """
 

@@ -50,3 +50,14 @@ def required_extras(keywords: Iterable[str]) -> set[str]:
     """Return the extras required by process files that use `keywords`."""
     used = {part for word in keywords for part in (word, word.partition(".")[0])}
     return {name for name, extra in EXTRAS.items() if used.intersection(extra.keywords)}
+
+
+def install_hint(extra: str) -> str:
+    """Tell an operator how to install an extra.
+
+    The hint names no package, because pip would look for it on PyPI, where it is not published.
+    """
+    return (
+        f"install Molecule again with the `{extra}` extra, from the same wheel, git URL or "
+        f"checkout, for example `pip install 'PATH[{extra}]'`"
+    )

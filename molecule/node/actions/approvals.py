@@ -111,6 +111,6 @@ def _command(actor: Actor, name: str, *, step: str, choice: str, comment: str) -
 
 
 def _already_decided_error(name: str, choice: str, by: str, at_ms: int) -> MoleculeError:
-    at = instants.shown(at_ms)
+    at = instants.format_utc(at_ms)
     rejected = Rejected("decided", {"choice": choice, "by": by, "at_ms": at_ms, "at": at})
     return rejections.rejection_error(rejected, approval=name)

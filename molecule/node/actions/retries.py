@@ -8,7 +8,7 @@ compensated, so an execution that ran a compensation cannot be retried.
 from collections.abc import Iterable
 from typing import Final
 
-from molecule.model.effect import TAKES_BACK
+from molecule.model.effect import COMPENSATION_PREFIX
 from molecule.model.errors import Conflict, InvalidInput, NotFound, Purged, WrongState
 from molecule.model.naming import part_ids
 from molecule.model.runtime.execution_states import TERMINAL
@@ -109,7 +109,7 @@ class RetryBuilder:
                 if line["kind"] == "taken_back":
                     steps[line["facts"]["step"]] = None
                 first_line = str(line["facts"].get("detail", "")).partition("\n")[0]
-                if first_line.startswith(TAKES_BACK):
-                    steps[first_line.removeprefix(TAKES_BACK)] = None
+                if first_line.startswith(COMPENSATION_PREFIX):
+                    steps[first_line.removeprefix(COMPENSATION_PREFIX)] = None
             cursor = page["next"]
         return steps

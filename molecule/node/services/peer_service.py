@@ -301,7 +301,7 @@ class PeerClients:
 
     async def dispatch(self, node: str, request: w.DispatchAsk) -> w.WordOutcome:
         """Start an execution through the voter `node`, on behalf of one that runs here."""
-        within_s = self._limits.worker_word_ms_max / 1000
+        within_s = self._limits.worker_command_ms_max / 1000
         with errors.translate_errors():
             reply: w.WordOutcome = await self._stub(node).Dispatch(request, timeout=within_s)
         return reply
@@ -309,7 +309,7 @@ class PeerClients:
     async def test_connection(self, node: str, order: w.TestConnection) -> p.TestReply:
         """Ask the leader `node` to test a connection from every node."""
         with errors.translate_errors():
-            within_s = self._limits.door_wait_for_leader_ms / 1000
+            within_s = self._limits.gateway_wait_for_leader_ms / 1000
             reply: p.TestReply = await self._stub(node).Tests(order, timeout=within_s)
         return reply
 

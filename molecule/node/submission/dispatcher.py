@@ -54,7 +54,7 @@ class Dispatcher:
         self._forwarder = forwarder
         self._read_barrier = read_barrier
         # Use the same timeout as for other worker commands.
-        self._within_s = limits.worker_word_ms_max / 1000
+        self._within_s = limits.worker_command_ms_max / 1000
 
     async def start(self, dispatch: w.DispatchAsk) -> w.WordOutcome:
         """Start the requested execution and return the outcome.

@@ -131,7 +131,7 @@ def _build_actions(
     reads = _build_queries(deps, sources, routes)
     dead_letters = _build_dead_letter_actions(deps, reads)
     return ActionDispatcher(
-        fresh=ReadBarrier(deps.catch_up, limits.door_wait_for_leader_ms / 1000),
+        fresh=ReadBarrier(deps.catch_up, limits.gateway_wait_for_leader_ms / 1000),
         reads=reads,
         deploy=deploy,
         apply_plan=ApplyPlanner(node=config.id, deployer=deploy, sources=sources, state=state),

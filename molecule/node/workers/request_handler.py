@@ -188,7 +188,7 @@ class WorkerRequestHandler:
         self._gates = gates
         self._dispatch = dispatch
         # This is longer than any lease, so a worker's lease timer fires before the timeout does.
-        self._within_s = limits.worker_word_ms_max / 1000
+        self._within_s = limits.worker_command_ms_max / 1000
 
     def worker_ready(self, worker: str) -> None:
         """Notify the agent that a worker has opened its stream."""

@@ -28,7 +28,7 @@ from molecule.model.errors import InvalidConfig
                 type: branch
                 paths:
                   books: [{id: booked, type: log, message: "booked ${number}"}]
-                  mail: [{id: told, type: log, message: "told ${buyer}"}]
+                  mail: [{id: notified, type: log, message: "notified ${buyer}"}]
             """,
         ),
     ),

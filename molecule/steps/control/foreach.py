@@ -21,23 +21,23 @@ _AT_ONCE_MAX: Final = 1_000
             "size": Field.integer(
                 "Number of documents per iteration.", default=1, minimum=1, maximum=_SIZE_MAX
             ),
-            "at_once": Field.integer(
+            "concurrency": Field.integer(
                 "Maximum number of iterations that run concurrently.",
                 default=1,
                 minimum=1,
                 maximum=_AT_ONCE_MAX,
-            ),
+            ).formerly("at_once"),
             "ordered": Field.boolean(
                 "Output results in input order. If false, output them in order of completion.",
                 default=True,
             ),
-            "hand_on": Field.boolean(
+            "pass_output": Field.boolean(
                 "Pass the output of the iterations to the next step. Set to false to "
                 "discard it and save memory.",
                 default=True,
-            ),
+            ).formerly("hand_on"),
             "spread": Field.boolean(
-                "Distribute iterations across nodes, `at_once` at a time. The parent "
+                "Distribute iterations across nodes, `concurrency` at a time. The parent "
                 "execution waits without holding a worker slot."
             ),
         },
@@ -54,9 +54,11 @@ class Foreach:
 
     def __init__(self, config: Config) -> None:
         self.size = config.integer("size")
-        self.at_once = config.integer("at_once")
-        self.hands_on = config.boolean("hand_on")
+        self.at_once = config.integer("concurrency")
+        self.passes_output = config.boolean("pass_output")
         self.ordered = config.boolean("ordered")
         self.spread = config.boolean("spread")
         if self.spread and self.at_once == 1:
-            raise InvalidConfig("spread: requires concurrent iterations; set at_once to 2 or more")
+            raise InvalidConfig(
+                "spread: requires concurrent iterations; set concurrency to 2 or more"
+            )

@@ -29,13 +29,13 @@ from molecule.model.settings.gate_policy import AT_ONCE_MAX
                 "that many failures it blocks requests for the `open` time, then sends "
                 "one probe request."
             ),
-            "at_once": Field(
+            "concurrency": Field(
                 FieldKind.INTEGER,
                 "Maximum number of concurrent requests. Further requests wait in order.",
                 required=False,
                 minimum=1,
                 maximum=AT_ONCE_MAX,
-            ),
+            ).formerly("at_once"),
         },
         paths=("body",),
         required_paths=("body",),
@@ -46,7 +46,7 @@ from molecule.model.settings.gate_policy import AT_ONCE_MAX
                 type: guard
                 name: partner
                 rate: {limit: 5, per: 1s}
-                body: [{id: told, type: log, message: one of five}]
+                body: [{id: note, type: log, message: one of five}]
             """,
         ),
     ),
@@ -55,8 +55,8 @@ class Guard:
     """Limits the requests of its body with the same gate that connections use."""
 
     def __init__(self, config: Config) -> None:
-        if not any(config.has(name) for name in ("rate", "breaker", "at_once")):
-            raise InvalidConfig("guard needs at least one of rate, breaker and at_once")
+        if not any(config.has(name) for name in ("rate", "breaker", "concurrency")):
+            raise InvalidConfig("guard needs at least one of rate, breaker and concurrency")
 
     def catch_for(self, _error_class: ErrorClass, _error_code: str) -> str | None:
         """Return None, because a guard lets all errors of its body propagate."""

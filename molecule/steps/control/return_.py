@@ -11,7 +11,7 @@ from molecule.model.document import Document
     "return",
     Spec(
         summary="Return documents to the caller, skipping all remaining steps.",
-        hands_back=True,
+        returns=True,
         example=Example(
             config="{type: return, when: found}",
             given=({"found": True},),

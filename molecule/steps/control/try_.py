@@ -26,7 +26,7 @@ from molecule.model.errors import InvalidConfig
             config="""
                 type: try
                 body: [{id: check, type: raise, code: NO_STOCK}]
-                catch: [{errors: [NO_STOCK], steps: [{id: told, type: log, message: none left}]}]
+                catch: [{errors: [NO_STOCK], steps: [{id: note, type: log, message: none left}]}]
             """,
         ),
     ),

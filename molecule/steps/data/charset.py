@@ -27,12 +27,12 @@ from molecule.steps.data.text_encoding import CHARSETS, decode_text, encode_text
                 CHARSETS,
                 required=False,
             ),
-            "lacking": Field.choice(
+            "on_unmappable": Field.choice(
                 "Action for characters that the output charset lacks: fail, or replace "
                 "them with `?`.",
                 ("fail", "replace"),
                 default="fail",
-            ),
+            ).formerly("lacking"),
             "from": FROM,
         },
         errors=(
@@ -52,7 +52,7 @@ class DataCharset:
     def __init__(self, config: Config) -> None:
         self._read = config.optional_text("read")
         self._write = config.optional_text("write")
-        self._replace = config.text("lacking") == "replace"
+        self._replace = config.text("on_unmappable") == "replace"
         self._from = config.texts("from")
         if not self._read and not self._write:
             raise InvalidConfig("data.charset needs read, write or both")

@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from molecule.component.contract import Emit
 from molecule.component.spec import Field
-from molecule.expression.expression import data_error, told
+from molecule.expression.expression import data_error, format_value
 from molecule.model.document import Document
 
 FROM: Final = Field.texts(
@@ -57,4 +57,4 @@ def _resolve_path(document: Document, names: tuple[str, ...]) -> Any:
 
 
 def _describe(value: Any) -> str:
-    return "bytes" if isinstance(value, bytes) else told(value)
+    return "bytes" if isinstance(value, bytes) else format_value(value)

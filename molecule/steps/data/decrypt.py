@@ -32,9 +32,9 @@ from molecule.steps.data.text_encoding import CHARSETS, decode_text
         summary="Decrypt AES-256-GCM content with the key of a connection.",
         fields={
             "associated": ASSOCIATED,
-            "written": Field.choice(
+            "encoding": Field.choice(
                 "Encoding of the encrypted input.", ("bytes", "base64"), default="bytes"
-            ),
+            ).formerly("written"),
             "charset": Field.choice(
                 "Charset for turning the result into a string. By default, the output is bytes.",
                 CHARSETS,
@@ -64,7 +64,7 @@ class DataDecrypt:
 
     def __init__(self, config: Config) -> None:
         self._associated = config.optional_expression("associated")
-        self._is_text = config.text("written") == "base64"
+        self._is_text = config.text("encoding") == "base64"
         self._charset = config.optional_text("charset")
         self._from = config.texts("from")
 

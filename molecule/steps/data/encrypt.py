@@ -33,11 +33,11 @@ _NONCE_LABEL: Final = b"molecule: nonces of data.encrypt"
         summary=("Encrypt a string or bytes with AES-256-GCM, using the key of a connection."),
         fields={
             "associated": ASSOCIATED,
-            "written": Field.choice(
+            "encoding": Field.choice(
                 "Encoding of the encrypted output. Use `base64` to embed it in JSON.",
                 ("bytes", "base64"),
                 default="bytes",
-            ),
+            ).formerly("written"),
             "from": FROM,
         },
         effect=None,
@@ -52,7 +52,7 @@ _NONCE_LABEL: Final = b"molecule: nonces of data.encrypt"
                 connection: vault
                 from: iban
                 associated: customer
-                written: base64
+                encoding: base64
                 output: {into: iban}
             """,
             given=({"customer": "C7", "iban": "DE02"},),
@@ -68,7 +68,7 @@ class DataEncrypt:
 
     def __init__(self, config: Config) -> None:
         self._associated = config.optional_expression("associated")
-        self._as_text = config.text("written") == "base64"
+        self._as_text = config.text("encoding") == "base64"
         self._from = config.texts("from")
 
     def prepare(self, document: Document, context: StepContext) -> Request:

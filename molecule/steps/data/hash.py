@@ -24,7 +24,9 @@ _ALGORITHMS: Final = {"sha256": "sha256", "sha512": "sha512", "md5_checksum": "m
                 tuple(_ALGORITHMS),
                 default="sha256",
             ),
-            "written": Field.choice("Encoding of the hash.", ("hex", "base64"), default="hex"),
+            "encoding": Field.choice(
+                "Encoding of the hash.", ("hex", "base64"), default="hex"
+            ).formerly("written"),
             "from": FROM,
         },
         errors="`data`: the input is not a string or bytes.",
@@ -43,7 +45,7 @@ class DataHash:
 
     def __init__(self, config: Config) -> None:
         self._algorithm = _ALGORITHMS[config.text("as")]
-        self._hex = config.text("written") == "hex"
+        self._hex = config.text("encoding") == "hex"
         self._from = config.texts("from")
 
     def process(self, document: Document, context: StepContext) -> Emit:

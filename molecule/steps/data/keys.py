@@ -24,9 +24,9 @@ AS: Final = Field.choice(
     ALGORITHMS,
     default="hmac-sha256",
 )
-WRITTEN: Final = Field.choice(
+SIGNATURE_ENCODING: Final = Field.choice(
     "Encoding of the signature.", ("hex", "base64", "base64url"), default="hex"
-)
+).formerly("written")
 ASSOCIATED: Final = Field.expression(
     "Expression for associated data, such as an id, that must be the same to encrypt and "
     "decrypt. It is not kept secret.",
@@ -65,7 +65,7 @@ def encryption_keys(keys: Keys) -> Sequence[bytes]:
     for key in secrets:
         if len(key) != _KEY_BYTES:
             problem = f"an AES-256 key must be {_KEY_BYTES} bytes long"
-            hint = "check that the connection's `written` field matches the encoding of the key"
+            hint = "check that the connection's `encoding` field matches the encoding of the key"
             raise StepError(
                 f"{problem}: {hint}", error_class=ErrorClass.PERMANENT, error_code="bad_key"
             )

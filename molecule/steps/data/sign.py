@@ -10,14 +10,21 @@ from molecule.component.spec import Example, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.steps.data.content import FROM, input_bytes
-from molecule.steps.data.keys import AS, ERRORS, WRITTEN, Keys, encode_binary, run_offloaded
+from molecule.steps.data.keys import (
+    AS,
+    ERRORS,
+    SIGNATURE_ENCODING,
+    Keys,
+    encode_binary,
+    run_offloaded,
+)
 
 
 @operation(
     "data.sign",
     Spec(
         summary="Sign a string or bytes with the key of a connection.",
-        fields={"as": AS, "written": WRITTEN, "from": FROM},
+        fields={"as": AS, "encoding": SIGNATURE_ENCODING, "from": FROM},
         effect=None,
         connection=True,
         errors=f"`data`: the input is not a string or bytes. {ERRORS}",
@@ -39,7 +46,7 @@ class DataSign:
 
     def __init__(self, config: Config) -> None:
         self._is_ed25519 = config.text("as") == "ed25519"
-        self._encoding = config.text("written")
+        self._encoding = config.text("encoding")
         self._from = config.texts("from")
 
     def prepare(self, document: Document, context: StepContext) -> Request:

@@ -13,7 +13,14 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
 from molecule.steps.data.content import FROM, input_bytes
-from molecule.steps.data.keys import AS, ERRORS, WRITTEN, Keys, decode_binary, run_offloaded
+from molecule.steps.data.keys import (
+    AS,
+    ERRORS,
+    SIGNATURE_ENCODING,
+    Keys,
+    decode_binary,
+    run_offloaded,
+)
 
 
 @operation(
@@ -25,7 +32,7 @@ from molecule.steps.data.keys import AS, ERRORS, WRITTEN, Keys, decode_binary, r
                 "Expression for the signature. A missing signature counts as invalid."
             ),
             "as": AS,
-            "written": WRITTEN,
+            "encoding": SIGNATURE_ENCODING,
             "from": FROM,
         },
         effect=None,
@@ -51,7 +58,7 @@ class DataVerify:
     def __init__(self, config: Config) -> None:
         self._signature = config.expression("signature")
         self._is_ed25519 = config.text("as") == "ed25519"
-        self._encoding = config.text("written")
+        self._encoding = config.text("encoding")
         self._from = config.texts("from")
 
     def prepare(self, document: Document, context: StepContext) -> Request:

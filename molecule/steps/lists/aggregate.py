@@ -12,7 +12,7 @@ from molecule.component.contract import Emit, StepContext
 from molecule.component.exact_numbers import decimal_of, document_value, exact_sum, quotient
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.expression.expression import NOTHING, data_error, told
+from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 
@@ -216,7 +216,7 @@ def _sum(values: list[Any], where: str) -> Decimal:
         number = decimal_of(value)
         if number is None:
             raise data_error(
-                f"{where}: must return numbers, but returned {told(value)}", field=where
+                f"{where}: must return numbers, but returned {format_value(value)}", field=where
             )
         numbers.append(number)
     try:
@@ -240,7 +240,7 @@ def _comparable(values: list[Any], where: str) -> list[Any]:
             value for value, number in zip(values, numbers, strict=True) if number is None
         )
         raise data_error(
-            f"{where}: {told(mismatch)} cannot be compared with the other values of its group",
+            f"{where}: {format_value(mismatch)} cannot be compared with the other values of its group",
             field=where,
         )
     return values

@@ -8,7 +8,7 @@ from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext, Table
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.expression.expression import NOTHING, Expression, data_error, told
+from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
@@ -218,5 +218,5 @@ def _evaluate_key(
             return None
         case _:
             where = expression.field
-            message = f"{where}: {expression.source} must return a string, but returned {told(key)}"
+            message = f"{where}: {expression.source} must return a string, but returned {format_value(key)}"
             raise data_error(message, field=where)

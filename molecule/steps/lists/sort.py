@@ -9,7 +9,7 @@ from molecule.component.exact_numbers import decimal_of
 from molecule.component.registry import step
 from molecule.component.sort_key import SortKey
 from molecule.component.spec import Example, Field, Spec
-from molecule.expression.expression import NOTHING, data_error, told
+from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.model.document import Document
 
 
@@ -83,7 +83,7 @@ def _sort_values(
         first = first or (kind, value)
         if kind != first[0]:
             raise data_error(
-                f"{key.expression.field}: {told(first[1])} and {told(value)} cannot be "
+                f"{key.expression.field}: {format_value(first[1])} and {format_value(value)} cannot be "
                 "compared; set as: number or as: text",
                 field=key.expression.field,
             )
@@ -97,12 +97,12 @@ def _to_comparable(key: SortKey, value: Any, document: Document) -> Any:
         if not key.kind:
             return value
         if key.kind == "text":
-            return value if isinstance(value, str) else told(value)
+            return value if isinstance(value, str) else format_value(value)
         if (number := decimal_of(value)) is not None:
             return number
     raise data_error(
         f"{key.expression.field}: {key.expression.source} must return a "
-        f"{key.kind or 'text or number'}, but returned {told(value)} for document "
+        f"{key.kind or 'text or number'}, but returned {format_value(value)} for document "
         f"{document.id}",
         field=key.expression.field,
     )

@@ -22,23 +22,23 @@ from molecule.model.effect import Effect
                 "How long a key stays claimed after its execution completes.", default="1d"
             ),
             "duplicate": Field.choice(
-                "Action for a duplicate: `drop` discards it, and `tell` passes it on "
+                "Action for a duplicate: `drop` discards it, and `report` passes it on "
                 "with `{duplicate, execution}` available to `output`.",
-                ("drop", "tell"),
+                ("drop", "report"),
                 default="drop",
-            ),
-            "under_way": Field.choice(
+            ).formerly(choices={"tell": "report"}),
+            "in_progress": Field.choice(
                 "Action when an unfinished execution holds the key: treat the document "
                 "as a duplicate, or fail with a retryable error.",
                 ("duplicate", "fail"),
                 default="duplicate",
-            ),
+            ).formerly("under_way"),
         },
         effect=None,
         inside="cluster",
         of_whole=True,
         errors=(
-            "`transient.definite` (`under_way`): only with `under_way: fail`. `limit`: "
+            "`transient.definite` (`under_way`): only with `in_progress: fail`. `limit`: "
             "`claims_max`. `data`: the key is not a string."
         ),
         across_failover=(
@@ -68,8 +68,8 @@ class Dedup:
         self._key = config.expression("key")
         self._scope = config.text("scope")
         self._window_ms = config.duration_ms("window")
-        self._passes_duplicates = config.text("duplicate") == "tell"
-        self._wait = config.text("under_way") == "fail"
+        self._passes_duplicates = config.text("duplicate") == "report"
+        self._wait = config.text("in_progress") == "fail"
         self.default_output = "keep"
 
     def prepare(self, document: Document, context: StepContext) -> Request:

@@ -6,7 +6,7 @@ from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.expression.expression import Expression, told
+from molecule.expression.expression import Expression, format_value
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
@@ -70,7 +70,7 @@ def _check_each(that: Expression, documents: Sequence[Document], context: StepCo
     ]
     if not failing:
         return
-    samples = ", ".join(f"{item.id}: {told(item.value)}" for item in failing[:_SAMPLES_MAX])
+    samples = ", ".join(f"{item.id}: {format_value(item.value)}" for item in failing[:_SAMPLES_MAX])
     count = f"{len(failing)} of {len(documents)} documents"
     raise _assertion_error(f"{that.source} does not hold for {count}: {samples}")
 
@@ -78,7 +78,7 @@ def _check_each(that: Expression, documents: Sequence[Document], context: StepCo
 def _check_all(that: Expression, documents: Sequence[Document], context: StepContext) -> None:
     combined = Document(documents[0].id, [item.value for item in documents])
     if not that.is_true(combined, context.names):
-        samples = ", ".join(told(item.value) for item in documents[:_SAMPLES_MAX])
+        samples = ", ".join(format_value(item.value) for item in documents[:_SAMPLES_MAX])
         count = f"{len(documents)} documents"
         raise _assertion_error(
             f"{that.source} does not hold for the {count}, starting with {samples}"

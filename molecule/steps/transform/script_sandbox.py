@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from molecule.config import Limits
 from molecule.model.errors import InvalidConfig
+from molecule.model.settings.optional_extras import install_hint
 
 if TYPE_CHECKING:
     import pydantic_monty
@@ -74,7 +75,7 @@ class SandboxPool:
         process, and scripts loaded there were already checked at deployment.
         """
         if find_spec("pydantic_monty") is None:
-            message = "script needs pydantic-monty: install molecule-runtime[script] on every node"
+            message = f"script needs pydantic-monty on every node: {install_hint('script')}"
             raise InvalidConfig(message)
         if _is_on_loop():
             return

@@ -19,6 +19,7 @@ import orjson
 from molecule.component.sql_cells import UnsupportedValue, cell_readers
 from molecule.model.encoding.payload import decode_value
 from molecule.model.errors import InvalidConfig
+from molecule.model.settings.optional_extras import install_hint
 
 if TYPE_CHECKING:
     from duckdb import DuckDBPyConnection
@@ -156,8 +157,7 @@ def _import_duckdb() -> ModuleType:
         import duckdb
     except ImportError:
         raise InvalidConfig(
-            "sql.transform needs DuckDB, which is not installed: run pip install "
-            "'molecule-runtime[transform]' on every node"
+            f"sql.transform needs DuckDB on every node: {install_hint('transform')}"
         ) from None
     return duckdb
 

@@ -20,7 +20,7 @@ from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.triggers import messages
-from molecule.triggers.messages import Intake, Message, shown
+from molecule.triggers.messages import Intake, Message, header_to_json
 
 if TYPE_CHECKING:
     from aio_pika.abc import AbstractChannel, AbstractIncomingMessage, AbstractQueue
@@ -123,7 +123,7 @@ class AmqpMessages:
                     await asyncio.wait([taking], timeout=_SHUTDOWN_GRACE_S)
             if fault is not None:
                 raise fault
-        context.tell_lag(await consumer.backlog())
+        context.report_lag(await consumer.backlog())
         await context.wait(0)
 
     async def _submit_and_acknowledge(
@@ -166,7 +166,7 @@ async def _capture_exception(work: Coroutine[Any, Any, None]) -> BaseException |
         await work
     except asyncio.CancelledError:
         raise
-    except BaseException as fault:  # noqa: BLE001 - whoever asked raises it
+    except BaseException as fault:  # noqa: BLE001 - the caller raises it
         return fault
     return None
 
@@ -200,7 +200,9 @@ def to_message(delivery: "AbstractIncomingMessage", *, queue: str, line: str) ->
     name = delivery.message_id or f"{line}.{delivery.delivery_tag}"
     # The send time is known only if the publisher set it.
     came_at_ms = int(delivery.timestamp.timestamp() * 1000) if delivery.timestamp is not None else 0
-    return Message(name, delivery.body, shown(facts), came_at_ms=came_at_ms, has_place=False)
+    return Message(
+        name, delivery.body, header_to_json(facts), came_at_ms=came_at_ms, has_place=False
+    )
 
 
 class _Consumer:

@@ -19,7 +19,14 @@ from molecule.expression.names import Names
 from molecule.model import instants
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
-from molecule.triggers.messages import ACROSS_FAILOVER, ERRORS, FIELDS, Intake, Message, shown
+from molecule.triggers.messages import (
+    ACROSS_FAILOVER,
+    ERRORS,
+    FIELDS,
+    Intake,
+    Message,
+    header_to_json,
+)
 from molecule.triggers.streams import FROM, GROUP, group_of
 
 if TYPE_CHECKING:
@@ -97,7 +104,7 @@ class KafkaTopics:
                 committed_s = _now_s()
                 while partitions == await client.partitions(self._topics):
                     await self._process_batch(context, consumer)
-                    context.tell_lag(await _lag(consumer))
+                    context.report_lag(await _lag(consumer))
                     if _now_s() - committed_s >= _RECOMMIT_INTERVAL_S:
                         await _commit(consumer)
                         committed_s = _now_s()
@@ -115,14 +122,14 @@ class KafkaTopics:
 
     def _message(self, record: "ConsumerRecord") -> Message:
         partition = f"{record.topic}/{record.partition}"
-        key = None if record.key is None else str(shown(record.key))
+        key = None if record.key is None else str(header_to_json(record.key))
         at_ms = record.timestamp or 0  # The oldest message format has no timestamp.
         facts: dict[str, Any] = {
             "topic": record.topic,
             "partition": record.partition,
             "key": key,
-            "at": instants.shown(at_ms),
-            "headers": {name: shown(value) for name, value in record.headers},
+            "at": instants.format_utc(at_ms),
+            "headers": {name: header_to_json(value) for name, value in record.headers},
         }
         order = {"none": "", "key": key or "", "partition": partition}[self._partitioned]
         # Include the timestamp, because offsets restart in a recreated topic.

@@ -105,12 +105,12 @@ class MailTrigger:
                         raise refused(
                             f"{problem}; check that the account may modify them", "not_allowed"
                         )
-                    context.tell_lag(len(uids))
+                    context.report_lag(len(uids))
                     taken = await self._take(context, mailbox, id_prefix, uids[:_BATCH_SIZE])
                     if not taken:
                         break
                 else:
-                    context.tell_lag(0)
+                    context.report_lag(0)
             await context.wait(self._every_s)
 
     async def _take(

@@ -21,7 +21,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.triggers import messages
 from molecule.triggers.brokers.mqtt_message_ids import EraTracker
-from molecule.triggers.messages import Intake, Message, shown
+from molecule.triggers.messages import Intake, Message, header_to_json
 
 if TYPE_CHECKING:
     from paho.mqtt.client import MQTTMessage
@@ -160,7 +160,7 @@ def _message(client_id: str, eras: EraTracker, packet: "MQTTMessage") -> Message
     # A QoS 0 message has no packet id and is never redelivered.
     number = eras.name(packet) if packet.qos else None
     name = headers.get(MESSAGE_ID) or f"{client_id}/{number or uuid4()}"
-    return Message(name, bytes(packet.payload), shown(facts), has_place=False)
+    return Message(name, bytes(packet.payload), header_to_json(facts), has_place=False)
 
 
 def _transient_error(message: str, code: str) -> StepError:

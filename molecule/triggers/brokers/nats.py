@@ -106,7 +106,9 @@ class NatsStream:
                     for message in batch:
                         await message.ack()
                     # Query the server, because a hung server looks the same as an idle stream.
-                    context.tell_lag((await streams.consumer_info(stream, group)).num_pending or 0)
+                    context.report_lag(
+                        (await streams.consumer_info(stream, group)).num_pending or 0
+                    )
                     await context.wait(0)
             finally:
                 with contextlib.suppress(Exception):  # The connection may already be broken.

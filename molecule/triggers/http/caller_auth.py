@@ -25,7 +25,9 @@ FIELDS: Final = {
         "Prefix of the signature in its header, such as `sha256=`.", required=False
     ),
     "algorithm": Field.choice("Hash algorithm of the HMAC signature.", HASHES, default=HASHES[0]),
-    "written": Field.choice("Encoding of the HMAC signature.", ENCODINGS, default=ENCODINGS[0]),
+    "encoding": Field.choice(
+        "Encoding of the HMAC signature.", ENCODINGS, default=ENCODINGS[0]
+    ).formerly("written"),
     "timestamp": Field.text(
         "Header that holds the signing time, as Unix seconds, Unix milliseconds or "
         "`2026-01-31T12:00:00Z`.",
@@ -43,7 +45,7 @@ FIELDS: Final = {
     ),
 }
 """The authentication fields of `http.listen`."""
-_FIELDS_WITH_DEFAULTS: Final = frozenset({"algorithm", "written", "tolerance"})
+_FIELDS_WITH_DEFAULTS: Final = frozenset({"algorithm", "encoding", "tolerance"})
 _FIELDS_BY_AUTH: Final = {
     "hmac": frozenset({"connection", "signature", "prefix", "timestamp", "signed"}),
     "basic": frozenset({"connection", "user"}),
@@ -85,7 +87,7 @@ class HmacAuthenticator:
             config.optional_text("signature") or "",
             prefix=config.optional_text("prefix") or "",
             algorithm=config.text("algorithm"),
-            written=config.text("written"),
+            encoding=config.text("encoding"),
             timestamp=config.optional_text("timestamp") or "",
             signed=config.optional_text("signed") or "",
         )

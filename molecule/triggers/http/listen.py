@@ -18,8 +18,7 @@ from molecule.model.naming import http_path
 from molecule.triggers.http import caller_auth, rate_limit
 
 METHODS: Final = ("POST", "GET", "PUT", "PATCH", "DELETE")
-_AUTH: Final = ("token", "none", "mtls", "oidc", "hmac", "basic")
-_AUTH_SUPPORTED: Final = ("token", "none", "hmac", "basic")
+_AUTH: Final = ("token", "none", "hmac", "basic")
 _BODY_BYTES_MAX: Final = Limits().submission_body_bytes_max
 _WAIT_MS_MAX: Final = Limits().wait_ms_max
 
@@ -39,8 +38,7 @@ _WAIT_MS_MAX: Final = Limits().wait_ms_max
             ),
             "auth": Field.choice(
                 "Caller authentication: `token` (API token), `none`, `hmac` (signed with "
-                "the key of `connection`) or `basic` (`user` and password). `mtls` and "
-                "`oidc` are not supported yet.",
+                "the key of `connection`) or `basic` (`user` and password).",
                 _AUTH,
                 default="token",
             ),
@@ -79,9 +77,6 @@ class HttpListen:
         path_error = http_path.validation_error(path)
         if path_error:
             raise InvalidConfig(f"path: {path_error}")
-        if auth not in _AUTH_SUPPORTED:
-            supported = ", ".join(_AUTH_SUPPORTED)
-            raise InvalidConfig(f"auth: {auth} is not supported yet; use one of {supported}")
         rate = rate_limit.parse_rate(config.anything("rate") if config.has("rate") else None)
         timeout_ms = config.duration_ms("timeout")
         if not 0 < timeout_ms <= _WAIT_MS_MAX:

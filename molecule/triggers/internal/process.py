@@ -66,8 +66,8 @@ class Process(ItemTrigger):
         accepted_ms, ended_ms = event.pop("accepted_at_ms"), event.pop("ended_at_ms")
         return {
             **event,
-            "accepted": instants.shown(accepted_ms),
-            "ended": instants.shown(ended_ms),
+            "accepted": instants.format_utc(accepted_ms),
+            "ended": instants.format_utc(ended_ms),
         }
 
     def facts(self, item: QueuedItem) -> Mapping[str, Any]:

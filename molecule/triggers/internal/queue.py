@@ -48,5 +48,5 @@ class Queue(ItemTrigger):
             "name": "queue",
             "queue": self._queue,
             "key": item.key,
-            "put": instants.shown(item.put_at_ms),
+            "put": instants.format_utc(item.put_at_ms),
         }

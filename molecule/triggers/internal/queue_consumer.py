@@ -22,7 +22,7 @@ from molecule.component.triggering import (
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
-from molecule.triggers.messages import in_turn
+from molecule.triggers.messages import with_ordering_key
 
 _log = structlog.get_logger()
 
@@ -79,11 +79,11 @@ class ItemTrigger(ABC):
         properties = {TRIGGER_PROPERTY: self.facts(item)}
         document = Document(DocumentId("0"), self.value(item), properties=properties)
         try:
-            stamp = context.door.stamp((document,), now_ms=context.now_ms())
+            stamp = context.stamper.stamp((document,), now_ms=context.now_ms())
         except StepError as error:
             _log.warning("item_set_aside", item=key, error=error.message)
             return None
-        stamp = in_turn(stamp, item.key)
+        stamp = with_ordering_key(stamp, item.key)
         return TriggerSubmission(
             (document,), key, stamp, content=key, queue=queue, item=item.serial
         )

@@ -129,7 +129,7 @@ class Schedule:
             # Use a thread, because a long look-back would delay this worker's executions.
             due, dropped = await asyncio.to_thread(self._due, through_ms, now_ms, days_off)
             if dropped:
-                context.tell_missed(len(dropped))
+                context.report_missed(len(dropped))
             for at_ms in due:
                 await self._fire(context, group, at_ms, self._next_ms(at_ms, days_off))
             through_ms = max(through_ms, now_ms)
@@ -233,10 +233,10 @@ class Schedule:
         properties = {TRIGGER_PROPERTY: facts}
         document = Document(DocumentId(f"{key}/0"), self._input, properties=properties)
         try:
-            stamp = context.door.stamp((document,), now_ms=at_ms)
+            stamp = context.stamper.stamp((document,), now_ms=at_ms)
             submission = TriggerSubmission((document,), key, stamp)
             await context.submit((submission,), record)
-            context.tell_fired(context.now_ms() - at_ms)
+            context.report_fired(context.now_ms() - at_ms)
         except (StepError, SubmissionRefused) as error:
             # A retry would be rejected too, so record the time and let later ones proceed.
             _log.warning("schedule_refused", schedule=key, error=str(error))

@@ -21,7 +21,7 @@ from molecule.component.triggering import (
 from molecule.model.document import Document
 from molecule.model.encoding.payload import encode_value
 from molecule.model.naming.ids import DocumentId
-from molecule.triggers.messages import NEVER, submit_each
+from molecule.triggers.messages import PERMANENT_REJECTIONS, submit_each
 from molecule.triggers.watch.folder_scanner import FileTooLarge, FolderScanner, OpenFile, StableFile
 
 _BATCH: Final = 1_000
@@ -142,7 +142,7 @@ async def submit_batch(
     try:
         reading.failed_before += await context.submit(submissions, record)
     except SubmissionRefused as error:
-        if error.reason_code not in NEVER or not submissions:
+        if error.reason_code not in PERMANENT_REJECTIONS or not submissions:
             raise
         committed = await context.group(reading.group)
         group = GroupRecord(

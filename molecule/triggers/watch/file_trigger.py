@@ -37,7 +37,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
-from molecule.triggers.messages import NEVER, Turns
+from molecule.triggers.messages import PERMANENT_REJECTIONS, TimeSlicer
 from molecule.triggers.watch.file_records import (
     EndOfFile,
     FileProgress,
@@ -255,7 +255,7 @@ class FileTrigger(ABC):
                 )
                 await context.submit((), reading.record(closed=True))
         except SubmissionRefused as error:
-            if error.reason_code not in NEVER:
+            if error.reason_code not in PERMANENT_REJECTIONS:
                 raise
             reading.through = progress.through
             reading.add_dead_letter(reading.through, file.display_name, error.message, None)
@@ -304,9 +304,9 @@ class FileTrigger(ABC):
         while end is None:
             batch, end = await loop.run_in_executor(thread, next_batch, parsed)
             await asyncio.to_thread(reading.content.check_unchanged)
-            submissions, turns = [], Turns()
+            submissions, time_slicer = [], TimeSlicer()
             for record in batch:
-                await turns.give()
+                await time_slicer.give()
                 if record.number < reading.progress.through:
                     continue
                 reading.through = record.number + 1
@@ -364,7 +364,7 @@ class FileTrigger(ABC):
         self, context: TriggerContext, reading: FileProgress, documents: list[Document], number: int
     ) -> Stamp | None:
         try:
-            return context.door.stamp(documents, now_ms=context.now_ms())
+            return context.stamper.stamp(documents, now_ms=context.now_ms())
         except StepError as error:
             trigger_facts = documents[0].properties[TRIGGER_PROPERTY]
             place = f"{reading.content.found.display_name}:{trigger_facts['line']}"

@@ -26,13 +26,13 @@ from molecule.model.encoding.payload import decode_value, encode_value
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
 from molecule.triggers.messages import (
-    KEPT_TOGETHER,
-    NEVER,
+    DEAD_LETTERS_PER_ENTRY,
     PART_BYTES,
-    Turns,
+    PERMANENT_REJECTIONS,
+    TimeSlicer,
     key_of,
-    letters,
     submit_each,
+    to_dead_letters,
 )
 from molecule.triggers.watch.row_sources import ChangeTableSource, Row, RowSource, WatermarkSource
 
@@ -141,7 +141,7 @@ class SqlWatch:
             if batch:
                 await self._submit(context, store, rows.position_after(batch), batch)
                 await rows.acknowledge(batch)
-            context.tell_lag(max(0, waiting - len(batch)))
+            context.report_lag(max(0, waiting - len(batch)))
             await context.wait(0 if len(batch) == self._rows_max else self._every_s)
 
     def _row_source(self, client: Sql) -> RowSource:
@@ -164,9 +164,9 @@ class SqlWatch:
         """Commit each row as an execution or a dead letter, together with the new position."""
         dead_letters: list[BadRecord] = []
         pending: list[tuple[Sequence[Row], TriggerSubmission]] = []
-        turns = Turns()
+        time_slicer = TimeSlicer()
         for rows in [batch] if self._per_batch else [[row] for row in batch]:
-            await turns.give()
+            await time_slicer.give()
             try:
                 pending.append((rows, self._submission(context, rows, store.rewinds)))
             except StepError as error:
@@ -175,7 +175,7 @@ class SqlWatch:
         try:
             await store.commit(position, submissions, dead_letters)
         except SubmissionRefused as error:
-            if error.reason_code not in NEVER:
+            if error.reason_code not in PERMANENT_REJECTIONS:
                 raise
             for at, reason in (await submit_each(context, submissions)).items():
                 dead_letters += self._dead_letters(pending[at][0], reason)
@@ -188,7 +188,7 @@ class SqlWatch:
             Document(DocumentId(str(at)), row.value, properties=self._facts(row))
             for at, row in enumerate(rows)
         ]
-        stamp = context.door.stamp(documents, now_ms=context.now_ms())
+        stamp = context.stamper.stamp(documents, now_ms=context.now_ms())
         parts = [self._table.encode(), *(row.name for row in rows)]
         if rewinds:
             # After a rewind, use new keys; under the old ones the rows would count as submitted.
@@ -207,7 +207,7 @@ class SqlWatch:
             location, facts = f"{self._table} {row.key}", self._facts(row)[TRIGGER_PROPERTY]
             content = encode_value(row.value)
             if len(content) > PART_BYTES:
-                dead_letters += letters(location, reason, content, facts)
+                dead_letters += to_dead_letters(location, reason, content, facts)
             else:
                 dead_letters.append(
                     BadRecord(DocumentId("0"), location, reason, row.value, facts=facts)
@@ -247,9 +247,9 @@ class _ProgressStore:
 
         Dead letters that do not fit into the same log entry are committed first.
         """
-        while len(dead_letters) > KEPT_TOGETHER:
-            await self._write(self._position, (), dead_letters[:KEPT_TOGETHER])
-            dead_letters = dead_letters[KEPT_TOGETHER:]
+        while len(dead_letters) > DEAD_LETTERS_PER_ENTRY:
+            await self._write(self._position, (), dead_letters[:DEAD_LETTERS_PER_ENTRY])
+            dead_letters = dead_letters[DEAD_LETTERS_PER_ENTRY:]
         await self._write(position, submissions, dead_letters)
         self._position = position
 

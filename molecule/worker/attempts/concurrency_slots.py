@@ -1,4 +1,4 @@
-"""Acquire and release a concurrency slot for each request to a connection with `at_once`.
+"""Acquire and release a concurrency slot for each request to a connection with `concurrency`.
 
 The cluster decides whether a slot is free.
 

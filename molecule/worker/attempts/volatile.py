@@ -114,7 +114,7 @@ class _EmulatedNode:
             error_code=end.error_code,
             error=end.error or end.reason,
             step=end.step,
-            steps=self._steps[: self._limits.volatile_steps_told_max],
+            steps=self._steps[: self._limits.volatile_steps_recorded_max],
         )
         if state == ExecutionState.COMPLETED:
             outcome.error = ""
@@ -159,7 +159,7 @@ def _rejection_reason(order: w.RunVolatile, services: Services) -> str:
     """Return why the listener's rules reject this request, or an empty string."""
     if not order.checked:
         return ""
-    admission = services.packages.open(order.version, order.environment).process.door
+    admission = services.packages.open(order.version, order.environment).process.stamper
     try:
         admission.stamp(payload.decode_documents(order.input), now_ms=time.time_ns() // 1_000_000)
     except StepError as error:

@@ -240,7 +240,7 @@ async def _evaluate_admission(
             ),
         )
         return w.WorkerReply()
-    admission = process.door
+    admission = process.stamper
     now_ms = time.time_ns() // 1_000_000
     stamps = []
     for content in request.inputs:

@@ -55,7 +55,7 @@ def _block(notice: Notification) -> str:
     labels = ", ".join(f"{name}={value}" for name, value in notice.labels.items())
     lines = [
         f"[{label}] {notice.title}",
-        f"{notice.name}, {instants.shown(notice.at_ms)}" + (f", {labels}" if labels else ""),
+        f"{notice.name}, {instants.format_utc(notice.at_ms)}" + (f", {labels}" if labels else ""),
         notice.text,
         f"What to do: {notice.runbook}" if notice.runbook else "",
     ]
@@ -88,7 +88,7 @@ def pagerduty(notices: Sequence[Notification], *, routing_key: str, part: str) -
             "summary": headline(notices)[:_SUMMARY_MAX],
             "source": first.environment or _SOURCE,
             "severity": _URGENCY["page" if urgent else first.severity],
-            "timestamp": instants.shown(first.at_ms),
+            "timestamp": instants.format_utc(first.at_ms),
             "component": first.labels.get("process", _SOURCE),
             "class": first.name,
             "custom_details": {"text": plain_text(notices)},
@@ -122,5 +122,5 @@ def _fields(notice: Notification) -> Mapping[str, Any]:
         "labels": dict(notice.labels),
         "environment": notice.environment,
         "runbook": notice.runbook,
-        "at": instants.shown(notice.at_ms),
+        "at": instants.format_utc(notice.at_ms),
     }

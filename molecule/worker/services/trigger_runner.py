@@ -21,10 +21,11 @@ from molecule.component.queue_clients import QueuedItem
 from molecule.component.triggering import (
     TRIGGER_PROPERTY,
     BadRecord,
-    Door,
     GroupProgress,
     GroupRecord,
+    Stamper,
     SubmissionRefused,
+    TriggerContext,
     TriggerSubmission,
 )
 from molecule.engine.protocol.failures import escape_invalid
@@ -59,11 +60,11 @@ class _EncodedSubmission:
     command: c.SubmitExecution
 
 
-class TriggerRunner:
-    """Runs one trigger under one fencing token, and implements `TriggerContext`."""
+class TriggerRunner(TriggerContext):
+    """Runs one trigger under one fencing token, and serves as its context."""
 
     client: Any
-    door: Door
+    stamper: Stamper
 
     def __init__(self, order: w.RunTrigger, services: Services) -> None:
         self._order = order
@@ -115,7 +116,7 @@ class TriggerRunner:
         with self._packages.using(self._order.version, self._order.environment) as opened:
             node = opened.process.definition.trigger
             self.client = await opened.client(node.connection)
-            self.door = opened.process.door
+            self.stamper = opened.process.stamper
             self.tables = opened.process.tables
             await node.component.run(self)
 
@@ -280,15 +281,15 @@ class TriggerRunner:
         self.health.end_poll(now_ms=self.now_ms())
         await asyncio.sleep(seconds)
 
-    def tell_lag(self, messages: int) -> None:
+    def report_lag(self, messages: int) -> None:
         """Report the number of messages waiting at the source."""
         self.health.record_lag(messages, now_ms=self.now_ms())
 
-    def tell_fired(self, late_ms: int) -> None:
+    def report_fired(self, late_ms: int) -> None:
         """Report that a scheduled execution was accepted, and how late."""
         self._metrics.record_schedule_fired(late_ms)
 
-    def tell_missed(self, times: int) -> None:
+    def report_missed(self, times: int) -> None:
         """Report schedule occurrences that were skipped."""
         self._metrics.record_schedule_missed(self.process, times)
 

@@ -244,7 +244,7 @@ async def test_caller_that_goes_away_is_waited_for_by_nobody(
 class TestHolding:
     @pytest.fixture
     def limits(self) -> Limits:
-        return Limits(door_repeat_ms=10)
+        return Limits(gateway_retry_ms=10)
 
     async def test_waiting_caller_is_held_over_a_restart_of_the_node_process(
         self, http: httpx2.AsyncClient, door: FakeDoor

@@ -139,7 +139,7 @@ class GatewayFixture:
         site, limits, forwarder = Site(node), node.limits, node.forwarder
         not_here: Any = None
         return ActionDispatcher(
-            fresh=ReadBarrier(self._catch_up, limits.door_wait_for_leader_ms / 1000),
+            fresh=ReadBarrier(self._catch_up, limits.gateway_wait_for_leader_ms / 1000),
             reads=reads,
             dead_letters=DeadLetterActions(
                 state=lambda: node.state,

@@ -138,7 +138,7 @@ async def test_that_no_node_led_all_the_time_is_heard_and_not_taken_for_silence(
     """Else nobody would ask another node, which may have a leader."""
 
     async def act(_request: ActRequest, *, timeout_s: float) -> ReadReply:
-        waited_s = limits.door_wait_for_leader_ms / 1000
+        waited_s = limits.gateway_wait_for_leader_ms / 1000
         time.now_s += waited_s
         if timeout_s <= waited_s:
             raise OutcomeUnknown("the node process did not answer in time")

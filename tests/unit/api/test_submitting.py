@@ -299,7 +299,7 @@ async def test_caller_that_does_not_wait_is_held_for_an_election(
     answer = await http.post(EXECUTIONS, json={"process": "echo"})
 
     assert answer.status_code == 504
-    assert time.now_s == pytest.approx(limits.door_wait_for_leader_ms / 1000)
+    assert time.now_s == pytest.approx(limits.gateway_wait_for_leader_ms / 1000)
 
 
 @pytest.mark.parametrize(

@@ -30,9 +30,9 @@ def signed(body: bytes = b"{}", *, at: str = "1531420618", key: bytes = b"key") 
     )
 
 
-@pytest.mark.parametrize("written", ["hex", "base64"])
-def test_a_prefix_may_hold_a_blank(written: str) -> None:
-    signature = Signature("authorization", prefix="HMAC ", written=written)
+@pytest.mark.parametrize("encoding", ["hex", "base64"])
+def test_a_prefix_may_hold_a_blank(encoding: str) -> None:
+    signature = Signature("authorization", prefix="HMAC ", encoding=encoding)
     header = signature.sign(RawRequest({}, b"{}"), b"key")
     assert header.startswith("HMAC ")
     check(signature, RawRequest({"authorization": header}, b"{}"), b"key")
@@ -76,7 +76,7 @@ def test_a_prefix_may_hold_a_blank(written: str) -> None:
             Signature(
                 "webhook-signature",
                 prefix="v1,",
-                written="base64",
+                encoding="base64",
                 timestamp="webhook-timestamp",
                 signed="{webhook-id}.{webhook-timestamp}.{body}",
             ),
@@ -149,7 +149,7 @@ def test_without_a_key_nobody_is_let_in() -> None:
         ({"signed": "{body}{body}"}, "once"),
         ({"signed": "{body}", "timestamp": "x-at"}, "must contain {x-at}"),
         ({"signed": "{body}{a b}"}, "or a header name"),
-        ({"written": "octal"}, "written"),
+        ({"encoding": "octal"}, "encoding"),
         ({"algorithm": "md5"}, "algorithm"),
     ],
 )

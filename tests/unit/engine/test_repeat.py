@@ -200,7 +200,7 @@ def test_what_is_kept_does_not_grow_with_the_rounds() -> None:
         execution.now_ms += HOUR_MS
     assert len(sizes) == 90
     assert max(sizes[10:-1]) <= max(sizes[:10]) + 20  # numbers with more digits
-    assert len(execution.kept.notes) == 2 * execution.limits.rounds_told_max + 1
+    assert len(execution.kept.notes) == 2 * execution.limits.timeline_iterations_max + 1
     assert (execution.kept.notes[-1].step, execution.kept.notes[-1].detail) == (
         "poll",
         "rounds: 90",

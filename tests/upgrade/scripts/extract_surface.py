@@ -250,10 +250,13 @@ def _file_schemas() -> Items:
 
 def _components() -> Items:
     for component in registry.discover(extensions=False).components():
-        details = list(component.spec.fields)
-        for name, field in component.spec.fields.items():
-            details += [f"{name} = {choice}" for choice in field.choices]
-            details += [] if field.required else [f"{name} is optional"]
+        details = []
+        for current_name, field in component.spec.fields.items():
+            # The fields of release 0.2.0 have no former names.
+            choices = (*field.choices, *dict(getattr(field, "former_choices", ())))
+            for name in filter(None, (current_name, getattr(field, "former_name", ""))):
+                details += [name, *(f"{name} = {choice}" for choice in choices)]
+                details += [] if field.required else [f"{name} is optional"]
         yield f"{component.kind} {component.type}", details
 
 

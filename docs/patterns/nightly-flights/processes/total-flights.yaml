@@ -12,7 +12,7 @@ steps:
   - {id: known, type: set, set: {file: 'month & "-" & airport', month: month, airport: airport}}
   - id: each
     type: foreach
-    hand_on: false
+    pass_output: false
     steps:
       - id: file
         type: branch

@@ -36,7 +36,7 @@ _LOCKS_TABLE: Final = "molecule_locks"
 _LOCK_SLOTS_QUERY: Final = f"SELECT LEVEL - 1 AS place FROM dual CONNECT BY LEVEL <= {_LOCK_SLOTS}"  # noqa: S608 - a constant
 _COLUMNS: Final = """
     SELECT column_name AS name, data_type AS kind, data_scale AS scale FROM all_tab_columns
-    WHERE table_name = :told AND owner = SYS_CONTEXT('USERENV', 'CURRENT_SCHEMA')
+    WHERE table_name = :table_name AND owner = SYS_CONTEXT('USERENV', 'CURRENT_SCHEMA')
     ORDER BY column_id
 """
 
@@ -129,8 +129,8 @@ class Oracle:
         await self._create_tables(connection)
         try:
             await connection.execute(
-                text(f"INSERT INTO {EFFECTS_TABLE} (effect_key) VALUES (:told)"),  # noqa: S608 - a constant
-                {"told": key},
+                text(f"INSERT INTO {EFFECTS_TABLE} (effect_key) VALUES (:effect_key)"),  # noqa: S608 - a constant
+                {"effect_key": key},
             )
         except exc.IntegrityError as failure:
             if oracle_errors.error_number(failure) != oracle_errors.DUPLICATE:
@@ -162,7 +162,7 @@ class Oracle:
         """Return the type of each column in lower case, with whole numbers as `integer`."""
         from sqlalchemy import text
 
-        rows = await connection.execute(text(_COLUMNS), {"told": to_catalog_name(table)})
+        rows = await connection.execute(text(_COLUMNS), {"table_name": to_catalog_name(table)})
         return {
             from_catalog_name(str(row["name"])): "integer"
             if row["kind"] == "NUMBER" and row["scale"] == 0
@@ -177,8 +177,10 @@ class Oracle:
         await self._create_tables(connection)
         wait_s = max(1, round(self._server.lock_ms / 1000))
         await connection.execute(
-            text(f"SELECT place FROM {_LOCKS_TABLE} WHERE place = :told FOR UPDATE WAIT {wait_s}"),  # noqa: S608 - constants
-            {"told": zlib.crc32(row.encode()) % _LOCK_SLOTS},
+            text(
+                f"SELECT place FROM {_LOCKS_TABLE} WHERE place = :lock_slot FOR UPDATE WAIT {wait_s}"
+            ),  # noqa: S608 - constants
+            {"lock_slot": zlib.crc32(row.encode()) % _LOCK_SLOTS},
         )
 
     async def check_no_id_reuse(

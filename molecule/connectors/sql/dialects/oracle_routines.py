@@ -17,8 +17,8 @@ _ROUTINE: Final = """
     FROM all_objects o
     LEFT JOIN all_arguments a ON a.object_id = o.object_id AND a.data_level = 0
         AND a.data_type IS NOT NULL
-    WHERE o.owner = COALESCE(:place, SYS_CONTEXT('USERENV', 'CURRENT_SCHEMA'))
-        AND o.object_name = :told AND o.object_type IN ('FUNCTION', 'PROCEDURE')
+    WHERE o.owner = COALESCE(:schema_name, SYS_CONTEXT('USERENV', 'CURRENT_SCHEMA'))
+        AND o.object_name = :routine_name AND o.object_type IN ('FUNCTION', 'PROCEDURE')
     ORDER BY a.position
 """
 _RESULT: Final = "molecule_result"
@@ -36,7 +36,7 @@ async def call(
 
     schema, _, name = routine.rpartition(".")
     catalog_result = await connection.execute(
-        text(_ROUTINE), {"place": schema.upper() or None, "told": name.upper()}
+        text(_ROUTINE), {"schema_name": schema.upper() or None, "routine_name": name.upper()}
     )
     catalog_rows = catalog_result.mappings().all()
     if not catalog_rows:

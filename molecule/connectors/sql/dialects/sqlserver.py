@@ -39,20 +39,20 @@ _SESSION: Final = (
 )
 """Selects English, because the driver reports error messages but not error numbers."""
 _CLAIM: Final = f"""
-    INSERT INTO {EFFECTS_TABLE} (effect_key) SELECT :told WHERE NOT EXISTS (
-        SELECT 1 FROM {EFFECTS_TABLE} WITH (UPDLOCK, HOLDLOCK) WHERE effect_key = :told
+    INSERT INTO {EFFECTS_TABLE} (effect_key) SELECT :effect_key WHERE NOT EXISTS (
+        SELECT 1 FROM {EFFECTS_TABLE} WITH (UPDLOCK, HOLDLOCK) WHERE effect_key = :effect_key
     )
 """  # noqa: S608 - a constant
 _LOCK: Final = """
-    SET NOCOUNT ON; DECLARE @got int, @begun int; SELECT @begun = COUNT(*) FROM sys.schemas;
-    EXEC @got = sp_getapplock @Resource = :told, @LockMode = 'Exclusive',
+    SET NOCOUNT ON; DECLARE @got int, @schemas int; SELECT @schemas = COUNT(*) FROM sys.schemas;
+    EXEC @got = sp_getapplock @Resource = :resource, @LockMode = 'Exclusive',
         @LockOwner = 'Transaction', @LockTimeout = :wait_ms;
     SELECT @got AS got
 """
 """Reads a table first, to start the transaction that will own the lock."""
 _COLUMNS: Final = """
     SELECT c.name AS name, TYPE_NAME(c.system_type_id) AS kind FROM sys.columns c
-    WHERE c.object_id = OBJECT_ID(:told) ORDER BY c.column_id
+    WHERE c.object_id = OBJECT_ID(:table_name) ORDER BY c.column_id
 """
 
 
@@ -147,7 +147,7 @@ class SqlServer:
 
         if not self._has_tables:
             await self._create_tables(connection)
-        return (await connection.execute(text(_CLAIM), {"told": key})).rowcount == 1
+        return (await connection.execute(text(_CLAIM), {"effect_key": key})).rowcount == 1
 
     async def _create_tables(self, connection: "AsyncConnection") -> None:
         """Create missing bookkeeping tables in the current transaction.
@@ -172,7 +172,7 @@ class SqlServer:
         """Return the declared type of each column, in lower case."""
         from sqlalchemy import text
 
-        rows = await connection.execute(text(_COLUMNS), {"told": f"[{table}]"})
+        rows = await connection.execute(text(_COLUMNS), {"table_name": f"[{table}]"})
         return {str(row["name"]): str(row["kind"]).lower() for row in rows.mappings()}
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
@@ -180,7 +180,7 @@ class SqlServer:
         from sqlalchemy import text
 
         parameters = {
-            "told": hashlib.sha256(row.encode()).hexdigest(),
+            "resource": hashlib.sha256(row.encode()).hexdigest(),
             "wait_ms": self._server.lock_ms,
         }
         status = (await connection.execute(text(_LOCK), parameters)).scalar_one()

@@ -17,7 +17,7 @@ _ROUTINE: Final = """
         TYPE_NAME(p.system_type_id) AS declared
     FROM sys.objects o
     LEFT JOIN sys.parameters p ON p.object_id = o.object_id AND p.parameter_id > 0
-    WHERE o.object_id = OBJECT_ID(:told) AND RTRIM(o.type) IN ('P', 'FN', 'IF', 'TF')
+    WHERE o.object_id = OBJECT_ID(:routine_name) AND RTRIM(o.type) IN ('P', 'FN', 'IF', 'TF')
     ORDER BY p.parameter_id
 """
 _WIDEST_TYPES: Final = {
@@ -39,7 +39,7 @@ async def call(
     from sqlalchemy import text
 
     quoted_name = ".".join(f"[{part}]" for part in routine.split("."))
-    catalog_result = await connection.execute(text(_ROUTINE), {"told": quoted_name})
+    catalog_result = await connection.execute(text(_ROUTINE), {"routine_name": quoted_name})
     catalog_rows = catalog_result.mappings().all()
     if not catalog_rows:
         message = f"function or procedure {routine} does not exist"

@@ -209,8 +209,8 @@ async def test_expressions_that_take_too_long_are_counted(worker: Counted) -> No
 
 async def test_a_schedule_tells_how_late_it_fired_and_what_it_missed(worker: Counted) -> None:
     runner = TriggerRunner(w.RunTrigger(process="nightly"), worker.services)
-    runner.tell_fired(700)
-    runner.tell_missed(3)
+    runner.report_fired(700)
+    runner.report_missed(3)
     worker.tell()
     assert worker.figure("schedule_lateness_seconds_sum") == 0.7
     assert worker.figure("schedule_missed_total", process="nightly") == 3

@@ -64,7 +64,7 @@ async def test_callers_do_not_wait_for_a_leader_one_after_the_other() -> None:
     )
 
     assert all(isinstance(error, Unavailable) for error in found)
-    assert time.now_s == pytest.approx(limits.door_wait_for_leader_ms / 1000, abs=1)
+    assert time.now_s == pytest.approx(limits.gateway_wait_for_leader_ms / 1000, abs=1)
 
 
 async def test_a_known_listener_does_not_wait_for_who_asks_for_an_unknown_path() -> None:
