@@ -228,7 +228,7 @@ async def test_a_process_that_is_opened_on_a_loop_waits_for_no_sandbox(
 
 def test_without_its_library_the_step_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(script_sandbox, "find_spec", lambda _: None)
-    with pytest.raises(AssertionError, match=r"install molecule-runtime\[script\]"):
+    with pytest.raises(AssertionError, match=r"with the `script` extra"):
         a_script("return 1")
 
 

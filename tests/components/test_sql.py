@@ -333,6 +333,6 @@ async def test_a_missing_library_is_told_with_its_extra(monkeypatch: pytest.Monk
     ):
         monkeypatch.setitem(sys.modules, library, None)
         client: Sql = a_client("sql", f'{{url: "{scheme}://me@127.0.0.1/late"}}')
-        with pytest.raises(StepError, match=rf"{library}.*molecule-runtime\[{extra}\]") as raised:
+        with pytest.raises(StepError, match=rf"{library}.*with the `{extra}` extra") as raised:
             await client.open()
         assert raised.value.error_code == "missing_library"

@@ -237,7 +237,7 @@ def test_too_many_different_fields_are_refused() -> None:
 
 def test_a_missing_library_is_told_with_its_extra(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "duckdb", None)
-    with pytest.raises(AssertionError, match=r"pip install 'molecule-runtime\[transform\]'"):
+    with pytest.raises(AssertionError, match=r"with the `transform` extra"):
         a_step(config("SELECT 1"))
 
 

@@ -114,4 +114,4 @@ async def test_what_a_connection_says_when_it_cannot_be_opened_reaches_the_proce
     monkeypatch.setattr(type(found.packages.open("", "")), "client", without_library)
     ended = await found.run()
     assert (ended.state, ended.error_code) == ("FAILED", "missing_library")
-    assert "install molecule-runtime[kafka]" in ended.error
+    assert "with the `kafka` extra" in ended.error

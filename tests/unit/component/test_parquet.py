@@ -118,7 +118,7 @@ def test_damage_is_told() -> None:
 
 def test_a_node_without_the_library_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "fsspec.implementations.memory", None)
-    with pytest.raises(StepError, match=r"install molecule-runtime\[parquet\]") as raised:
+    with pytest.raises(StepError, match=r"with the `parquet` extra") as raised:
         written([{"a": 1}])
     assert raised.value.error_code == "missing_library"
 

@@ -240,7 +240,8 @@ def test_a_node_lacks_a_library_that_a_deployed_process_needs() -> None:
     assert one.about == "n3"
     assert (
         one.then
-        == "on that machine, run pip install 'molecule-runtime[kafka]', then restart the node"
+        == "on that machine, install Molecule again with the `kafka` extra, from the same wheel, "
+        "git URL or checkout, for example `pip install 'PATH[kafka]'`, then restart the node"
     )
 
 
