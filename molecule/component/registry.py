@@ -124,7 +124,8 @@ class Registry:
             existing = table.get(component.type)
             if existing is not None and existing.build is not cls:
                 raise InvalidConfig(
-                    f"two components have the type {component.type}; rename or uninstall one of them",
+                    f"two components have the type {component.type}; rename or "
+                    "uninstall one of them",
                     type=component.type,
                 )
             table[component.type] = component

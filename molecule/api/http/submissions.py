@@ -173,7 +173,7 @@ async def submit(
 ) -> list[SubmissionOutcome]:
     """Send submissions and return their outcomes in order, before the caller's deadline.
 
-    The deadline is `wait_ms`, or `gateway_wait_for_leader_ms` if the caller waits only for acceptance.
+    The deadline is `wait_ms`, or `gateway_wait_for_leader_ms` if only acceptance is awaited.
     Until then, submissions with transient rejections are retried under their keys.
 
     At the deadline, these rejections are reported as `OutcomeUnknown`. With `as_refused`, they are

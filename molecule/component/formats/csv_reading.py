@@ -60,7 +60,8 @@ def _read_header(rows: "_Rows", options: ReadOptions, layout: CsvLayout) -> list
     if layout.columns and set(names) != set(layout.columns):
         actual_columns = ", ".join(names)[:_MESSAGE_LENGTH_MAX]
         raise UnreadableInput(
-            f"the CSV header does not match layout.columns; the file has these columns: {actual_columns}"
+            "the CSV header does not match layout.columns; the file has these columns: "
+            f"{actual_columns}"
         )
     return names
 

@@ -133,7 +133,8 @@ class _Reader:
             tag = self._tag(raw)
             if tag == standard.interchange.begin:
                 raise UnreadableInput(
-                    f"{_describe_position(raw, tag)}: a new interchange starts before the previous one "
+                    f"{_describe_position(raw, tag)}: a new interchange starts before the "
+                    "previous one "
                     "has ended"
                 )
             if tag == standard.message.end and self._message is not None:
@@ -198,7 +199,8 @@ class _Reader:
 
     def _missing_trailer(self, envelope: _Envelope, raw: RawSegment) -> BadRecord:
         reason = (
-            f"{_describe_position(envelope.raw, envelope.level.begin)}: missing the {envelope.level.end} "
+            f"{_describe_position(envelope.raw, envelope.level.begin)}: missing the "
+            f"{envelope.level.end} "
             "trailer"
         )
         return self._bad_record(envelope.raw, f"{reason} before segment {raw.number}")

@@ -153,7 +153,10 @@ class MailSend:
         if not recipients:
             raise data_error("to: the email has no recipients", field="to")
         if len(recipients) > self._recipients_max:
-            message = f"{len(recipients)} recipients exceed the limit of {self._recipients_max} (recipients_max)"
+            message = (
+                f"{len(recipients)} recipients exceed the limit of {self._recipients_max} "
+                "(recipients_max)"
+            )
             raise _limit_error(message, "recipients_max")
         content = mime.compose(outgoing)
         if len(content) > _BYTES_MAX:

@@ -47,7 +47,10 @@ def as_step_error(error: Exception, name: str, *, sent: bool) -> StepError | Non
     if not isinstance(error, BaseError):
         return None
     if invalid_name := _INVALID_LISTED_NAME.search(text):
-        message = f"{name}: cannot be listed because an object has an invalid name: {invalid_name[1][:120]!r}"
+        message = (
+            f"{name}: cannot be listed because an object has an invalid name: "
+            f"{invalid_name[1][:120]!r}"
+        )
         return refused(message, "odd_name")
     status = _STATUS.search(text)
     return _status_error(int(status[1]), text, name) if status else _network_error(text, name)

@@ -55,7 +55,10 @@ def _check_steps(
         position = (foreach.place.line, foreach.place.column)
         if position not in decided and foreach.paths["steps"][-1].type not in _REDUCING_STEPS:
             what = "this foreach keeps the output of all iterations over a large file in memory"
-            hint = "set `pass_output: false` to discard the output, or `pass_output: true` if it is small"
+            hint = (
+                "set `pass_output: false` to discard the output, or `pass_output: true` "
+                "if it is small"
+            )
             findings.warn(position, foreach.path, what, hint)
 
 

@@ -108,7 +108,10 @@ def check_gates(
     for gate in gates:
         if gate.is_gated:
             place = definition.trigger.place
-            what = f"the connection {gate.connection} sets `breaker`, `rate` or `concurrency`; these need"
+            what = (
+                f"the connection {gate.connection} sets `breaker`, `rate` or "
+                "`concurrency`; these need"
+            )
             what += f" the cluster's log, which {VOLATILE} executions bypass"
             hint = "use a connection without these settings, or remove `durability`"
             where = "options.durability"

@@ -134,7 +134,7 @@ class Environment:
     connections: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
     triggers: Mapping[str, bool] = field(default_factory=dict)
     routes: Mapping[str, Any] = field(default_factory=dict)
-    """The notification routes, in the stored form that `molecule.model.alerting.notification_routes` reads."""
+    """The notification routes, in the stored form that `routes_from_settings` reads."""
 
     @property
     def expression_value(self) -> dict[str, Any]:

@@ -107,7 +107,10 @@ def _replace_literals(text: str, texts: Iterable[tuple[str, str]]) -> list[str]:
 
 def _compile_pattern(pattern: str, flags: str, replacement: str) -> Expression:
     """Compile the pattern as an expression, because Python's `re` has no time limit."""
-    source = f"$replace($, /{_escape_for_regex_literal(pattern)}/{flags}, {orjson.dumps(replacement).decode()})"
+    source = (
+        f"$replace($, /{_escape_for_regex_literal(pattern)}/{flags}, "
+        f"{orjson.dumps(replacement).decode()})"
+    )
     try:
         return compile_one(source, create_engine("jlens", Limits()), field="pattern")
     except ExpressionError:

@@ -240,7 +240,8 @@ def _comparable(values: list[Any], where: str) -> list[Any]:
             value for value, number in zip(values, numbers, strict=True) if number is None
         )
         raise data_error(
-            f"{where}: {format_value(mismatch)} cannot be compared with the other values of its group",
+            f"{where}: {format_value(mismatch)} cannot be compared with the other values "
+            "of its group",
             field=where,
         )
     return values

@@ -218,5 +218,8 @@ def _evaluate_key(
             return None
         case _:
             where = expression.field
-            message = f"{where}: {expression.source} must return a string, but returned {format_value(key)}"
+            message = (
+                f"{where}: {expression.source} must return a string, but returned "
+                f"{format_value(key)}"
+            )
             raise data_error(message, field=where)

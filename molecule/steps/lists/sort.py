@@ -83,7 +83,8 @@ def _sort_values(
         first = first or (kind, value)
         if kind != first[0]:
             raise data_error(
-                f"{key.expression.field}: {format_value(first[1])} and {format_value(value)} cannot be "
+                f"{key.expression.field}: {format_value(first[1])} and "
+                f"{format_value(value)} cannot be "
                 "compared; set as: number or as: text",
                 field=key.expression.field,
             )

@@ -202,7 +202,8 @@ class FolderScanner:
         """Identify a file that will not be read by a digest of its name and metadata."""
         # The digest names a stored group, so this text must not change between releases.
         identity = (
-            f"{file.display_name}\nLook(size={file.version.size!r}, modified_ns={file.version.modified_ns!r}, "
+            f"{file.display_name}\nLook(size={file.version.size!r}, "
+            f"modified_ns={file.version.modified_ns!r}, "
             f"mark={file.version.mark!r}, came_ns={file.version.arrived_ns!r})"
         )
         identified = replace(file, digest=hashlib.sha256(identity.encode()).hexdigest())

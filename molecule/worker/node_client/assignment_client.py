@@ -126,7 +126,8 @@ class AssignmentClient:
                     "store as the result"
                 )
                 error.message = (
-                    f"{problem}: {error.message}; discard the output, for example with `pass_output: "
+                    f"{problem}: {error.message}; discard the output, for example with "
+                    "`pass_output: "
                     "false`"
                 )
                 raise

@@ -123,10 +123,16 @@ class Mysql:
         lock_s = max(1, min(round(self._server.lock_ms / 1000), int(remaining_s)))
         limits = f"innodb_lock_wait_timeout = {lock_s}"
         if _is_mariadb(connection):
-            limits += f", max_statement_time = {remaining_s:.3f}, idle_transaction_timeout = {_IDLE_TIMEOUT_S}"
+            limits += (
+                f", max_statement_time = {remaining_s:.3f}, idle_transaction_timeout = "
+                f"{_IDLE_TIMEOUT_S}"
+            )
             limits += f", tx_read_only = {read_only}"
         else:
-            limits += f", max_execution_time = {int(remaining_s * 1000)}, wait_timeout = {_IDLE_TIMEOUT_S}"
+            limits += (
+                f", max_execution_time = {int(remaining_s * 1000)}, wait_timeout = "
+                f"{_IDLE_TIMEOUT_S}"
+            )
             limits += f", transaction_read_only = {read_only}"
         await connection.exec_driver_sql(f"SET SESSION {limits}")
 

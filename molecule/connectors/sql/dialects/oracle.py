@@ -177,10 +177,8 @@ class Oracle:
         await self._create_tables(connection)
         wait_s = max(1, round(self._server.lock_ms / 1000))
         await connection.execute(
-            text(
-                f"SELECT place FROM {_LOCKS_TABLE} WHERE place = :lock_slot FOR UPDATE WAIT {wait_s}"
-            ),  # noqa: S608 - constants
-            {"lock_slot": zlib.crc32(row.encode()) % _LOCK_SLOTS},
+            text(f"SELECT place FROM {_LOCKS_TABLE} WHERE place = :slot FOR UPDATE WAIT {wait_s}"),  # noqa: S608 - constants
+            {"slot": zlib.crc32(row.encode()) % _LOCK_SLOTS},
         )
 
     async def check_no_id_reuse(

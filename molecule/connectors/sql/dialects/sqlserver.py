@@ -165,7 +165,8 @@ class SqlServer:
                 # A nonclustered index allows keys about twice as long.
                 await connection.exec_driver_sql(
                     f"CREATE TABLE {name} "
-                    f"(effect_key {self.key_type} NOT NULL PRIMARY KEY NONCLUSTERED, {extra_column})"
+                    f"(effect_key {self.key_type} NOT NULL PRIMARY KEY NONCLUSTERED, "
+                    f"{extra_column})"
                 )
 
     async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
