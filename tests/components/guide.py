@@ -1,4 +1,4 @@
-"""The files that `docs/connectors.md` shows, each in a block below the line with its name."""
+"""Extract the files that `docs/connectors.md` shows, each in a code block below its path."""
 
 import re
 from typing import Final
@@ -9,6 +9,6 @@ _FILE: Final = re.compile(r"^`([\w./-]+)`\n\n```\w+\n(.*?)^```$", re.DOTALL | re
 
 
 def shown_files() -> dict[str, str]:
-    """Path -> text."""
+    """Return the text of each file by its path."""
     page = (ROOT / "docs/connectors.md").read_text(encoding="utf-8")
     return dict(_FILE.findall(page))

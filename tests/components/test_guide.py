@@ -1,7 +1,8 @@
-"""The connector of `docs/connectors.md` works as it stands there, as a package of somebody else."""
+"""The package in `docs/connectors.md` works exactly as shown, as a third-party extension."""
 
-import asyncio
 import os
+import re
+import subprocess
 import sys
 import tomllib
 from pathlib import Path
@@ -9,39 +10,38 @@ from pathlib import Path
 from tests.components.guide import shown_files
 from tests.tidy.source import ROOT
 
-CONTRACT = "tests/components/test_component_contract.py"
 
-
-def installed(folder: Path) -> Path:
-    """Its package and its test, as an installation leaves them in `folder`. Gives the test."""
-    files = shown_files()
+def install(folder: Path) -> None:
+    """Write the guide's files, and the metadata that installing them would create."""
+    files = {"molecule_memcached/__init__.py": "", **shown_files()}
     project = tomllib.loads(files["pyproject.toml"])["project"]
     ((group, entries),) = project["entry-points"].items()
-    ((name, module),) = entries.items()
-    (folder / f"{module}.py").write_text(files["molecule/connectors/memcached.py"])
-    info = folder / f"{module}-{project['version']}.dist-info"
-    info.mkdir()
-    (info / "METADATA").write_text(f"Name: {project['name']}\nVersion: {project['version']}\n")
-    (info / "entry_points.txt").write_text(f"[{group}]\n{name} = {module}\n")
-    test = folder / "test_memcached.py"
-    test.write_text(files["tests/connectors/test_memcached.py"])
-    return test
+    info = f"molecule_memcached-{project['version']}.dist-info"
+    files[f"{info}/METADATA"] = f"Name: {project['name']}\nVersion: {project['version']}\n"
+    lines = [f"[{group}]", *(f"{name} = {module}" for name, module in entries.items())]
+    files[f"{info}/entry_points.txt"] = "\n".join(lines)
+    for path, text in files.items():
+        (folder / path).parent.mkdir(exist_ok=True)
+        (folder / path).write_text(text)
 
 
-async def test_the_connector_of_the_guide_keeps_the_contract_and_passes_its_test(
-    tmp_path: Path,
-) -> None:
-    test = installed(tmp_path)
-    path = os.pathsep.join((str(tmp_path), str(ROOT)))
-    pytest_ = ("-m", "pytest", "-v", f"--rootdir={ROOT}", "-c", str(ROOT / "pyproject.toml"))
-    ran = await asyncio.create_subprocess_exec(
-        *(sys.executable, *pytest_, CONTRACT, str(test), "-k", "memcached"),
-        cwd=ROOT,
-        env={**os.environ, "PYTHONPATH": path},
-        stdout=asyncio.subprocess.PIPE,
-        stderr=asyncio.subprocess.STDOUT,
+def test_the_connector_of_the_guide_keeps_the_contract_and_passes_its_test(tmp_path: Path) -> None:
+    install(tmp_path)
+    result = subprocess.run(
+        (sys.executable, "-m", "pytest", "-v"),
+        cwd=tmp_path,
+        env={**os.environ, "PYTHONPATH": os.pathsep.join((str(tmp_path), str(ROOT)))},
+        capture_output=True,
+        text=True,
+        check=False,
     )
-    told = (await ran.communicate())[0].decode()
-    assert ran.returncode == 0, told
-    for name in ("gives_what_it_says[memcached.add]", "test_a_counter_is_added_to_and_read"):
-        assert f"{name} PASSED" in told
+    assert result.returncode == 0, result.stdout + result.stderr
+    for type_ in ("memcached", "memcached.add", "memcached.watch", "shout"):
+        assert f"test_contract[{type_}] PASSED" in result.stdout
+    assert "test_failover_does_not_repeat_an_event PASSED" in result.stdout
+
+
+def test_the_guide_imports_only_the_sdk() -> None:
+    code = "\n".join(shown_files().values())
+    imports = set(re.findall(r"^(?:from|import) molecule\b.*", code, re.MULTILINE))
+    assert imports == {"from molecule import sdk", "from molecule.sdk import testing"}

@@ -1,0 +1,183 @@
+"""The public API for writing steps, connectors and triggers.
+
+Import everything from here, because the modules behind these names may move. The test kit is
+`molecule.sdk.testing`, and the guide is `docs/connectors.md`.
+"""
+
+from molecule.component.config import Config
+from molecule.component.contract import (
+    CallContext,
+    Connector,
+    Emit,
+    Emitted,
+    EndExecution,
+    ListStep,
+    Operation,
+    Pause,
+    Reply,
+    Request,
+    Step,
+    StepContext,
+    Table,
+)
+from molecule.component.queue_clients import QueuedItem
+from molecule.component.registry import connector, operation, step, trigger
+from molecule.component.sort_key import SortKey
+from molecule.component.spec import ConnectorSpec, Example, Field, FieldKind, Spec
+from molecule.component.triggering import (
+    TRIGGER_PROPERTY,
+    BadRecord,
+    GroupProgress,
+    GroupRecord,
+    Stamp,
+    Stamper,
+    SubmissionRefused,
+    Trigger,
+    TriggerContext,
+    TriggerSubmission,
+)
+from molecule.connectors.support.brokers import (
+    ADDRESS,
+    CONTENT,
+    MESSAGE_ID,
+    Address,
+    Content,
+    pool,
+    read_address,
+    read_servers,
+    short_id,
+)
+from molecule.connectors.support.node_files import NODE
+from molecule.connectors.support.target_errors import (
+    broken,
+    missing_library,
+    no_answer,
+    not_open,
+    reason,
+    refused,
+)
+from molecule.connectors.support.unreachable import unreachable
+from molecule.expression.expression import (
+    NOTHING,
+    Expression,
+    Expressions,
+    data_error,
+    format_value,
+)
+from molecule.expression.names import Names
+from molecule.expression.template import Template
+from molecule.model.document import Document, DocumentRef, Stored
+from molecule.model.effect import Effect, ErrorClass
+from molecule.model.errors import InvalidConfig, MoleculeError, StaleToken, StepError
+from molecule.model.instants import format_utc
+from molecule.model.naming.ids import DocumentId, EffectKey
+from molecule.triggers.messages import (
+    ACROSS_FAILOVER as MESSAGE_FAILOVER,
+)
+from molecule.triggers.messages import (
+    ERRORS as MESSAGE_ERRORS,
+)
+from molecule.triggers.messages import (
+    FIELDS as MESSAGE_FIELDS,
+)
+from molecule.triggers.messages import (
+    Intake,
+    Message,
+    TimeSlicer,
+    header_to_json,
+    key_of,
+    submit_each,
+    to_dead_letters,
+    with_ordering_key,
+)
+from molecule.triggers.streams import FROM as FROM_FIELD
+from molecule.triggers.streams import GROUP as GROUP_FIELD
+from molecule.triggers.streams import group_of
+
+__all__ = [
+    "ADDRESS",
+    "CONTENT",
+    "FROM_FIELD",
+    "GROUP_FIELD",
+    "MESSAGE_ERRORS",
+    "MESSAGE_FAILOVER",
+    "MESSAGE_FIELDS",
+    "MESSAGE_ID",
+    "NODE",
+    "NOTHING",
+    "TRIGGER_PROPERTY",
+    "Address",
+    "BadRecord",
+    "CallContext",
+    "Config",
+    "Connector",
+    "ConnectorSpec",
+    "Content",
+    "Document",
+    "DocumentId",
+    "DocumentRef",
+    "Effect",
+    "EffectKey",
+    "Emit",
+    "Emitted",
+    "EndExecution",
+    "ErrorClass",
+    "Example",
+    "Expression",
+    "Expressions",
+    "Field",
+    "FieldKind",
+    "GroupProgress",
+    "GroupRecord",
+    "Intake",
+    "InvalidConfig",
+    "ListStep",
+    "Message",
+    "MoleculeError",
+    "Names",
+    "Operation",
+    "Pause",
+    "QueuedItem",
+    "Reply",
+    "Request",
+    "SortKey",
+    "Spec",
+    "StaleToken",
+    "Stamp",
+    "Stamper",
+    "Step",
+    "StepContext",
+    "StepError",
+    "Stored",
+    "SubmissionRefused",
+    "Table",
+    "Template",
+    "TimeSlicer",
+    "Trigger",
+    "TriggerContext",
+    "TriggerSubmission",
+    "broken",
+    "connector",
+    "data_error",
+    "format_utc",
+    "format_value",
+    "group_of",
+    "header_to_json",
+    "key_of",
+    "missing_library",
+    "no_answer",
+    "not_open",
+    "operation",
+    "pool",
+    "read_address",
+    "read_servers",
+    "reason",
+    "refused",
+    "short_id",
+    "step",
+    "submit_each",
+    "to_dead_letters",
+    "trigger",
+    "unreachable",
+    "with_ordering_key",
+]
