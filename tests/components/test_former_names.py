@@ -1,0 +1,218 @@
+"""Each renamed YAML field and Python name works under both its current and its former name."""
+
+from typing import Any
+
+import jsonschema
+import pytest
+import yaml
+
+from molecule import sdk
+from molecule.component import triggering
+from molecule.connectors import target_errors
+from molecule.connectors.http.auth import read_auth
+from molecule.definition.authoring.process_schema import process_schema
+from molecule.definition.package import build, open_package
+from molecule.expression import expression
+from molecule.model import effect, instants
+from molecule.sdk import testing
+from molecule.triggers import messages
+from molecule.worker.services.trigger_runner import TriggerRunner
+from tests.components.calls import REGISTRY
+from tests.components.faults import faults_of
+
+BODY = "[{id: x, type: stop}]"
+STEP_FIELDS = [
+    # the rest of the step, former name, current name, value in YAML, value in the `Config`
+    (f"type: foreach, steps: {BODY}", "at_once", "concurrency", "3", 3),
+    (f"type: foreach, steps: {BODY}", "hand_on", "pass_output", "false", False),
+    (f"type: guard, name: g, body: {BODY}", "at_once", "concurrency", "3", 3),
+    ("type: dedup, key: id", "under_way", "in_progress", "fail", "fail"),
+    ("type: data.charset, to: ascii", "lacking", "on_unmappable", "replace", "replace"),
+    ("type: data.hash", "written", "encoding", "base64", "base64"),
+    *(
+        (f"type: data.{rest}, connection: k", "written", "encoding", "base64", "base64")
+        for rest in ("sign", "verify, signature: s", "encrypt", "decrypt")
+    ),
+    ("type: redis.publish, connection: r, stream: s", "remember", "dedup_ttl", "5s", 5_000),
+]
+LISTEN = "type: http.listen, path: /a, auth: hmac, connection: k, signature: x-s"
+SCHEMA = jsonschema.Draft7Validator(process_schema(REGISTRY))
+
+
+def fits_editor_schema(step: str = "type: stop", trigger: str = "type: manual") -> bool:
+    text = f"{{molecule: 1, process: p, trigger: {{{trigger}}}, steps: [{{id: it, {step}}}]}}"
+    return bool(SCHEMA.is_valid(yaml.safe_load(text)))
+
+
+@pytest.mark.parametrize(("step", "old", "new", "text", "value"), STEP_FIELDS)
+def test_a_step_field_has_either_name_but_not_both(
+    step: str, old: str, new: str, text: str, value: Any
+) -> None:
+    for name in (old, new):
+        assert testing.make_step(f"{{{step}, {name}: {text}}}").config.anything(new) == value
+        assert fits_editor_schema(f"{step}, {name}: {text}")
+    faults = faults_of(f"{{id: it, {step}, {old}: {text}, {new}: {text}}}")
+    assert any(f"{new} and its former name {old} are both set" in fault for fault in faults)
+
+
+def test_an_error_names_the_field_as_written_and_suggests_only_current_names() -> None:
+    (fault,) = faults_of(f"{{id: it, type: foreach, steps: {BODY}, at_once: 0}}")
+    assert "steps[0].at_once: must be from 1" in fault
+    (fault,) = faults_of(f"{{id: it, type: foreach, steps: {BODY}, at_onse: 2}}")
+    assert "at_once" not in fault
+
+
+@pytest.mark.parametrize("name", ["at_once", "concurrency"])
+def test_the_concurrency_limit_of_a_guard(name: str) -> None:
+    step = testing.make_step(f"{{type: guard, name: g, {name}: 3, body: {BODY}}}")
+    assert step.paths["body"][0].guard.at_once == 3
+
+
+@pytest.mark.parametrize("choice", ["tell", "report"])
+def test_dedup_passes_on_duplicates(choice: str) -> None:
+    step = f"type: dedup, key: id, duplicate: {choice}"
+    assert testing.make_step(f"{{{step}}}").config.text("duplicate") == "report"
+    assert fits_editor_schema(step)
+
+
+@pytest.mark.parametrize("name", ["answers", "in_reply_to"])
+def test_the_email_that_is_replied_to(name: str) -> None:
+    step = (
+        f"{{type: mail.send, connection: m, to: a@b.example, subject: s, text: t, {name}: <1@b>}}"
+    )
+    template = testing.make_step(step).config.template("in_reply_to")
+    assert template.text(testing.make_document({}), sdk.Names()) == "<1@b>"
+
+
+@pytest.mark.parametrize("name", ["written", "encoding"])
+def test_the_encoding_of_http_signatures(name: str) -> None:
+    assert fits_editor_schema(trigger=f"{LISTEN}, {name}: base64")
+    testing.make_trigger(f"{{{LISTEN}, {name}: base64}}")
+    with pytest.raises(AssertionError, match=f"trigger.{name}: must be one of hex"):
+        testing.make_trigger(f"{{{LISTEN}, {name}: octal}}")
+    auth = {"type": "hmac", "signature": "x-s"}
+    read = read_auth({**auth, name: "base64"}, has_credential=True, has_token_url=False)
+    assert read == {**auth, "encoding": "base64"}
+
+
+def test_http_auth_rejects_both_names() -> None:
+    auth = {"type": "hmac", "signature": "x-s", "written": "hex", "encoding": "hex"}
+    with pytest.raises(sdk.InvalidConfig, match="both set"):
+        read_auth(auth, has_credential=True, has_token_url=False)
+
+
+@pytest.mark.parametrize("auth", ["token", "none", "mtls", "oidc"])
+def test_the_editor_schema_offers_only_the_auth_values_that_lint_accepts(auth: str) -> None:
+    is_offered = fits_editor_schema(trigger=f"type: http.listen, path: /a, auth: {auth}")
+    assert is_offered == (auth in {"token", "none"})
+
+
+@pytest.mark.parametrize("name", ["refuses_by_503", "treat_503_as_definite"])
+def test_a_503_is_definite(name: str) -> None:
+    client = testing.make_client("http", f"{{base_url: 'https://a.example', {name}: true}}")
+    assert client.treat_503_as_definite
+
+
+def repository(connection: str, override: str = "") -> dict[str, bytes]:
+    step = "{id: it, type: data.sign, connection: k}"
+    files = {
+        "processes/p.yaml": f"{{molecule: 1, process: p, steps: [{step}]}}",
+        "connections/k.yaml": f"{{connection: k, connector: data, {connection}}}",
+        "environments/dev.yaml": (
+            f"{{environment: dev, connections: {{k: {{credential: 'env:K', {override}}}}}}}"
+        ),
+    }
+    return {path: text.encode() for path, text in files.items()}
+
+
+def connection_of(files: dict[str, bytes]) -> Any:
+    built = build(files, "dev", REGISTRY)
+    assert built.findings == ()
+    process = open_package(built.versions[0].package, built.environment_settings, REGISTRY)
+    return process.connections["k"]
+
+
+@pytest.mark.parametrize("name", ["at_once", "concurrency"])
+def test_the_concurrency_limit_of_a_connection(name: str) -> None:
+    assert connection_of(repository(f"{name}: 7")).gate.at_once == 7
+
+
+def test_a_connection_rejects_both_names() -> None:
+    (finding,) = build(repository("at_once: 7, concurrency: 7"), "dev", REGISTRY).findings
+    assert finding.what == "concurrency and its former name at_once are both set"
+
+
+@pytest.mark.parametrize("shared", ["written", "encoding"])
+@pytest.mark.parametrize("override", ["written", "encoding"])
+def test_an_environment_overrides_a_setting_under_either_name(shared: str, override: str) -> None:
+    options = f"options: {{{shared}: base64}}"
+    assert connection_of(repository(options)).config.text("encoding") == "base64"
+    assert connection_of(repository(options, f"{override}: hex")).config.text("encoding") == "hex"
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        (triggering.Door, sdk.Stamper),
+        (expression.told, sdk.format_value),
+        (instants.shown, sdk.format_utc),
+        (effect.TAKES_BACK, effect.COMPENSATION_PREFIX),
+        (messages.letters, sdk.to_dead_letters),
+        (messages.shown, sdk.header_to_json),
+        (messages.in_turn, sdk.with_ordering_key),
+        (messages.Turns, sdk.TimeSlicer),
+        (messages.NEVER, messages.PERMANENT_REJECTIONS),
+        (messages.KEPT_TOGETHER, messages.DEAD_LETTERS_PER_ENTRY),
+    ],
+)
+def test_a_former_python_name_is_the_same_object(old: object, new: object) -> None:
+    assert old is new
+
+
+def test_a_document_is_summarized() -> None:
+    document = testing.make_document(sdk.Stored((), name="a.csv"))
+    assert document.told() == document.summarized()
+    assert document.summarized().value == {"name": "a.csv", "size_bytes": 0}
+
+
+def test_a_spec_returns() -> None:
+    assert sdk.Spec("A.", hands_back=True).returns
+    assert sdk.Spec("A.", returns=True).hands_back
+    assert not sdk.Spec("A.").returns
+
+
+def test_the_message_parameter_of_target_errors() -> None:
+    assert target_errors.refused(told="no", code="c").message == "no"
+    assert sdk.refused(message="no", code="c").message == "no"
+    assert target_errors.no_answer(told="lost", code="c", sent=None).message == "lost"
+    assert sdk.no_answer(message="lost", code="c", sent=None).message == "lost"
+
+
+def test_a_trigger_may_use_the_former_names_of_its_context() -> None:
+    context = testing.FakeTriggerContext(testing.FakeCluster(), None)
+    context.tell_lag(1)
+    context.tell_fired(2)
+    context.tell_missed(3)
+    assert (context.lags, context.fired_late_ms, context.missed) == ([1], [2], 3)
+    assert context.door is context.stamper
+    assert sdk.TriggerContext in TriggerRunner.__mro__, "the worker's context inherits them too"
+
+
+async def test_intake_accepts_a_context_that_has_only_the_former_names() -> None:
+    cluster = testing.FakeCluster()
+
+    class OldContext:
+        process, environment, door = "p", "dev", testing.FieldStamper("id")
+
+        def now_ms(self) -> int:
+            return 0
+
+        async def submit(self, submissions: Any, group: Any = None) -> list[str]:
+            cluster.take(submissions, group)
+            return []
+
+    values = {"compression": "none", "format": "json", "charset": "utf-8"}
+    intake = sdk.Intake(sdk.Config({**values, "dedup": None, "layout": None}), "old")
+    context: Any = OldContext()
+    await intake.take(context, [sdk.Message("1", b'{"id": 7}')])
+    assert [one.stamp.concurrency_key for one in cluster.executions.values()] == ["7"]
