@@ -32,7 +32,7 @@ def test_sums_are_exact() -> None:
 
 def test_a_sum_refuses_what_is_no_number() -> None:
     for wrong in ("n/a", "1e5", "", [1], True):
-        with pytest.raises(StepError, match="sum.s: must return numbers, but returned"):
+        with pytest.raises(StepError, match=r"sum.s: must return numbers, but returned"):
             summed(1, wrong)
 
 
@@ -79,7 +79,7 @@ def test_a_document_without_its_group_fails_the_step_and_null_is_a_group() -> No
         {"k": None, "n": 1},
         {"k": "null", "n": 1},
     ]
-    with pytest.raises(StepError, match="by.k: k returned no value for document 1"):
+    with pytest.raises(StepError, match=r"by.k: k returned no value for document 1"):
         values(config, {"k": 1}, {})
 
 

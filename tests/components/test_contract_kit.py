@@ -40,7 +40,10 @@ class Importing(Copy):
     async def open(self) -> None:
         import colorsys  # noqa: F401 - the import is what is tested
 
-    close = test = open
+    async def close(self) -> None:
+        pass
+
+    test = close
 
 
 def check(declare: Any, base: type) -> None:

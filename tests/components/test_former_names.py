@@ -27,7 +27,7 @@ STEP_FIELDS = [
     (f"type: foreach, steps: {BODY}", "hand_on", "pass_output", "false", False),
     (f"type: guard, name: g, body: {BODY}", "at_once", "concurrency", "3", 3),
     ("type: dedup, key: id", "under_way", "in_progress", "fail", "fail"),
-    ("type: data.charset, to: ascii", "lacking", "on_unmappable", "replace", "replace"),
+    ("type: data.charset, write: ascii", "lacking", "on_unmappable", "replace", "replace"),
     ("type: data.hash", "written", "encoding", "base64", "base64"),
     *(
         (f"type: data.{rest}, connection: k", "written", "encoding", "base64", "base64")
@@ -64,7 +64,8 @@ def test_an_error_names_the_field_as_written_and_suggests_only_current_names() -
 
 @pytest.mark.parametrize("name", ["at_once", "concurrency"])
 def test_the_concurrency_limit_of_a_guard(name: str) -> None:
-    step = testing.make_step(f"{{type: guard, name: g, {name}: 3, body: {BODY}}}")
+    body = "[{id: x, type: http.request, connection: c}]"
+    step = testing.make_step(f"{{type: guard, name: g, {name}: 3, body: {body}}}")
     assert step.paths["body"][0].guard.at_once == 3
 
 
@@ -78,7 +79,8 @@ def test_dedup_passes_on_duplicates(choice: str) -> None:
 @pytest.mark.parametrize("name", ["answers", "in_reply_to"])
 def test_the_email_that_is_replied_to(name: str) -> None:
     step = (
-        f"{{type: mail.send, connection: m, to: a@b.example, subject: s, text: t, {name}: <1@b>}}"
+        f"{{type: mail.send, connection: m, from: a@b.c, to: a@b.c, subject: s, text: t, "
+        f"{name}: <1@b>}}"
     )
     template = testing.make_step(step).config.template("in_reply_to")
     assert template.text(testing.make_document({}), sdk.Names()) == "<1@b>"
@@ -170,7 +172,7 @@ def test_a_former_python_name_is_the_same_object(old: object, new: object) -> No
 
 
 def test_a_document_is_summarized() -> None:
-    document = testing.make_document(sdk.Stored((), name="a.csv"))
+    document = testing.make_document(sdk.Stored("a.csv", ()))
     assert document.told() == document.summarized()
     assert document.summarized().value == {"name": "a.csv", "size_bytes": 0}
 

@@ -59,7 +59,7 @@ def test_changes_are_filtered_by_overrides(shell: Shell, door: FakeDoor, kind: s
     door.resources["changes"] = {"items": [], "next": None}
     assert shell.run("cluster", "changes", "--kind", kind).code == 0
     (call,) = door.calls
-    assert call.filters["kind"] == "lever"
+    assert call.query["kind"] == "lever"
 
 
 @pytest.mark.parametrize("flag", ["--if-missing", "--once"])
