@@ -82,9 +82,9 @@ _PORTS: Final = {"http": 80, "https": 443}
         errors=(
             "The same as `http.request` for each page, plus the following. limit: more "
             "than `pages_max` pages or 64 MB. data: the page contains no list. "
-            "permanent: the next page is outside the connection. A retry starts at the "
-            "first page. Not allowed on a connection with a `rate`, which cannot count "
-            "pages."
+            "permanent: the next page is outside the connection. A retry after "
+            "transient.definite or transient.unknown starts at the first page. Not allowed on a "
+            "connection with a `rate`, which cannot count pages."
         ),
         across_failover="All pages are fetched again, and they may have changed.",
         example=Example(

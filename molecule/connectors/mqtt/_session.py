@@ -110,8 +110,8 @@ class Session(aiomqtt.Client):
         """Return whether a message is within the broker's maximum packet size."""
         # Untyped in paho.
         packed_properties = (
-            _build_properties(PacketTypes.PUBLISH, properties).pack() if self._is_v5 else b""
-        )  # type: ignore[no-untyped-call]
+            _build_properties(PacketTypes.PUBLISH, properties).pack() if self._is_v5 else b""  # type: ignore[no-untyped-call]
+        )
         size = _HEAD_BYTES_MAX + len(topic.encode()) + len(packed_properties) + len(content)
         return size <= self.bytes_max
 
