@@ -17,9 +17,7 @@ class Asking(ProcessVerbs):
         `leader=none`: asked of a voter that knows of none.
         """
         name, *wanted = command.words
-        told = self._explained(
-            name, leader=command.options.get("leader", self.world.leader)
-        )
+        told = self._explained(name, leader=command.options.get("leader", self.world.leader))
         for answer in told["answers"]:
             if not wanted or answer["question"] in wanted:
                 source = "log" if answer["decided"] else "now"

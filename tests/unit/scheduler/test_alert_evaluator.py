@@ -149,7 +149,9 @@ def test_a_test_goes_on_until_routes_that_gather_have_sent_it() -> None:
     """It was over after ten seconds once, and routes that gather for ten seconds sent nothing."""
     alerting = AlertEvaluator()
     told = {"1": AlertInstance("1", "Test", "ticket", {}, "hello", 0, told=FIRING)}
-    over = [alerting.evaluate({}, told, now_s=at_s, wall_s=at_s).resolved for at_s in range(0, 70, 10)]
+    over = [
+        alerting.evaluate({}, told, now_s=at_s, wall_s=at_s).resolved for at_s in range(0, 70, 10)
+    ]
     assert over == [*[[]] * 6, ["1"]]
 
 

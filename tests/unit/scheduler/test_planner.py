@@ -203,7 +203,9 @@ def test_pending_execution_is_explained() -> None:
 def test_quiet_node_gets_no_new_work() -> None:
     replica = Replica(nodes=2)
     liveness = heard(replica)
-    liveness.record_heartbeat(NodeId("n2"), replica.state.nodes[NodeId("n2")].incarnation, now_ms=1_400)
+    liveness.record_heartbeat(
+        NodeId("n2"), replica.state.nodes[NodeId("n2")].incarnation, now_ms=1_400
+    )
     replica.submit("e1")
     moment = Moment(1_400, NOW_MS)
     commands = plan(replica.state, liveness, moment, timing=TIMING, limits=Limits())

@@ -19,8 +19,7 @@ def test_with_all_up_one_may_be_lost_and_each_may_restart() -> None:
     assert all(restart_safety.check_restart(replica.state, VOTERS, name).safe for name in VOTERS)
     assert "it is the leader" in restart_safety.check_restart(replica.state, VOTERS, "n1").because
     assert (
-        "move its 1 executions"
-        in restart_safety.check_restart(replica.state, VOTERS, "n2").because
+        "move its 1 executions" in restart_safety.check_restart(replica.state, VOTERS, "n2").because
     )
 
 

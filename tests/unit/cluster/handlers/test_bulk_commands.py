@@ -38,7 +38,10 @@ def test_each_item_has_an_outcome_and_the_last_one_ends_it() -> None:
     replica.end("e2", replica.start("e2"))
     assert begin(replica, "e1", "e2", "e3", "e1") == Applied(3)
     work(replica, cancel("e1"), cancel("e2"))
-    assert (bulk_commands.open_items(known(replica), 5), known(replica).is_finished) == (["e3"], False)
+    assert (bulk_commands.open_items(known(replica), 5), known(replica).is_finished) == (
+        ["e3"],
+        False,
+    )
     work(replica, wire.BulkStep(item="e3", refused="not_found", detail="nobody knows it"))
     assert known(replica).outcomes == [
         "done",

@@ -41,7 +41,9 @@ def test_the_view_of_a_change_differs_from_its_stored_text() -> None:
         ("alert", "orders gave an odd number of documents (2 times)"),
     ],
 )
-def test_only_deadline_notifications_are_reworded(kind: Literal["deadline", "alert"], displayed: str) -> None:
+def test_only_deadline_notifications_are_reworded(
+    kind: Literal["deadline", "alert"], displayed: str
+) -> None:
     stored = Notification(
         id="n",
         kind=kind,
