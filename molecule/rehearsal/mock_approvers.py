@@ -86,7 +86,8 @@ class MockApprovers:
         number = self._taken[step] = self._taken.get(step, 0) + 1
         if number > len(configured):
             raise MissingAnswer(
-                f"{step} requests {number} approvals but has only {len(configured)} answers"
+                f"{step} requests approval number {number}, beyond the {len(configured)} "
+                "listed in `answers`"
             )
         return configured[number - 1]
 

@@ -26,11 +26,11 @@ class Nodes(httpx2.BaseTransport):
     def __init__(self, service: FakeDoor) -> None:
         self._app = build(service, Limits(), retry_timing=VirtualTime().retry_timing())
         self.silent: dict[str, Callable[[httpx2.Request], Exception]] = {}
-        self.asked: list[tuple[str, str]] = []
+        self.requests: list[tuple[str, str]] = []
         self.keys: list[str] = []
 
     def handle_request(self, request: httpx2.Request) -> httpx2.Response:
-        self.asked.append((request.url.host, f"{request.method} {request.url.path}"))
+        self.requests.append((request.url.host, f"{request.method} {request.url.path}"))
         self.keys.append(request.headers.get("idempotency-key", ""))
         if request.url.host in self.silent:
             raise self.silent[request.url.host](request)
@@ -52,8 +52,8 @@ class Said:
     """The exit code and output of a command."""
 
     code: int
-    out: str
-    talk: str
+    stdout: str
+    stderr: str
 
 
 @dataclass

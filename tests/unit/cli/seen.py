@@ -61,7 +61,7 @@ class Healthy:
         made_s = NOW_MS / 1000 - 3600
         for what in ("success", "verified"):
             self.metrics["n2"] += f"molecule_backup_last_{what}_timestamp_seconds {made_s}\n"
-        self.faults: dict[str, str] = {}
+        self.probe_errors: dict[str, str] = {}
         self.nodes: dict[str, dict[str, Any]] = {name: _node(name, names) for name in names}
         self.cluster: dict[str, Any] = {
             "cluster": {
@@ -95,10 +95,10 @@ class Healthy:
             "upgrade": {"rules": 6, "final": True, "nodes": [{"software": "0.2.0", "up": True}]},
         }
 
-    def seen(self, *, at_ms: int = NOW_MS) -> ClusterSnapshot:
+    def snapshot(self, *, at_ms: int = NOW_MS) -> ClusterSnapshot:
         nodes = [
-            NodeSnapshot(f"https://{name}:7443", name, self.faults[name])
-            if name in self.faults
+            NodeSnapshot(f"https://{name}:7443", name, self.probe_errors[name])
+            if name in self.probe_errors
             else NodeSnapshot(f"https://{name}:7443", name, "", told, Metrics(self.metrics[name]))
             for name, told in self.nodes.items()
         ]

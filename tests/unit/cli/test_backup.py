@@ -25,14 +25,14 @@ def test_a_backup_that_failed_behind_the_answer_is_not_waited_for(
     service.resources |= {"last_backup/": LAST, "backup/": {**LAST, "under_way": True}}
     said = shell.run("cluster", "backup", "--timeout", "60s")
     assert said.code == 1
-    assert said.talk.startswith("error: the backup failed\n")
+    assert said.stderr.startswith("error: the backup failed\n")
 
 
 def test_a_backup_that_some_node_still_makes_is_waited_for(shell: Shell, service: FakeDoor) -> None:
     busy = {**LAST, "under_way": True}
     service.resources |= {"last_backup/": busy, "backup/": busy}
     said = shell.run("cluster", "backup", "--timeout", "300ms")
-    assert said.talk.startswith("error: the backup has not finished yet\n")
+    assert said.stderr.startswith("error: the backup has not finished yet\n")
 
 
 def test_behind_one_address_the_node_that_makes_it_may_answer_seldom(
@@ -68,5 +68,5 @@ def test_what_goes_on_when_nobody_can_be_asked_did_not_fail(
     said = shell.run(*words, "--timeout", "60s")
     assert (
         said.code,
-        "the operation continues in the cluster; check it with: molecule" in said.talk,
+        "the operation continues in the cluster; check it with: molecule" in said.stderr,
     ) == (3, True)

@@ -41,8 +41,8 @@ def test_submit_prints_the_execution_as_facts(shell: Shell) -> None:
     said = shell.run("execution", "submit", "echo", "--input", '{"a": 1}', "--key", "k1")
 
     assert said.code == 0
-    assert said.talk == ""
-    assert said.out == (
+    assert said.stderr == ""
+    assert said.stdout == (
         "idempotency_key  k1\nexecution        e1\nstate            ASSIGNED\nrepeated_key     no\n"
     )
 
@@ -50,7 +50,7 @@ def test_submit_prints_the_execution_as_facts(shell: Shell) -> None:
 def test_submit_with_wait_prints_the_documents_as_json(shell: Shell) -> None:
     said = shell.run("execution", "submit", "echo", "--input", "7", "--wait", "5s", "-o", "json")
 
-    told = json.loads(said.out)
+    told = json.loads(said.stdout)
     assert said.code == 0
     assert (told["state"], told["documents"][0]["value"]) == ("COMPLETED", 7)
 
@@ -59,7 +59,7 @@ def test_documents_of_a_result_are_printed_as_json_lines(shell: Shell) -> None:
     Path("two.json").write_text('[{"hello": "Ada"}, null]')
     said = shell.run("execution", "submit", "echo", "-f", "two.json", "--wait", "5s")
 
-    assert said.out.endswith('documents:\n  {"hello":"Ada"}\n  null\n')
+    assert said.stdout.endswith('documents:\n  {"hello":"Ada"}\n  null\n')
 
 
 def test_submit_that_is_not_over_in_time_ends_with_3_and_says_how_to_go_on(
@@ -69,7 +69,7 @@ def test_submit_that_is_not_over_in_time_ends_with_3_and_says_how_to_go_on(
     said = shell.run("execution", "submit", "echo", "--wait", "1s")
 
     assert said.code == 3
-    assert said.talk == "still ASSIGNED: molecule execution follow e1\n"
+    assert said.stderr == "still ASSIGNED: molecule execution follow e1\n"
 
 
 def test_long_wait_is_made_of_several_calls(shell: Shell, service: FakeDoor) -> None:
@@ -77,7 +77,7 @@ def test_long_wait_is_made_of_several_calls(shell: Shell, service: FakeDoor) -> 
     said = shell.run("execution", "submit", "echo", "--wait", "70s")
 
     assert said.code == 3
-    assert [call for _, call in shell.nodes.asked] == [
+    assert [call for _, call in shell.nodes.requests] == [
         "POST /api/v1/executions",
         "GET /api/v1/executions/e1/result",
         "GET /api/v1/executions/e1/result",
@@ -89,7 +89,7 @@ def test_submit_each_makes_one_execution_per_line(shell: Shell, service: FakeDoo
     said = shell.run("execution", "submit", "echo", "-f", "flights.jsonl", "--each", "--key", "k")
 
     told = "accepted       2\nknown_already  0\nrefused        0\nkey            k\n"
-    assert (said.code, said.out) == (0, told)
+    assert (said.code, said.stdout) == (0, told)
     assert sorted(service.keys) == ["k/0", "k/1"]
 
 
@@ -99,21 +99,23 @@ def test_submit_each_that_is_refused_in_part_ends_with_1(shell: Shell, service: 
     said = shell.run("execution", "submit", "echo", "-f", "two.json", "--each", "--key", "k")
 
     assert said.code == 1
-    assert said.talk == "k/1: key k/1 was used with another body\n"
+    assert said.stderr == "k/1: key k/1 was used with another body\n"
 
 
-def test_list_prints_a_table_and_where_the_next_page_begins(shell: Shell, service: FakeDoor) -> None:
+def test_list_prints_a_table_and_where_the_next_page_begins(
+    shell: Shell, service: FakeDoor
+) -> None:
     service.resources["executions"] = {"items": [an_execution()], "next": "active:4"}
     said = shell.run("execution", "list", "--state", "completed", "--track", "plane=N14228")
 
-    heading, _, row = said.out.splitlines()
+    heading, _, row = said.stdout.splitlines()
     columns = "id process environment durability state node attempts accepted track"
     assert " ".join(heading.split()) == columns
     assert row.split() == [
         *("e1", "echo", "dev", "durable", "COMPLETED", "n1", "1", "2025-10-09", "08:53:20.000Z"),
         "-",
     ]
-    assert said.talk == "more results are available; add --cursor active:4\n"
+    assert said.stderr == "more results are available; add --cursor active:4\n"
     assert dict(service.calls[0].query) == {
         "state": "COMPLETED",
         "track.plane": "N14228",
@@ -124,7 +126,7 @@ def test_list_prints_a_table_and_where_the_next_page_begins(shell: Shell, servic
 def test_list_of_nothing_says_none_on_stderr(shell: Shell, service: FakeDoor) -> None:
     service.resources["executions"] = {"items": [], "next": None}
     said = shell.run("execution", "list", "--part-of", "e1")
-    assert (said.code, said.out, said.talk) == (0, "", "none\n")
+    assert (said.code, said.stdout, said.stderr) == (0, "", "none\n")
     assert dict(service.calls[0].query) == {"part_of": "e1", "limit": "50"}
 
 
@@ -132,7 +134,7 @@ def test_show_prints_yaml(shell: Shell, service: FakeDoor) -> None:
     service.resources["execution/e1"] = an_execution()
     said = shell.run("execution", "show", "e1", "-o", "yaml")
 
-    assert yaml.safe_load(said.out) == an_execution()
+    assert yaml.safe_load(said.stdout) == an_execution()
 
 
 def test_follow_ends_with_the_execution(shell: Shell, service: FakeDoor) -> None:
@@ -143,17 +145,17 @@ def test_follow_ends_with_the_execution(shell: Shell, service: FakeDoor) -> None
     said = shell.run("execution", "follow", "e1")
 
     assert said.code == 0
-    assert said.out == "-       5 -#1 token=0        ended\n"
-    assert said.talk == "e1 is COMPLETED\n"
-    assert json.loads(shell.run("execution", "follow", "e1", "-o", "json").out) == row
-    assert yaml.safe_load(shell.run("execution", "follow", "e1", "-o", "yaml").out) == [row]
+    assert said.stdout == "-       5 -#1 token=0        ended\n"
+    assert said.stderr == "e1 is COMPLETED\n"
+    assert json.loads(shell.run("execution", "follow", "e1", "-o", "json").stdout) == row
+    assert yaml.safe_load(shell.run("execution", "follow", "e1", "-o", "yaml").stdout) == [row]
 
 
 def test_cancel_needs_yes_when_nobody_can_be_asked(shell: Shell, service: FakeDoor) -> None:
     said = shell.run("execution", "cancel", "e1")
 
     assert said.code == 2
-    assert said.talk == (
+    assert said.stderr == (
         "error: Cancel e1? What it has done outside stays done. Nobody can be asked here\n"
         "  next: add --yes to do it without asking\n"
     )
@@ -245,9 +247,9 @@ def test_apply_sends_the_files_of_one_environment(shell: Shell, service: FakeDoo
         "warnings": ["processes/ops/a.yaml:3:1 no owner"],
     }
     said = shell.run("apply", "-f", "repo", "--environment", "dev")
-    assert said.out.splitlines()[2].split() == ["a", "abababababab", "off"]
-    assert said.talk.startswith("warning: processes/ops/a.yaml:3:1 no owner\n1 trigger off")
-    assert said.talk.endswith("write in environments/dev.yaml: triggers: {a: on}\n")
+    assert said.stdout.splitlines()[2].split() == ["a", "abababababab", "off"]
+    assert said.stderr.startswith("warning: processes/ops/a.yaml:3:1 no owner\n1 trigger off")
+    assert said.stderr.endswith("write in environments/dev.yaml: triggers: {a: on}\n")
     assert dict(service.calls[0].files) == {
         **{name: name.encode() for name in kept},
         "tables/latin.csv": b"\xe9",
@@ -273,7 +275,7 @@ def test_cluster_status_says_what_may_be_lost(shell: Shell, service: FakeDoor) -
     }
     said = shell.run("cluster", "status")
 
-    assert said.out.splitlines()[:10] == [
+    assert said.stdout.splitlines()[:10] == [
         "cluster      local",
         "leader       n1",
         "voters       n1 n2 n3",
@@ -285,7 +287,7 @@ def test_cluster_status_says_what_may_be_lost(shell: Shell, service: FakeDoor) -
         "unaccounted  0",
         "",
     ]
-    assert said.out.splitlines()[-1].split()[:6] == ["n1", "yes", "yes", "yes", "no", "128"]
+    assert said.stdout.splitlines()[-1].split()[:6] == ["n1", "yes", "yes", "yes", "no", "128"]
 
 
 @pytest.mark.parametrize(
@@ -310,7 +312,7 @@ def test_looking_commands_print_the_answer_of_rest(
     service.resources[resource] = {"items": [NODE], "next": None}
     said = shell.run(*tokens, "-o", "json")
 
-    assert json.loads(said.out) == service.resources[resource]
+    assert json.loads(said.stdout) == service.resources[resource]
 
 
 def test_drain_waits_until_the_node_holds_nothing(shell: Shell, service: FakeDoor) -> None:
@@ -319,8 +321,8 @@ def test_drain_waits_until_the_node_holds_nothing(shell: Shell, service: FakeDoo
     said = shell.run("node", "drain", "n1", "--timeout", "5s", "-o", "json")
 
     assert said.code == 0
-    assert json.loads(said.out)["drained"] is True
-    assert "n1 still holds 4 executions" in said.talk
+    assert json.loads(said.stdout)["drained"] is True
+    assert "n1 still holds 4 executions" in said.stderr
 
 
 def test_drain_of_a_node_that_is_lost_meanwhile_fails(shell: Shell, service: FakeDoor) -> None:
@@ -328,7 +330,7 @@ def test_drain_of_a_node_that_is_lost_meanwhile_fails(shell: Shell, service: Fak
     said = shell.run("node", "drain", "n1")
 
     assert said.code == 1
-    assert "it is lost now" in said.talk
+    assert "it is lost now" in said.stderr
 
 
 def test_plan_of_a_drain_is_a_table_of_moves(shell: Shell, service: FakeDoor) -> None:
@@ -344,29 +346,29 @@ def test_plan_of_a_drain_is_a_table_of_moves(shell: Shell, service: FakeDoor) ->
     said = shell.run("node", "drain", "n1", "--plan")
 
     assert said.code == 0
-    assert "moves     n2=1" in said.out
-    assert said.out.splitlines()[-1].split()[:4] == ["e1", "dev", "echo", "n2"]
+    assert "moves     n2=1" in said.stdout
+    assert said.stdout.splitlines()[-1].split()[:4] == ["e1", "dev", "echo", "n2"]
 
 
 def test_undrain_prints_the_node(shell: Shell, service: FakeDoor) -> None:
     service.resources["undrain/n1"] = NODE
     said = shell.run("node", "undrain", "n1", "-o", "json")
 
-    assert json.loads(said.out) == NODE
+    assert json.loads(said.stdout) == NODE
 
 
 def test_drain_with_a_wrong_timeout_is_wrong_usage(shell: Shell) -> None:
     said = shell.run("node", "drain", "n1", "--timeout", "soon")
 
     assert said.code == 2
-    assert "--timeout soon is not a valid duration" in said.talk
+    assert "--timeout soon is not a valid duration" in said.stderr
 
 
 def test_version_is_told_without_a_cluster(shell: Shell) -> None:
     said = shell.run("version", "-o", "json")
 
-    assert set(json.loads(said.out)) == {"molecule", "python"}
-    assert shell.nodes.asked == []
+    assert set(json.loads(said.stdout)) == {"molecule", "python"}
+    assert shell.nodes.requests == []
 
 
 def test_call_goes_to_the_next_node_with_the_same_key_when_one_is_silent(shell: Shell) -> None:
@@ -374,7 +376,7 @@ def test_call_goes_to_the_next_node_with_the_same_key_when_one_is_silent(shell: 
     said = shell.run("execution", "submit", "echo")
 
     assert said.code == 0
-    assert [host for host, _ in shell.nodes.asked] == ["n1", "n2"]
+    assert [host for host, _ in shell.nodes.requests] == ["n1", "n2"]
     assert len(set(shell.nodes.keys)) == 1
     assert shell.nodes.keys[0]
 

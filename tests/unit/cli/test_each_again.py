@@ -12,8 +12,8 @@ from tests.unit.cli.conftest import Shell
 def test_each_repeated_tells_how_many_were_known(shell: Shell, service: FakeDoor) -> None:
     Path("two.jsonl").write_text('{"a": 1}\n{"a": 2}\n')
     words = ("execution", "submit", "echo", "-f", "two.jsonl", "--each", "--key", "k")
-    assert "known_already  0\n" in shell.run(*words).out
-    assert "known_already  2\n" in shell.run(*words).out
+    assert "known_already  0\n" in shell.run(*words).stdout
+    assert "known_already  2\n" in shell.run(*words).stdout
     assert sorted(service.keys) == ["k/0", "k/1"]
 
 
@@ -22,7 +22,7 @@ def test_each_sends_no_more_at_once_than_a_node_takes(shell: Shell, service: Fak
     Path("many.jsonl").write_text(f'{{"a": "{"x" * 20_000}"}}\n' * 500)
     said = shell.run("execution", "submit", "echo", "-f", "many.jsonl", "--each", "--key", "k")
 
-    assert (said.code, "accepted       500\n" in said.out) == (0, True)
+    assert (said.code, "accepted       500\n" in said.stdout) == (0, True)
     assert set(service.keys) == {f"k/{number}" for number in range(500)}
 
 
@@ -38,4 +38,4 @@ def test_who_stops_many_submissions_hears_their_key(
     monkeypatch.setattr(shell.nodes, "handle_request", stop)
     said = shell.run("execution", "submit", "echo", "-f", "many.jsonl", "--each", "--key", "k")
 
-    assert (said.code, "retry the whole command with --key k" in said.talk) == (130, True)
+    assert (said.code, "retry the whole command with --key k" in said.stderr) == (130, True)

@@ -85,4 +85,4 @@ def test_address_that_can_be_none_is_told(shell: Shell) -> None:
     said = shell.run("cluster", "join", "n1:port", "--token", token)
 
     assert said.code == 1
-    assert said.talk.startswith("error: join: https://n1:port did not respond as a Molecule node")
+    assert said.stderr.startswith("error: join: https://n1:port did not respond as a Molecule node")

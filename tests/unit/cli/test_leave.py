@@ -11,7 +11,9 @@ from tests.unit.cli.conftest import Shell
 
 
 @pytest.mark.parametrize("is_ours", [True, False])
-def test_a_namesake_of_another_cluster_stays(shell: Shell, service: FakeDoor, is_ours: bool) -> None:
+def test_a_namesake_of_another_cluster_stays(
+    shell: Shell, service: FakeDoor, is_ours: bool
+) -> None:
     made = [
         cluster_folder.create(shell.folder / name, Layout(nodes=3)) for name in ("here", "there")
     ]
@@ -20,7 +22,7 @@ def test_a_namesake_of_another_cluster_stays(shell: Shell, service: FakeDoor, is
     context.write_text(json.dumps({**told, "ca": str(made[0 if is_ours else 1].ca)}))
     service.resources["leave/n2"] = {"node": "n2", "left": True}
     said = shell.run("cluster", "leave", "n2", "--dead", "--yes", "--folder", "here")
-    assert said.code == 0, said.talk
+    assert said.code == 0, said.stderr
     left = [node.id for node in cluster_folder.load(made[0].folder).nodes]
     assert left == (["n1", "n3"] if is_ours else ["n1", "n2", "n3"])
-    assert ("its files are kept" in said.talk) == is_ours
+    assert ("its files are kept" in said.stderr) == is_ours

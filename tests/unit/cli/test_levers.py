@@ -40,8 +40,8 @@ def test_many_are_planned_asked_for_begun_and_followed(
         *("execution", "cancel", "--process", "echo", "--error", "no route", "--reason", "wrong"),
         *("--max", "2", "--yes", "-o", "json"),
     )
-    assert (said.code, looks, json.loads(said.out)["refused"]) == (1, [1], 1)
-    assert "- 2 run now" in said.talk
+    assert (said.code, looks, json.loads(said.stdout)["refused"]) == (1, [1], 1)
+    assert "- 2 run now" in said.stderr
     (_, _, plan), (_, _, begun) = acted(service)
     assert (plan["plan"], begun["plan"], begun["id"]) == (True, False, "cancel-7-aa")
     assert begun["filter"] == {"process": "echo", "error": "no route"}
@@ -59,14 +59,16 @@ def test_no_more_are_done_than_the_person_was_asked_about(shell: Shell, service:
 def test_what_became_of_many_is_told_in_words(shell: Shell, service: FakeDoor) -> None:
     service.resources["bulk/cancel-7-aa"] = bulk("done", done=2, open=0)
     said = shell.run("bulk", "follow", "cancel-7-aa")
-    assert (said.code, said.out.splitlines()[1]) == (0, "items    2")
+    assert (said.code, said.stdout.splitlines()[1]) == (0, "items    2")
 
 
-def test_a_plan_tells_numbers_and_effects_and_begins_nothing(shell: Shell, service: FakeDoor) -> None:
+def test_a_plan_tells_numbers_and_effects_and_begins_nothing(
+    shell: Shell, service: FakeDoor
+) -> None:
     service.resources["begin_bulk/"] = {**PLAN, "samples": [{"id": "e1", "state": "ASSIGNED"}]}
     said = shell.run("execution", "cancel", "--process", "echo", "--plan")
-    assert "- 2 run now" in said.out
-    assert "e1" in said.out
+    assert "- 2 run now" in said.stdout
+    assert "e1" in said.stdout
     assert [fields["plan"] for _, _, fields in acted(service)] == [True]
 
 
@@ -82,7 +84,7 @@ def test_empty_filter_does_not_find_more_than_is_meant(
 ) -> None:
     given = ("--environment", "dev", "--process", "", "--reason", "old", "--yes")
     said = shell.run(*verb.split(), *given)
-    assert (said.code, said.talk.splitlines()[0]) == (2, "error: --process is empty")
+    assert (said.code, said.stderr.splitlines()[0]) == (2, "error: --process is empty")
     assert acted(service) == []
 
 
@@ -107,9 +109,9 @@ def test_a_lever_on_a_process_tells_what_it_changed_and_no_more(
     deployed = {"process": "late", "environment": "dev", "pause_mode": "freeze", "share": 1}
     service.resources["freeze/late"] = {"process": "late", "deployments": [deployed]}
     said = shell.run("process", "freeze", "late")
-    assert said.out.splitlines()[-1].split()[:3] == ["late", "dev", "freeze"]
-    assert "share" not in said.out
-    assert "share" in shell.run("process", "freeze", "late", "-o", "json").out
+    assert said.stdout.splitlines()[-1].split()[:3] == ["late", "dev", "freeze"]
+    assert "share" not in said.stdout
+    assert "share" in shell.run("process", "freeze", "late", "-o", "json").stdout
 
 
 def test_levers_are_sent_with_their_reason(shell: Shell, service: FakeDoor) -> None:
@@ -151,11 +153,11 @@ def test_maintenance_and_changes(shell: Shell, service: FakeDoor) -> None:
         *("cluster", "maintenance", "on", "--mode", "refuse", "--for", "30m", "--reason", "x"),
         *("-o", "json"),
     )
-    assert json.loads(said.out) == told["maintenance"]
+    assert json.loads(said.stdout) == told["maintenance"]
     assert acted(service)[0][2] == {"mode": "refuse", "for_ms": 1_800_000, "reason": "x"}
     line = {"at_ms": 5, "kind": "lever", "subject": "process dev/late", "text": "paused"}
     service.resources["changes"] = {"items": [line], "next": None}
-    assert "process dev/late" in shell.run("cluster", "changes", "--since", "2h").out
+    assert "process dev/late" in shell.run("cluster", "changes", "--since", "2h").stdout
 
 
 def test_status_tells_why_no_voter_may_be_lost_and_that_the_cluster_rests(
@@ -177,7 +179,7 @@ def test_status_tells_why_no_voter_may_be_lost_and_that_the_cluster_rests(
         "nodes": [],
         "maintenance": rests,
     }
-    said = shell.run("cluster", "status").out
+    said = shell.run("cluster", "status").stdout
     assert "0 voters: n3 is down" in said
     assert "submissions are rejected, by token:admin: new switches" in said
 

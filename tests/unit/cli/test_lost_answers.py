@@ -21,7 +21,7 @@ def test_a_refusal_of_another_node_does_not_undo_what_the_first_may_have_done(
     said = shell.run("execution", "submit", "echo", "--key", "k1")
 
     assert said.code == 3
-    assert said.talk.endswith(
+    assert said.stderr.endswith(
         "  next: retry with --key k1; if the request was accepted, you get the same execution\n"
     )
 
@@ -35,7 +35,7 @@ def test_a_proxy_that_gave_up_waiting_does_not_say_that_nothing_happened(
     monkeypatch.setattr(shell.nodes, "handle_request", answer)
     said = shell.run("execution", "submit", "echo", "--key", "k1")
 
-    assert (said.code, "retry with --key k1" in said.talk) == (3, True)
+    assert (said.code, "retry with --key k1" in said.stderr) == (3, True)
     assert shell.run("execution", "list").code == 1
 
 
@@ -64,7 +64,7 @@ def test_what_a_gateway_does_not_repeat_the_command_line_does_not_either(
     shell.nodes.silent["n1"] = _broken
 
     assert shell.run(*command).code == 3
-    assert len(shell.nodes.asked) == 1
+    assert len(shell.nodes.requests) == 1
 
 
 @pytest.mark.parametrize(
@@ -90,7 +90,7 @@ def test_accepted_work_that_nobody_can_ask_for_any_more_has_not_failed(
     said = shell.run(*command.split())
 
     assert said.code == 3
-    assert f"the operation continues in the cluster; check it with: molecule {again}" in said.talk
+    assert f"the operation continues in the cluster; check it with: molecule {again}" in said.stderr
 
 
 def test_who_stops_a_submission_hears_how_to_find_it(
@@ -108,7 +108,7 @@ def test_who_stops_a_submission_hears_how_to_find_it(
     answers = iter([shell.nodes.handle_request, stop, stop])
     monkeypatch.setattr(shell.nodes, "handle_request", answer)
     said = shell.run("execution", "submit", "echo", "--key", "k1", "--wait", "5m")
-    assert (said.code, said.talk) == (
+    assert (said.code, said.stderr) == (
         *(
             130,
             (
@@ -119,4 +119,4 @@ def test_who_stops_a_submission_hears_how_to_find_it(
         ),
     )
     said = shell.run("execution", "submit", "echo", "--key", "k2")
-    assert (said.code, "may have been accepted; retry with --key k2" in said.talk) == (130, True)
+    assert (said.code, "may have been accepted; retry with --key k2" in said.stderr) == (130, True)

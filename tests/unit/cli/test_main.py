@@ -27,13 +27,13 @@ def test_every_command_explains_itself(shell: Shell, tokens: list[str]) -> None:
     said = shell.run(*tokens, "--help")
 
     assert said.code == 0
-    assert f"molecule {' '.join(tokens)}" in said.out
+    assert f"molecule {' '.join(tokens)}" in said.stdout
 
 
 def test_help_lists_every_command(shell: Shell) -> None:
     said = shell.run("--help")
 
-    assert all(f"│ {leaf[0]} " in said.out for leaf in LEAVES)
+    assert all(f"│ {leaf[0]} " in said.stdout for leaf in LEAVES)
 
 
 def test_help_imports_no_command_and_nothing_heavy() -> None:
@@ -56,10 +56,10 @@ def test_interrupt_ends_without_a_traceback(shell: Shell, monkeypatch: pytest.Mo
     monkeypatch.setattr(main, "app", interrupted)
     said = shell.run("cluster", "status")
 
-    assert (said.code, said.out, said.talk) == (130, "", "stopped\n")
+    assert (said.code, said.stdout, said.stderr) == (130, "", "stopped\n")
 
 
-_TABLE = "output.table([{'name': 'Jörg 漢字'}] * 5_000, ('name',))"
+_TABLE = "output.print_table([{'name': 'Jörg 漢字'}] * 5_000, ('name',))"
 _JSON = "output.show({'name': 'Jörg 漢字'}, form='json')"
 
 
@@ -104,13 +104,13 @@ def test_option_that_people_try_for_json_leads_to_the_right_one(shell: Shell) ->
     said = shell.run("execution", "list", "--json")
 
     assert said.code == 2
-    assert said.talk == "error: unknown option --json\n  next: add: -o json\n"
+    assert said.stderr == "error: unknown option --json\n  next: add: -o json\n"
 
 
 def test_argument_that_is_no_text_is_wrong_usage(shell: Shell) -> None:
     said = shell.run("execution", "show", "gr\udcfc\udcdf")
 
-    assert (said.code, said.talk) == (2, "error: b'gr\\xfc\\xdf' is not valid UTF-8\n")
+    assert (said.code, said.stderr) == (2, "error: b'gr\\xfc\\xdf' is not valid UTF-8\n")
 
 
 def test_folder_that_was_removed_is_told(shell: Shell, tmp_path: Path) -> None:
@@ -121,4 +121,4 @@ def test_folder_that_was_removed_is_told(shell: Shell, tmp_path: Path) -> None:
     said = shell.run("node", "list")
 
     assert said.code == 1
-    assert said.talk.startswith("error: the current directory no longer exists")
+    assert said.stderr.startswith("error: the current directory no longer exists")

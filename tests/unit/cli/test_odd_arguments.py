@@ -19,36 +19,36 @@ def test_empty_name_is_wrong_usage_and_asks_nobody(shell: Shell) -> None:
     said = shell.run("node", "drain", "")
 
     assert said.code == 2
-    assert said.talk.startswith("error: drain : a required name is empty\n")
-    assert shell.nodes.asked == []
+    assert said.stderr.startswith("error: drain : a required name is empty\n")
+    assert shell.nodes.requests == []
 
 
 @pytest.mark.parametrize("name", ["a?b", "a#b", "größe 1"])
 def test_name_is_asked_for_as_it_was_given(shell: Shell, name: str) -> None:
     said = shell.run("execution", "show", name)
 
-    assert said.talk.startswith(f"error: show {name}: not found\n  why:  no execution {name}\n")
+    assert said.stderr.startswith(f"error: show {name}: not found\n  why:  no execution {name}\n")
 
 
 def test_empty_name_of_what_is_followed_is_wrong_usage_too(shell: Shell) -> None:
     said = shell.run("execution", "follow", "")
 
     assert said.code == 2
-    assert "the operation continues" not in said.talk
+    assert "the operation continues" not in said.stderr
 
 
 def test_name_that_can_be_none_is_not_taken_for_an_old_cluster(shell: Shell) -> None:
     said = shell.run("execution", "show", "a/b")
 
-    assert "the cluster does not serve /api/v1/executions/a/b" in said.talk
-    assert "fix the name" in said.talk
+    assert "the cluster does not serve /api/v1/executions/a/b" in said.stderr
+    assert "fix the name" in said.stderr
 
 
 def test_local_cluster_that_is_down_is_started_by_up(shell: Shell) -> None:
     (shell.folder / ".molecule" / "cluster.json").write_text("[]")
     shell.nodes.silent = {"n1": _refused, "n2": _refused}
 
-    assert "start the nodes with `molecule up`, or" in shell.run("node", "list").talk
+    assert "start the nodes with `molecule up`, or" in shell.run("node", "list").stderr
 
 
 def test_report_that_cannot_be_written_is_told_before_the_demo(
@@ -57,7 +57,7 @@ def test_report_that_cannot_be_written_is_told_before_the_demo(
     monkeypatch.setattr("molecule.cli.chaos.demo_command.Demo", None)  # so that none begins
     said = shell.run("demo", "--report", "nowhere/report.json")
 
-    assert (said.code, said.talk.splitlines()[0]) == (
+    assert (said.code, said.stderr.splitlines()[0]) == (
         2,
         "error: cannot write nowhere/report.json",
     )
@@ -88,7 +88,7 @@ def test_apply_without_an_answer_may_be_repeated(shell: Shell, service: FakeDoor
     said = shell.run("apply", "-f", ".", "--environment", "dev")
 
     assert said.code == 3
-    assert said.talk.endswith(
+    assert said.stderr.endswith(
         "next: retry the command; changes that were already applied are not repeated\n"
     )
 
@@ -97,14 +97,14 @@ def test_value_that_begins_like_an_option_is_told_how_to_write(shell: Shell) -> 
     said = shell.run("execution", "cancel", "e1", "--reason", "- a list")
 
     assert said.code == 2
-    assert "stands behind =, like --reason='- so'" in said.talk
+    assert "stands behind =, like --reason='- so'" in said.stderr
 
 
 def test_key_that_no_header_can_carry_is_wrong_usage(shell: Shell) -> None:
     said = shell.run("execution", "submit", "echo", "--key", "größe")
 
     assert said.code == 2
-    assert said.talk.startswith("error: --key größe contains invalid characters")
+    assert said.stderr.startswith("error: --key größe contains invalid characters")
 
 
 @pytest.mark.parametrize("content", ["größe", "mol_first\nmol_second\n", "mol_first # of ops"])
@@ -114,8 +114,8 @@ def test_token_file_that_holds_none_is_named(shell: Shell, content: str) -> None
     said = shell.run("node", "list")
 
     assert said.code == 1
-    assert "token\n  why:  the file does not contain a valid token\n" in said.talk
-    assert "mol_first" not in said.talk
+    assert "token\n  why:  the file does not contain a valid token\n" in said.stderr
+    assert "mol_first" not in said.stderr
 
 
 def test_folder_of_a_cluster_may_be_moved(shell: Shell) -> None:
@@ -123,7 +123,7 @@ def test_folder_of_a_cluster_may_be_moved(shell: Shell) -> None:
     told = json.loads(place.read_text())
     place.write_text(json.dumps({**told, "token_file": "/where/it/was/token"}))
 
-    assert "no node n1" in shell.run("node", "show", "n1").talk
+    assert "no node n1" in shell.run("node", "show", "n1").stderr
 
 
 def test_nothing_to_tell_is_json_too(shell: Shell, service: FakeDoor) -> None:
@@ -132,6 +132,6 @@ def test_nothing_to_tell_is_json_too(shell: Shell, service: FakeDoor) -> None:
     lost = shell.run("cluster", "postmortem", "--last", "-o", "json")
     saved = shell.run("cluster", "backup", "--last", "-o", "json")
 
-    assert json.loads(lost.out) is None
-    assert json.loads(saved.out)["name"] == ""
+    assert json.loads(lost.stdout) is None
+    assert json.loads(saved.stdout)["name"] == ""
     assert shell.run("top", "--once", "-o", "json").code == 2

@@ -26,7 +26,7 @@ from tests.unit.cli.conftest import Shell
 def test_what_cannot_be_a_cluster_leaves_no_folder(shell: Shell, option: str, number: str) -> None:
     said = shell.run("up", "--folder", "new", option, number)
     assert said.code == 2
-    assert said.talk.startswith(f"error: invalid value {number} for {option}\n  next: ")
+    assert said.stderr.startswith(f"error: invalid value {number} for {option}\n  next: ")
     assert not (shell.folder / "new").exists()
 
 
@@ -34,7 +34,7 @@ def test_folder_that_cannot_be_one_is_told_with_its_name(shell: Shell) -> None:
     (shell.folder / "file").touch()
     said = shell.run("up", "--folder", "file")
     assert said.code == 1
-    assert f"  why:  {shell.folder / 'file'}: File exists\n" in said.talk
+    assert f"  why:  {shell.folder / 'file'}: File exists\n" in said.stderr
 
 
 def test_ports_of_a_cluster_that_is_there_stay_as_they_are(
@@ -45,7 +45,7 @@ def test_ports_of_a_cluster_that_is_there_stay_as_they_are(
     monkeypatch.setattr(local_cluster, "up", up)
     (shell.folder / ".molecule" / "cluster.json").write_text("[]")
     said = shell.run("up", "--first-port", "7400")
-    assert said.talk == (
+    assert said.stderr == (
         "--first-port is ignored because a cluster already exists in .molecule; its "
         "ports are set in each node's config.yaml\n"
     )

@@ -368,10 +368,22 @@ def test_killed_again_and_again_each_effect_is_undone_once() -> None:
     ("steps", "options", "fault"),
     [
         ("{id: a, type: map, to: {n: n}, undo: [STEP]}", "{}", "this step has effect pure"),
-        ("{id: a, METHOD, undo: [{id: w, type: wait, for: 1s}]}", "{}", "wait cannot stand"),
-        ("{id: a, METHOD, undo: [{id: w, type: stop}]}", "{}", "stop cannot stand"),
-        ("{id: a, METHOD, undo: [STEP]}", "{failover: fail}", "options.failover: fail ends"),
-        ("{id: a, METHOD, undo: [STEP]}", "{overlap: replace}", "options.overlap: replace ends"),
+        (
+            "{id: a, METHOD, undo: [{id: w, type: wait, for: 1s}]}",
+            "{}",
+            "wait is not allowed inside `undo`",
+        ),
+        ("{id: a, METHOD, undo: [{id: w, type: stop}]}", "{}", "stop is not allowed inside `undo`"),
+        (
+            "{id: a, METHOD, undo: [STEP]}",
+            "{failover: fail}",
+            "options.failover: fail cannot be used with `undo`",
+        ),
+        (
+            "{id: a, METHOD, undo: [STEP]}",
+            "{overlap: replace}",
+            "options.overlap: replace cannot be used with `undo`",
+        ),
     ],
 )
 def test_an_undo_that_could_not_run_is_refused(steps: str, options: str, fault: str) -> None:

@@ -50,7 +50,7 @@ def test_a_newcomer_is_not_the_voter_of_its_name_that_it_replaced() -> None:
     )
 
     for step in range(1, 5000):
-        out = replica.round(step / 1000)
+        out = replica.tick(step / 1000)
         assert not out.frames
         assert not replica.is_leader
     assert replica.term == 2

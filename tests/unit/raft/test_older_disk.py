@@ -76,9 +76,9 @@ def test_an_older_disk_is_trusted_again_once_it_holds_everything() -> None:
     voters, leader, older, _ = with_an_older_disk()
     for _ in range(HEARD_STEPS):
         voters.step()
-    assert voters[older].replica.journal.is_doubtful
+    assert voters[older].replica.journal.needs_repair
     voters.run(2.0)
-    assert not voters[older].replica.journal.is_doubtful
+    assert not voters[older].replica.journal.needs_repair
     assert voters.data(older) == voters.data(leader)
 
 
@@ -108,7 +108,7 @@ def test_a_leader_with_an_older_disk_elects_nobody_who_lacks_what_it_committed()
     voters.run(1.0)
     for name in voters.names:
         assert voters.data(name)[-6:] == [b"0", b"1", b"2", b"3", b"4", b"after"]
-    assert not voters[leader].replica.journal.is_doubtful
+    assert not voters[leader].replica.journal.needs_repair
 
 
 def test_a_leader_that_was_only_restarted_is_not_doubted() -> None:
@@ -118,7 +118,7 @@ def test_a_leader_that_was_only_restarted_is_not_doubted() -> None:
     voters.restart(leader)
     for _ in range(500):
         voters.step()
-        assert not voters[leader].replica.journal.is_doubtful
+        assert not voters[leader].replica.journal.needs_repair
 
 
 def test_a_voter_that_was_only_away_is_not_doubted() -> None:
@@ -131,4 +131,4 @@ def test_a_voter_that_was_only_away_is_not_doubted() -> None:
     voters.restart(other)
     for _ in range(500):
         voters.step()
-        assert not voters[other].replica.journal.is_doubtful
+        assert not voters[other].replica.journal.needs_repair

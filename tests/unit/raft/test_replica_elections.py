@@ -51,13 +51,13 @@ def test_a_follower_says_that_it_hears_no_leader_when_no_majority_can_elect_one(
     leader = voters.leader()
     alone = others(voters, leader)[0]
     voters.run(1.0)
-    heard = voters[alone].replica.hears_leader(voters.now)
+    heard = voters[alone].replica.has_live_leader(voters.now)
     for gone in others(voters, alone):
         voters.cut(gone)
     voters.run(5 * Timing().election_max)
 
     replica = voters[alone].replica
-    assert (heard, replica.leader_id, replica.hears_leader(voters.now)) == (True, leader, False)
+    assert (heard, replica.leader_id, replica.has_live_leader(voters.now)) == (True, leader, False)
 
 
 def test_a_leader_that_hears_nobody_steps_down_in_time() -> None:
@@ -185,7 +185,7 @@ def test_leadership_is_handed_over_without_a_gap_in_certainty() -> None:
     leader = voters.leader()
     voters.run(0.2)
     voters[leader].replica.propose(b"x", 1, voters.now)
-    voters[leader].replica.transfer(voters.now)
+    voters[leader].replica.transfer_leadership(voters.now)
     began = voters.now
 
     new = voters.leader(among=others(voters, leader))
@@ -198,7 +198,7 @@ def test_leadership_is_handed_over_without_a_gap_in_certainty() -> None:
 def test_a_leader_that_is_handing_over_takes_no_commands() -> None:
     voters = Voters()
     leader = voters.leader()
-    voters[leader].replica.transfer(voters.now)
+    voters[leader].replica.transfer_leadership(voters.now)
 
     with pytest.raises(NoLeader, match="handing"):
         voters[leader].replica.propose(b"x", 1, voters.now)
@@ -211,7 +211,7 @@ def test_a_hand_over_nobody_takes_ends_by_itself() -> None:
     for name in others(voters, leader):
         voters[name].disk_hangs = True
     voters[leader].replica.propose(b"x", 1, voters.now)
-    voters[leader].replica.transfer(voters.now)
+    voters[leader].replica.transfer_leadership(voters.now)
     voters.run(Timing().election_max + 2 * STEP)
     for name in others(voters, leader):
         voters[name].disk_hangs = False
@@ -249,7 +249,7 @@ def test_a_voter_that_lost_its_tail_elects_nobody_who_lacks_it() -> None:
     voters.links.pop((leader, behind), None)
     voters.links.pop((holder, leader), None)
     voters.links.pop((leader, holder), None)
-    assert voters[holder].replica.journal.is_doubtful
+    assert voters[holder].replica.journal.needs_repair
 
     voters.run(5.0)
     assert not voters[behind].replica.is_leader
@@ -268,11 +268,11 @@ def test_a_voter_that_lost_its_tail_is_trusted_again_once_a_leader_made_it_good(
     voters.commit(b"kept", at=leader)
     lose_tail(voters, damaged)
     voters.restart(damaged)
-    assert voters[damaged].replica.journal.is_doubtful
+    assert voters[damaged].replica.journal.needs_repair
 
     voters.run(1.0)
 
-    assert not voters[damaged].replica.journal.is_doubtful
+    assert not voters[damaged].replica.journal.needs_repair
     assert voters.data(damaged)[-1:] == [b"kept"]
 
 
@@ -297,7 +297,7 @@ def test_a_leader_that_lost_its_tail_is_trusted_once_it_leads() -> None:
     voters.commit(b"maybe", at="a")
     lose_tail(voters, "a")
     voters.restart("a")
-    assert voters["a"].replica.journal.is_doubtful
+    assert voters["a"].replica.journal.needs_repair
     voters.leader()
     for name in "bc":
         voters.join(name, at="a")

@@ -73,7 +73,7 @@ def test_a_barrier_that_can_wait_is_not_answered_by_the_round_before_it() -> Non
     # The answers to that round are under way; from now on nobody hears the leader any more.
     voters[leader].replica.barrier(5, voters.now, at_once=False)
     for name in voters.names:
-        voters[name].is_deaf = name != leader
+        voters[name].drops_incoming = name != leader
     voters.run(0.4)
 
     assert voters[leader].barriers == []
@@ -146,7 +146,7 @@ def test_a_round_that_began_before_a_barrier_does_not_answer_it() -> None:
     # The answers to that round are under way; from now on nobody hears the leader any more.
     voters[leader].replica.barrier(5, voters.now)
     for name in voters.names:
-        voters[name].is_deaf = name != leader
+        voters[name].drops_incoming = name != leader
     voters.run(0.2)
 
     assert voters[leader].barriers == []

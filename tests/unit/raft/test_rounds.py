@@ -11,21 +11,21 @@ def a_leader(*others: str, now: float = 0.0) -> KeepAliveRounds:
 
 def test_a_round_is_a_majoritys_when_one_of_two_followers_answered() -> None:
     rounds = a_leader("b", "c")
-    number = rounds.begin(1.0)
+    number = rounds.start_round(1.0)
     assert rounds.majority_round() < number
 
-    rounds.answered("c", number)
+    rounds.record_response("c", number)
 
     assert rounds.majority_round() == number
 
 
 def test_two_of_four_followers_are_needed_among_five() -> None:
     rounds = a_leader("b", "c", "d", "e")
-    number = rounds.begin(1.0)
-    rounds.answered("b", number)
+    number = rounds.start_round(1.0)
+    rounds.record_response("b", number)
     assert rounds.majority_round() < number
 
-    rounds.answered("d", number)
+    rounds.record_response("d", number)
 
     assert rounds.majority_round() == number
 
@@ -33,7 +33,7 @@ def test_two_of_four_followers_are_needed_among_five() -> None:
 def test_a_leader_alone_is_its_own_majority() -> None:
     rounds = a_leader()
 
-    number = rounds.begin(5.0)
+    number = rounds.start_round(5.0)
 
     assert rounds.majority_round() == number
     assert rounds.majority_contact_time(7.0) == 7.0
@@ -41,20 +41,20 @@ def test_a_leader_alone_is_its_own_majority() -> None:
 
 def test_an_answer_proves_the_moment_of_the_question_not_of_its_arrival() -> None:
     rounds = a_leader("b", "c", now=0.0)
-    number = rounds.begin(1.0)
-    rounds.begin(2.0)
+    number = rounds.start_round(1.0)
+    rounds.start_round(2.0)
 
-    rounds.answered("b", number)
+    rounds.record_response("b", number)
 
     assert rounds.majority_contact_time(9.0) == 1.0
 
 
 def test_an_answer_to_an_earlier_leadership_proves_nothing() -> None:
     rounds = a_leader("b", "c")
-    old = rounds.begin(1.0)
+    old = rounds.start_round(1.0)
     rounds.become_leader(5.0)
 
-    rounds.answered("b", old)
+    rounds.record_response("b", old)
 
     assert rounds.majority_contact_time(9.0) == 5.0
     assert rounds.majority_round() <= old
@@ -62,9 +62,9 @@ def test_an_answer_to_an_earlier_leadership_proves_nothing() -> None:
 
 def test_rounds_nobody_answers_are_forgotten() -> None:
     rounds = a_leader("b", "c")
-    number = rounds.begin(1.0)
+    number = rounds.start_round(1.0)
     rounds.forget_before(2.0)
 
-    rounds.answered("b", number)
+    rounds.record_response("b", number)
 
     assert rounds.majority_contact_time(9.0) == 0.0

@@ -44,7 +44,7 @@ class Voter:
     sent: list[tuple[str, RaftFrame]] = field(default_factory=list)
     fatal: str | None = None
     disk_hangs: bool = False
-    is_deaf: bool = False
+    drops_incoming: bool = False
     frames: deque[tuple[str, int, bytes]] = field(default_factory=deque)
 
 
@@ -88,7 +88,7 @@ class Voters:
             bounds=self.bounds,
         )
 
-    def newcomer(self, name: str) -> None:
+    def add_empty_node(self, name: str) -> None:
         """Add a node with an empty data directory and no configuration, linked to all others."""
         files = MemoryFiles()
         journal = Journal.create(files, bounds=self.bounds)
@@ -110,7 +110,7 @@ class Voters:
 
     def join(self, name: str, *, at: str) -> None:
         """Add a new node as a learner and promote it to a voter."""
-        self.newcomer(name)
+        self.add_empty_node(name)
         self.change(AddLearner(Member(name, f"{name}:1", f"{name}1")), at=at)
         self.promote(name, at=at)
 
@@ -156,16 +156,16 @@ class Voters:
         """Advance one millisecond: each voter receives its pending frames and runs one tick."""
         self.now += STEP
         for name, voter in self.voters.items():
-            if voter.is_deaf:
+            if voter.drops_incoming:
                 voter.frames.clear()
             while voter.frames:
                 peer, connection, data = voter.frames.popleft()
                 voter.replica.receive(peer, connection, data, self.now)
-            self._do(name, voter, voter.replica.round(self.now))
+            self._do(name, voter, voter.replica.tick(self.now))
 
     def _do(self, name: str, voter: Voter, out: Outbox) -> None:
         voter.committed += out.committed
-        voter.settled += out.settled
+        voter.settled += out.proposal_results
         voter.barriers += out.barriers
         voter.snapshots_wanted += out.snapshots_wanted
         voter.fatal = voter.fatal or out.fatal

@@ -43,9 +43,9 @@ def test_without_a_time_out_it_waits() -> None:
 @pytest.mark.parametrize(
     ("answer", "told"),
     [
-        ("perhaps", "ok is answered 'perhaps'; choose approve, reject"),
+        ("perhaps", "'perhaps' is not a valid answer for ok; choose one of approve, reject"),
         ("{who: Ada}", "a decision must be one of the choices, or {choice, by, comment}"),
-        ("[]", "ok asks 1 times, with 0 answers"),
+        ("[]", "ok requests approval number 1, beyond the 0 listed in `answers`"),
     ],
 )
 def test_an_answer_that_is_none_is_told(answer: str, told: str) -> None:

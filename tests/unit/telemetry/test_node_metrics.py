@@ -29,7 +29,7 @@ def test_processes_beyond_the_limit_share_one_label() -> None:
 
 def test_a_gauge_shows_the_sum_or_the_worst_of_those_that_share_a_label() -> None:
     metrics = a_node(1)
-    metrics.cluster.show(
+    metrics.cluster.update(
         ClusterGauges(
             quarantined={("orders",): 1, ("late",): 2, ("wishes",): 3},
             pending_oldest_s={("orders",): 1, ("late",): 2, ("wishes",): 3},
@@ -40,13 +40,13 @@ def test_a_gauge_shows_the_sum_or_the_worst_of_those_that_share_a_label() -> Non
     assert figure(metrics.registry, "pending_oldest_seconds", process="other") == 3
     assert figure(metrics.registry, "queue_depth", environment="prod", queue="in") == 4
     assert figure(metrics.registry, "queue_depth", environment="other", queue="other") == 11
-    metrics.cluster.show(ClusterGauges())
+    metrics.cluster.update(ClusterGauges())
     assert figure(metrics.registry, "quarantined", process="orders") is None
 
 
 def test_triggers_are_told_by_process_and_the_worst_environment_counts() -> None:
     metrics = a_node()
-    metrics.triggers.show(
+    metrics.triggers.update(
         [
             TriggerSample("files", "running", lag=3, lags_for_s=1.5, succeeded_s=100),
             TriggerSample("files", "failing", failures=4, succeeded_s=50),
@@ -59,7 +59,7 @@ def test_triggers_are_told_by_process_and_the_worst_environment_counts() -> None
     assert figure(registry, "trigger_lag_messages", process="files") == 3
     assert figure(registry, "trigger_lag_seconds", process="files") == 1.5
     assert figure(registry, "trigger_last_success_timestamp_seconds", process="files") == 50
-    metrics.triggers.show([TriggerSample("files", "off")])
+    metrics.triggers.update([TriggerSample("files", "off")])
     assert figure(registry, "trigger_failures", process="files") == 0
     assert figure(registry, "trigger_lag_messages", process="files") is None
 
@@ -88,8 +88,10 @@ def test_consensus_and_disk_are_measured() -> None:
     assert figure(registry, "raft_has_leader") == 0
     assert figure(registry, "raft_leader_changes_total") == 1
     for now_s, free in ((1.0, 100), (3.0, 80)):
-        storage.disk("/data", free_bytes=free, reserve_bytes=9, held_bytes=9, level=1, now_s=now_s)
-    storage.kept("history", 11)
+        storage.record_disk(
+            "/data", free_bytes=free, reserve_bytes=9, held_bytes=9, level=1, now_s=now_s
+        )
+    storage.set_stored_bytes("history", 11)
     storage.purged("history", 2)
     storage.refused("storage_full", "http")
     assert figure(registry, "storage_free_bytes", path="/data") == 80
@@ -131,9 +133,9 @@ def test_memory_descriptors_and_restarts_are_those_of_the_operating_system(
 
 def test_a_trace_is_named_only_when_one_is_known_and_only_in_openmetrics() -> None:
     metrics = a_node()
-    metrics.cluster.ended("orders", 0.3)
+    metrics.cluster.execution_finished("orders", 0.3)
     assert b"trace_id" not in metrics.render(MetricsFormat.OPEN)
-    metrics.cluster.ended("orders", 0.3, trace="4bf92f")
+    metrics.cluster.execution_finished("orders", 0.3, trace="4bf92f")
     assert b'# {trace_id="4bf92f"} 0.3' in metrics.render(MetricsFormat.OPEN)
     assert b"trace_id" not in metrics.render()
     assert b"_created" not in metrics.render() + metrics.render(MetricsFormat.OPEN)
@@ -142,7 +144,7 @@ def test_a_trace_is_named_only_when_one_is_known_and_only_in_openmetrics() -> No
 def test_a_queue_that_is_empty_leaves_its_label_to_others() -> None:
     metrics = NodeMetrics(software="1", limits=Limits(metric_process_labels_max=1))
     for name in ("ann", "bob"):
-        metrics.cluster.show(ClusterGauges(queue_depth={("prod", name): 3}))
+        metrics.cluster.update(ClusterGauges(queue_depth={("prod", name): 3}))
         assert figure(metrics.registry, "queue_depth", environment="prod", queue=name) == 3
 
 

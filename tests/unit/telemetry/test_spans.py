@@ -77,16 +77,19 @@ def test_an_exporter_that_cannot_be_opened_costs_spans_only() -> None:
 def test_every_node_records_the_same_share_of_traces() -> None:
     first, second = (SpanRecorder(lambda: lambda _: True, share=0.25) for _ in range(2))
     contexts = [trace_context.execution_context(f"e{number}") for number in range(1_000)]
-    decided = [first.decided(context).sampling for context in contexts]
-    assert decided == [second.decided(context).sampling for context in contexts]
+    decided = [first.decide_sampling(context).sampling for context in contexts]
+    assert decided == [second.decide_sampling(context).sampling for context in contexts]
     assert 150 < decided.count(Sampling.YES) < 350
 
 
 def test_the_decision_of_a_caller_counts_unless_it_is_not_to() -> None:
     came = TraceContext(b"\xff" * 16, b"s" * 8, Sampling.YES)
-    assert SpanRecorder(lambda: lambda _: True, share=0.0).decided(came).sampling is Sampling.YES
+    assert (
+        SpanRecorder(lambda: lambda _: True, share=0.0).decide_sampling(came).sampling
+        is Sampling.YES
+    )
     alone = SpanRecorder(lambda: lambda _: True, share=0.0, follows=False)
-    assert alone.decided(came).sampling is Sampling.NO
+    assert alone.decide_sampling(came).sampling is Sampling.NO
 
 
 def test_traces_are_sent_only_when_somebody_says_where_to() -> None:

@@ -46,13 +46,13 @@ def test_counts_and_histograms_of_workers_add_up_and_are_told_once(metrics: Node
 def test_gauges_are_folded_over_workers_and_go_with_them(metrics: NodeMetrics) -> None:
     for worker, used, reached in (("w1", 2, 7.0), ("w2", 3, -8.0)):
         tally = MetricBuffer()
-        tally.show(metric_families.POOL, {("prod", "desk", "used"): used})
-        tally.show(metric_families.REACHABLE, {("prod", "desk", "n1"): reached})
+        tally.set_gauge(metric_families.POOL, {("prod", "desk", "used"): used})
+        tally.set_gauge(metric_families.REACHABLE, {("prod", "desk", "n1"): reached})
         metrics.workers.add(worker, taken(tally))
     registry, desk = metrics.registry, {"environment": "prod", "connection": "desk"}
     assert figure(registry, "connection_pool", **desk, state="used") == 5
     assert figure(registry, "connection_reachable", **desk, node="n1") == 0
-    metrics.workers.gone("w2")
+    metrics.workers.remove_worker("w2")
     assert figure(registry, "connection_pool", **desk, state="used") == 2
     assert figure(registry, "connection_reachable", **desk, node="n1") == 1
 
@@ -60,12 +60,12 @@ def test_gauges_are_folded_over_workers_and_go_with_them(metrics: NodeMetrics) -
 def test_a_gauge_without_values_is_told_too(metrics: NodeMetrics) -> None:
     tally = MetricBuffer()
     desk = {"environment": "prod", "credential": "desk-token"}
-    tally.show(metric_families.CREDENTIAL_EXPIRY, {("prod", "desk-token"): 9})
+    tally.set_gauge(metric_families.CREDENTIAL_EXPIRY, {("prod", "desk-token"): 9})
     metrics.workers.add("w1", taken(tally))
     tally.count(metric_families.SCHEDULE_MISSED, "orders")
     metrics.workers.add("w1", taken(tally))
     assert figure(metrics.registry, "credential_expiry_timestamp_seconds", **desk) == 9
-    tally.show(metric_families.CREDENTIAL_EXPIRY, {})
+    tally.set_gauge(metric_families.CREDENTIAL_EXPIRY, {})
     metrics.workers.add("w1", taken(tally))
     assert figure(metrics.registry, "credential_expiry_timestamp_seconds", **desk) is None
 
@@ -99,7 +99,7 @@ def test_a_trace_stands_at_the_bucket_of_its_value(metrics: NodeMetrics) -> None
 def test_a_node_without_a_port_gathers_until_its_next_heartbeat(metrics: NodeMetrics) -> None:
     relay = MetricsRelay()
     tally = MetricBuffer()
-    tally.show(metric_families.POOL, {("prod", "desk", "used"): 1})
+    tally.set_gauge(metric_families.POOL, {("prod", "desk", "used"): 1})
     for _ in range(2):
         tally.observe(metric_families.STEP_DURATION, "orders", "map", value=1.0)
         relay.add("w1", taken(tally))
@@ -129,10 +129,10 @@ def test_a_gauge_that_went_while_the_session_broke_is_not_shown_for_ever(
     metrics: NodeMetrics,
 ) -> None:
     relay, tally = MetricsRelay(), MetricBuffer()
-    tally.show(metric_families.POOL, {("prod", "desk", "used"): 1})
+    tally.set_gauge(metric_families.POOL, {("prod", "desk", "used"): 1})
     relay.add("w1", taken(tally))
     metrics.workers.add_from_node("n4", relay.take() or w.Measured())
-    relay.gone("w1")
+    relay.remove_worker("w1")
     relay.restore(relay.take() or w.Measured())
     relay.new_session()
     metrics.workers.add_from_node("n4", relay.take() or w.Measured())

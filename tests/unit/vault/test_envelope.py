@@ -82,7 +82,7 @@ def test_a_node_without_a_key_says_what_to_do() -> None:
 
 def test_another_master_key_takes_over_without_opening_the_value(tmp_path: Path) -> None:
     sealed = vault(tmp_path, 1).seal(VALUE, **ABOUT)  # type: ignore[arg-type]
-    wrapped = vault(tmp_path, 2, 1).wrap(sealed, **ABOUT)  # type: ignore[arg-type]
+    wrapped = vault(tmp_path, 2, 1).rewrap(sealed, **ABOUT)  # type: ignore[arg-type]
     assert wrapped.value == sealed.value
     assert vault(tmp_path, 2).unseal(wrapped, **ABOUT) == VALUE  # type: ignore[arg-type]
     with pytest.raises(CredentialUnavailable):

@@ -46,14 +46,16 @@ def orders(service: FakeDoor) -> None:
 
 def asked(service: FakeDoor) -> dict[str, Any]:
     """The fields of the newest dry run that are not empty."""
-    call = next(call for call in reversed(service.calls) if getattr(call, "action", "") == "dry_run")
+    call = next(
+        call for call in reversed(service.calls) if getattr(call, "action", "") == "dry_run"
+    )
     return {name: value for name, value in orjson.loads(call.json).items() if value}
 
 
 def test_it_lists_what_would_be_sent(shell: Shell, service: FakeDoor) -> None:
     said = shell.run("process", "dry-run", "orders", "--input", '{"n": 1}')
-    assert said.code == 0, said.talk
-    assert said.out.splitlines() == [
+    assert said.code == 0, said.stderr
+    assert said.stdout.splitlines() == [
         "orders abababababab in prod: COMPLETED; nothing was sent",
         "  tell  POST /late  (once)",
         '    {"n":1}',
@@ -80,14 +82,14 @@ def test_a_kept_list_is_compared_with_another_version(shell: Shell, service: Fak
     run = ("process", "dry-run", "orders")
     assert shell.run(*run, "--input", '{"n": 1}', "--save", "before.json").code == 0
     same = shell.run(*run, "--compare", "before.json")
-    assert (same.code, same.out) == (0, "no differences\n")
+    assert (same.code, same.stdout) == (0, "no differences\n")
 
     told_twice = told(version=NEW, effects=told()["effects"] * 2)
     service.resources["dry_run/orders"] = told_twice
     other = shell.run(*run, "--compare", "before.json", "--version", "cdcdcd")
     assert other.code == 4
     added = '  +{"effect":"once","sent":{"n":1},"step":"tell","target":"POST /late"}'
-    assert [line for line in other.out.splitlines() if line.startswith("  +")] == [added]
+    assert [line for line in other.stdout.splitlines() if line.startswith("  +")] == [added]
     # The same documents at the same time, or the two lists would differ by them.
     assert asked(service) == {"documents": [{"n": 1}], "at": 1_760_000_000_000, "version": NEW}
 
@@ -95,11 +97,11 @@ def test_a_kept_list_is_compared_with_another_version(shell: Shell, service: Fak
 def test_other_files_are_no_lists(shell: Shell) -> None:
     (shell.folder / "other.json").write_text("{}")
     said = shell.run("process", "dry-run", "orders", "--compare", "other.json")
-    assert (said.code, "--save FILE" in said.talk) == (2, True)
+    assert (said.code, "--save FILE" in said.stderr) == (2, True)
 
 
 def test_one_that_fails_ends_the_command_with_1(shell: Shell, service: FakeDoor) -> None:
     error = {"code": "http_404", "message": "it is not there", "step": "ask"}
     service.resources["dry_run/orders"] = told(state="FAILED", error=error)
     said = shell.run("process", "dry-run", "orders", "-o", "json")
-    assert (said.code, json.loads(said.out)["error"]) == (1, error)
+    assert (said.code, json.loads(said.stdout)["error"]) == (1, error)

@@ -35,16 +35,16 @@ def test_nothing_is_overwritten_without_being_told(shell: Shell) -> None:
     (mine.parent / "q.yaml").write_text("also mine")
     said = export(shell)
     assert (said.code, mine.read_text()) == (1, "mine")
-    assert "nothing was written: 1 file would be overwritten" in said.talk
-    assert "out/processes/a/p.yaml" in said.talk
+    assert "nothing was written: 1 file would be overwritten" in said.stderr
+    assert "out/processes/a/p.yaml" in said.stderr
     assert not (shell.folder / "out/environments").exists()
     said = export(shell, "--overwrite")
     assert (said.code, mine.read_bytes()) == (0, FILES["processes/a/p.yaml"].encode())
-    assert "out also contains files that are not active in dev: processes/a/q.yaml" in said.talk
+    assert "out also contains files that are not active in dev: processes/a/q.yaml" in said.stderr
 
 
 def test_what_would_not_be_the_same_again_is_not_written(shell: Shell, service: FakeDoor) -> None:
     service.resources["plan_apply/dev"] = NOTHING | {"changes": True}
     said = export(shell)
     assert (said.code, (shell.folder / "out").exists()) == (1, False)
-    assert "changed during the export" in said.talk
+    assert "changed during the export" in said.stderr

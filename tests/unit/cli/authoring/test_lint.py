@@ -32,7 +32,7 @@ def test_what_is_there_is_never_overwritten(capsys: pytest.CaptureFixture[str]) 
     Path("tests").mkdir()
     Path("tests/orders.yaml").write_text("mine")
     assert main.main(["process", "new", "orders"]) == 1
-    assert "already tests/orders.yaml" in capsys.readouterr().err
+    assert "to avoid overwriting tests/orders.yaml" in capsys.readouterr().err
     assert Path("tests/orders.yaml").read_text() == "mine"
     assert not Path("processes").exists()
 
@@ -48,7 +48,7 @@ def test_lint_tells_places_as_compilers_do(capsys: pytest.CaptureFixture[str]) -
     )
     assert main.main(["process", "lint", "-f", "here"]) == 1
     said = capsys.readouterr()
-    assert said.out == (
+    assert said.stdout == (
         "here/processes/p.yaml:3:23: error: steps[0].type: unknown step type mop (did "
         "you mean map?)\n"
     )

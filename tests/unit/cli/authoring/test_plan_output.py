@@ -50,13 +50,15 @@ def repository(shell: Shell) -> Shell:
     return shell
 
 
-def test_plan_tells_changes_effects_and_what_is_missing(repository: Shell, service: FakeDoor) -> None:
+def test_plan_tells_changes_effects_and_what_is_missing(
+    repository: Shell, service: FakeDoor
+) -> None:
     settings = [{"name": "values.site", "was": None, "becomes": "A"}]
     some = {"changes": True, "processes": [ORDERS], "settings": settings, "left_alone": ["old"]}
     service.resources["plan_apply/dev"] = NOTHING | some
     said = repository.run("apply", "-f", ".", "--environment", "dev", "--plan")
     assert said.code == 4
-    lines = [" ".join(line.split()) for line in said.out.splitlines()]
+    lines = [" ".join(line.split()) for line in said.stdout.splitlines()]
     assert lines[2] == (
         "orders changed abababababab cdcdcdcdcdcd off -> on - -> POST /in/dev/orders"
     )
@@ -64,21 +66,21 @@ def test_plan_tells_changes_effects_and_what_is_missing(repository: Shell, servi
     assert "orders tell http.request once desk https://desk" in lines
     assert "orders: the credential env:DESK does not exist on node n1" in lines
     assert "not in this folder, will stay active: old" in lines
-    assert said.talk == "apply would change environment dev\n"
+    assert said.stderr == "apply would change environment dev\n"
     assert [call.action for call in service.calls] == ["plan_apply"]
 
 
 def test_plan_without_changes_ends_with_0(repository: Shell, service: FakeDoor) -> None:
     service.resources["plan_apply/dev"] = NOTHING
     said = repository.run("apply", "-f", ".", "--environment", "dev", "--plan")
-    assert (said.code, said.talk) == (0, "apply would change nothing in environment dev\n")
-    assert "http.request" not in said.out
+    assert (said.code, said.stderr) == (0, "apply would change nothing in environment dev\n")
+    assert "http.request" not in said.stdout
 
 
 def test_programs_get_the_plan_as_rest_gives_it(repository: Shell, service: FakeDoor) -> None:
     service.resources["plan_apply/dev"] = NOTHING | {"changes": True}
     said = repository.run("apply", "-f", ".", "--environment", "dev", "--plan", "-o", "json")
-    assert (said.code, json.loads(said.out)) == (4, NOTHING | {"changes": True})
+    assert (said.code, json.loads(said.stdout)) == (4, NOTHING | {"changes": True})
 
 
 def test_settings_alone_are_asked_for_by_name(repository: Shell, service: FakeDoor) -> None:

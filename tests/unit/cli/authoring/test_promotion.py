@@ -29,8 +29,8 @@ def test_promote_names_both_environments_and_the_version_that_was_seen(
 ) -> None:
     service.resources["promote/orders"] = DONE
     said = shell.run(*PROMOTE, "--version", "ababab")
-    assert (said.code, said.talk) == (0, "")
-    assert "version      abababababab\n" in said.out
+    assert (said.code, said.stderr) == (0, "")
+    assert "version      abababababab\n" in said.stdout
     assert json.loads(service.calls[-1].json) == {
         "from_environment": "dev",
         "environment": "prod",
@@ -43,7 +43,7 @@ def test_rollback_tells_what_still_needs_a_hand(shell: Shell, service: FakeDoor)
     warning = "the credential env:DESK does not exist on node n1"
     service.resources["rollback/orders"] = DONE | {"trigger_on": False, "warnings": [warning]}
     said = shell.run(*ROLLBACK, "--to", "ababab")
-    assert said.talk.splitlines() == [
+    assert said.stderr.splitlines() == [
         f"warning: {warning}",
         (
             "the trigger is off; enable it under `triggers` in environments/prod.yaml, then "
@@ -51,7 +51,7 @@ def test_rollback_tells_what_still_needs_a_hand(shell: Shell, service: FakeDoor)
         ),
     ]
     service.resources["rollback/orders"] = DONE | {"replaced": DONE["version"]}
-    assert shell.run(*ROLLBACK).talk == "this version of orders was already active in prod\n"
+    assert shell.run(*ROLLBACK).stderr == "this version of orders was already active in prod\n"
 
 
 @pytest.mark.parametrize("command", [PROMOTE, ROLLBACK])
@@ -64,7 +64,7 @@ def test_an_unknown_outcome_is_never_asked_again(
     shell.nodes.silent["n1"] = lambda request: httpx2.ReadTimeout("no answer", request=request)
     said = shell.run(*command)
     assert (said.code, len(service.calls)) == (3, 1)
-    assert "check whether the command took effect before you retry it" in said.talk
+    assert "check whether the command took effect before you retry it" in said.stderr
 
 
 def test_a_version_that_is_none_is_refused_before_a_node_is_asked(
@@ -72,7 +72,7 @@ def test_a_version_that_is_none_is_refused_before_a_node_is_asked(
 ) -> None:
     said = shell.run(*ROLLBACK, "--to", "last")
     assert (said.code, service.calls) == (2, [])
-    assert "last is not a valid version" in said.talk
+    assert "last is not a valid version" in said.stderr
 
 
 def test_what_an_environment_lacks_is_told_with_the_way_to_set_it(
@@ -83,5 +83,5 @@ def test_what_an_environment_lacks_is_told_with_the_way_to_set_it(
     service.down = InvalidProcess((lacking,))
     said = shell.run(*PROMOTE)
     assert said.code == 1
-    assert "environments/prod.yaml:1:1 connections.desk: base_url is missing" in said.talk
-    assert "molecule apply --settings-only" in said.talk
+    assert "environments/prod.yaml:1:1 connections.desk: base_url is missing" in said.stderr
+    assert "molecule apply --settings-only" in said.stderr

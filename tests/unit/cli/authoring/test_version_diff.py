@@ -49,23 +49,23 @@ def orders(service: FakeDoor) -> None:
 def test_two_versions_differ_in_text_and_effects(shell: Shell, from_: str, to: str) -> None:
     said = shell.run("process", "diff", "orders", "--from", from_, "--to", to)
     assert said.code == 4
-    lines = [" ".join(line.split()) for line in said.out.splitlines()]
+    lines = [" ".join(line.split()) for line in said.stdout.splitlines()]
     assert "+ - {id: keep, type: table.put, table: t, key: k, value: v}" in lines
     assert lines[-1] == "added keep table.put idempotent -"
 
 
 def test_an_environment_alone_is_compared_with_what_it_replaced(shell: Shell) -> None:
     said = shell.run("process", "diff", "orders", "--to", "dev", "-o", "json")
-    told = json.loads(said.out)
+    told = json.loads(said.stdout)
     assert (told["from"]["version"], told["to"]["version"]) == (OLD, NEW)
     nothing = shell.run("process", "diff", "orders", "--to", "prod")
-    assert (nothing.code, "no previous version is recorded for prod" in nothing.talk) == (2, True)
+    assert (nothing.code, "no previous version is recorded for prod" in nothing.stderr) == (2, True)
 
 
 def test_the_same_version_has_no_difference(shell: Shell) -> None:
     said = shell.run("process", "diff", "orders", "--from", "dev", "--to", NEW[:12])
-    assert (said.code, said.out) == (0, "")
-    assert "are the same version" in said.talk
+    assert (said.code, said.stdout) == (0, "")
+    assert "are the same version" in said.stderr
 
 
 def test_a_folder_is_compared_with_what_is_active(shell: Shell) -> None:
@@ -78,21 +78,21 @@ def test_a_folder_is_compared_with_what_is_active(shell: Shell) -> None:
     )
     said = shell.run("process", "diff", "orders", "-f", ".", "--from", "dev")
     assert said.code == 4
-    assert said.out.startswith("--- dev/processes/orders.yaml\n+++ ./processes/orders.yaml\n")
-    assert "\\ No newline at end of file\n" in said.out
-    assert said.out.split()[-5:] == ["changed", "keep", "table.delete", "idempotent", "-"]
+    assert said.stdout.startswith("--- dev/processes/orders.yaml\n+++ ./processes/orders.yaml\n")
+    assert "\\ No newline at end of file\n" in said.stdout
+    assert said.stdout.split()[-5:] == ["changed", "keep", "table.delete", "idempotent", "-"]
 
 
 def test_slips_are_told_with_what_there_is(shell: Shell) -> None:
     told = shell.run("process", "diff", "orders", "--from", "prd", "--to", "dev")
     assert told.code == 2
-    assert "prd does not identify a version of orders" in told.talk
-    assert "prod (abababababab)" in told.talk
+    assert "prd does not identify a version of orders" in told.stderr
+    assert "prod (abababababab)" in told.stderr
     told = shell.run("process", "diff", "orders", "-f", ".")
-    assert "you must choose a version" in told.talk
+    assert "you must choose a version" in told.stderr
     told = shell.run("process", "diff", "orders", "-f", ".", "--to", "dev")
-    assert "--to and --file cannot be used together" in told.talk
+    assert "--to and --file cannot be used together" in told.stderr
     (shell.folder / "processes").mkdir()
     (shell.folder / "processes" / "orders.yaml").write_text(KEEPS.replace("table.put", "table.pt"))
     told = shell.run("process", "diff", "orders", "-f", ".", "--from", "dev")
-    assert (told.code, "processes/orders.yaml:5:" in told.talk) == (1, True)
+    assert (told.code, "processes/orders.yaml:5:" in told.stderr) == (1, True)

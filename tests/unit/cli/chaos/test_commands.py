@@ -52,7 +52,7 @@ def context(shell: Shell, **fields: Any) -> None:
 def test_a_cluster_elsewhere_without_hooks_can_be_broken_by_nothing(shell: Shell) -> None:
     said = shell.run("chaos", "list", "-o", "json")
 
-    rows = {row["fault"]: row for row in json.loads(said.out)["items"]}
+    rows = {row["fault"]: row for row in json.loads(said.stdout)["items"]}
     assert list(rows) == ["kill", "kill_worker", "freeze", "partition"]
     assert not any(row["possible"] for row in rows.values())
     assert "has no `kill` hook" in rows["kill"]["why"]
@@ -63,7 +63,7 @@ def test_hooks_make_faults_possible(shell: Shell) -> None:
 
     said = shell.run("chaos", "list", "-o", "json")
 
-    row = json.loads(said.out)["items"][3]
+    row = json.loads(said.stdout)["items"][3]
     assert (row["possible"], row["by"], row["nodes"]) == (True, "hook", ["n1", "n2", "n3"])
 
 
@@ -72,8 +72,8 @@ def test_a_run_without_a_length_is_refused(shell: Shell, minutes: str) -> None:
     said = shell.run("chaos", "run", f"--minutes={minutes}")
 
     assert said.code == 2
-    assert "is not a valid duration" in said.talk
-    assert shell.nodes.asked == []
+    assert "is not a valid duration" in said.stderr
+    assert shell.nodes.requests == []
 
 
 @pytest.mark.parametrize(
@@ -103,7 +103,7 @@ def test_wrong_usage_is_refused_before_anything_is_broken(
     said = shell.run("chaos", "run", *tokens)
 
     assert said.code == 2
-    assert told in said.talk
+    assert told in said.stderr
     assert not list(shell.folder.glob("chaos-*"))
 
 
@@ -114,8 +114,8 @@ def test_a_process_is_refused_where_it_is_not_deployed(shell: Shell, service: Fa
     said = shell.run("chaos", "run", "--process", "orders", "--environment", "stagin")
 
     assert said.code == 2
-    assert "orders is not deployed to stagin" in said.talk
-    assert "it is deployed to staging" in said.talk
+    assert "orders is not deployed to stagin" in said.stderr
+    assert "it is deployed to staging" in said.stderr
     assert not list(shell.folder.glob("chaos-*"))
 
 
@@ -123,7 +123,7 @@ def test_nothing_that_can_be_made_is_a_failure(shell: Shell) -> None:
     said = shell.run("chaos", "run")
 
     assert said.code == 1
-    assert "no fault can be injected from this machine" in said.talk
+    assert "no fault can be injected from this machine" in said.stderr
 
 
 @pytest.mark.parametrize(
@@ -135,7 +135,7 @@ def test_production_is_refused_unless_told_twice(shell: Shell, tokens: list[str]
     said = shell.run("chaos", "run", *tokens)
 
     assert said.code == 2
-    assert "marked as production" in said.talk or "connected to cluster staging" in said.talk
+    assert "marked as production" in said.stderr or "connected to cluster staging" in said.stderr
 
 
 def test_production_is_let_through_when_told_twice(shell: Shell) -> None:
@@ -143,7 +143,7 @@ def test_production_is_let_through_when_told_twice(shell: Shell) -> None:
 
     said = shell.run("chaos", "run", "--production", "--cluster", "staging")
 
-    assert "no fault can be injected from this machine" in said.talk
+    assert "no fault can be injected from this machine" in said.stderr
 
 
 def test_a_production_mark_that_is_none_is_refused(shell: Shell) -> None:
@@ -152,16 +152,16 @@ def test_a_production_mark_that_is_none_is_refused(shell: Shell) -> None:
     said = shell.run("chaos", "run")
 
     assert said.code == 2
-    assert "`production` must be true or false" in said.talk
+    assert "`production` must be true or false" in said.stderr
 
 
 def test_an_environment_that_is_called_production_is_asked_for_twice(shell: Shell) -> None:
     context(shell)
     work = ("chaos", "run", "--process", "greet", "--environment", "production")
 
-    assert "appears to be production" in shell.run(*work, "--production").talk
+    assert "appears to be production" in shell.run(*work, "--production").stderr
     told_twice = shell.run(*work, "--production", "--cluster", "staging")
-    assert "no fault can be injected from this machine" in told_twice.talk
+    assert "no fault can be injected from this machine" in told_twice.stderr
 
 
 def test_wrong_hooks_are_told_with_their_place(shell: Shell) -> None:
@@ -170,7 +170,7 @@ def test_wrong_hooks_are_told_with_their_place(shell: Shell) -> None:
     said = shell.run("chaos", "list")
 
     assert said.code == 2
-    assert "`chaos.hooks.kill.begin` must name the node" in said.talk
+    assert "`chaos.hooks.kill.begin` must name the node" in said.stderr
 
 
 def test_an_earlier_record_is_not_overwritten(shell: Shell) -> None:
@@ -182,7 +182,7 @@ def test_an_earlier_record_is_not_overwritten(shell: Shell) -> None:
     said = shell.run("chaos", "run", "--seed", "5")
 
     assert said.code == 2
-    assert "contains the history of an earlier run" in said.talk
+    assert "contains the history of an earlier run" in said.stderr
     assert (folder / FILE).read_text() == "mine"
 
 
@@ -194,7 +194,7 @@ def test_a_run_beside_another_one_is_refused(shell: Shell) -> None:
         said = shell.run("chaos", "run")
 
     assert said.code == 1
-    assert "is currently injecting faults into this cluster" in said.talk
+    assert "is currently injecting faults into this cluster" in said.stderr
 
 
 def test_what_somebody_else_heals_is_left_to_them(shell: Shell) -> None:
@@ -205,14 +205,14 @@ def test_what_somebody_else_heals_is_left_to_them(shell: Shell) -> None:
         said = shell.run("chaos", "heal")
 
     assert said.code == 1
-    assert "another command is currently injecting or healing faults in this cluster" in said.talk
+    assert "another command is currently injecting or healing faults in this cluster" in said.stderr
     assert path.exists()
 
 
 def test_nothing_left_is_said(shell: Shell) -> None:
     said = shell.run("chaos", "heal")
 
-    assert (said.code, said.talk) == (0, "nothing to heal\n")
+    assert (said.code, said.stderr) == (0, "nothing to heal\n")
 
 
 def recorded(folder: Path, **closing: Any) -> None:
@@ -229,7 +229,7 @@ def test_a_report_is_written_beside_the_history(shell: Shell) -> None:
     said = shell.run("chaos", "report", "run")
 
     assert said.code == 0
-    assert "verdict         kept" in said.out
+    assert "verdict         kept" in said.stdout
     assert json.loads((shell.folder / "run" / "report.json").read_text())["seed"] == 7
     assert (shell.folder / "run" / "report.html").read_text().startswith("<!doctype html>")
 
@@ -240,14 +240,14 @@ def test_a_report_of_an_interrupted_run_ends_with_three(shell: Shell) -> None:
     said = shell.run("chaos", "report", "run", "-o", "json")
 
     assert said.code == 3
-    assert json.loads(said.out)["lacks"] == ["the run was interrupted"]
+    assert json.loads(said.stdout)["lacks"] == ["the run was interrupted"]
 
 
 def test_a_report_of_nothing_is_wrong_usage(shell: Shell) -> None:
     said = shell.run("chaos", "report", "nowhere")
 
     assert said.code == 2
-    assert "no chaos run history found in nowhere" in said.talk
+    assert "no chaos run history found in nowhere" in said.stderr
 
 
 def test_a_report_of_a_broken_history_is_no_broken_promise(shell: Shell) -> None:
@@ -256,7 +256,7 @@ def test_a_report_of_a_broken_history_is_no_broken_promise(shell: Shell) -> None
     said = shell.run("chaos", "report", ".")
 
     assert said.code == 2
-    assert "line 1" in said.talk
+    assert "line 1" in said.stderr
 
 
 def test_only_nodes_of_the_cluster_that_is_meant_are_reached(
@@ -295,4 +295,4 @@ def test_a_production_mark_that_is_misspelt_is_refused(shell: Shell, key: str) -
     said = shell.run("chaos", "run")
 
     assert said.code == 2
-    assert f"unknown key `{key}`" in said.talk
+    assert f"unknown key `{key}`" in said.stderr

@@ -27,7 +27,7 @@ def test_unknown_command_names_the_near_one(shell: Shell) -> None:
     said = shell.run("execution", "lst")
 
     assert said.code == 2
-    assert said.talk == (
+    assert said.stderr == (
         'error: unknown command "lst". Did you mean "list"? Available commands: '
         "submit, list, show, timeline, follow, signal, cancel, resolve, ...\n"
         "  next: see: molecule execution --help\n"
@@ -51,7 +51,7 @@ def test_missing_argument_is_named_as_the_help_names_it(
     said = shell.run(*tokens)
 
     assert said.code == 2
-    assert said.talk.splitlines()[0] == f"error: {told}"
+    assert said.stderr.splitlines()[0] == f"error: {told}"
 
 
 def test_no_cluster_is_known_says_how_to_get_one(shell: Shell) -> None:
@@ -59,7 +59,7 @@ def test_no_cluster_is_known_says_how_to_get_one(shell: Shell) -> None:
     said = shell.run("cluster", "status")
 
     assert said.code == 2
-    assert said.talk == (
+    assert said.stderr == (
         "error: no cluster context found\n"
         f"  why:  there is no .molecule/context.json in {shell.folder} or above\n"
         "  next: start a local cluster with: molecule up\n"
@@ -96,7 +96,7 @@ def test_context_that_cannot_be_used_says_why(shell: Shell, context: str, why: s
     said = shell.run("cluster", "status", "--context", "mine.json")
 
     assert said.code == 2
-    first, second, *_ = said.talk.splitlines()
+    first, second, *_ = said.stderr.splitlines()
     assert first == "error: cannot load the context mine.json"
     assert second.startswith(f"  why:  {why}")
 
@@ -105,7 +105,7 @@ def test_token_file_that_is_missing_is_named(shell: Shell) -> None:
     (shell.folder / ".molecule" / "token").unlink()
     said = shell.run("cluster", "status")
 
-    assert said.talk == (
+    assert said.stderr == (
         f"error: cannot read the token file {shell.folder}/.molecule/token\n"
         "  why:  No such file or directory\n"
         f"  next: fix `token_file` in {shell.folder}/.molecule/context.json\n"
@@ -117,7 +117,7 @@ def test_wrong_token_names_where_it_came_from(shell: Shell) -> None:
     said = shell.run("cluster", "status")
 
     assert said.code == 1
-    assert said.talk == (
+    assert said.stderr == (
         "error: show the cluster: unauthenticated\n"
         "  why:  send the admin token: Authorization: Bearer …\n"
         "  next: check the token file configured in "
@@ -130,7 +130,7 @@ def test_no_node_answers_tells_each_and_the_key_to_repeat_with(shell: Shell) -> 
     said = shell.run("execution", "submit", "echo", "--key", "k1")
 
     assert said.code == 1
-    assert said.talk == (
+    assert said.stderr == (
         "error: submit to echo: no node is reachable\n"
         "  why:  https://n1:1: connection refused\n"
         "        https://n2:1: connection refused\n"
@@ -152,12 +152,12 @@ def test_cancel_is_not_repeated_at_another_node_when_it_may_have_happened(shell:
     said = shell.run("execution", "cancel", "e1", "--yes")
 
     assert said.code == 3
-    assert said.talk == (
+    assert said.stderr == (
         "error: cancel e1: outcome unknown\n"
         "  why:  https://n1:1: connection reset\n"
         "  next: check whether the command took effect before you retry it\n"
     )
-    assert len(shell.nodes.asked) == 1
+    assert len(shell.nodes.requests) == 1
 
 
 def test_submit_without_answer_in_time_says_the_key(shell: Shell, service: FakeDoor) -> None:
@@ -165,21 +165,21 @@ def test_submit_without_answer_in_time_says_the_key(shell: Shell, service: FakeD
     said = shell.run("execution", "submit", "echo", "--key", "k1")
 
     assert said.code == 3
-    assert said.talk == (
+    assert said.stderr == (
         "error: submit to echo: outcome unknown\n"
         "  why:  the request timed out with an unknown outcome; retry with the same "
         "idempotency key (no node leads)\n"
         "  next: retry with --key k1; if the request was accepted, you get the same "
         "execution\n"
     )
-    assert [host for host, _ in shell.nodes.asked] == ["n1", "n2"]
+    assert [host for host, _ in shell.nodes.requests] == ["n1", "n2"]
 
 
 def test_limit_is_told_with_what_to_do(shell: Shell) -> None:
     said = shell.run("execution", "submit", "echo", "--key", "k" * 300)
 
     assert said.code == 1
-    assert said.talk == (
+    assert said.stderr == (
         "error: submit to echo: limit exceeded\n"
         "  why:  300 exceeds the limit idempotency_key_length_max (256)\n"
         "  next: stay within idempotency_key_length_max, or raise that limit in the node "
@@ -190,14 +190,16 @@ def test_limit_is_told_with_what_to_do(shell: Shell) -> None:
 def test_unknown_process_says_where_to_look(shell: Shell) -> None:
     said = shell.run("execution", "submit", "nowhere")
 
-    assert said.talk == (
+    assert said.stderr == (
         "error: submit to nowhere: not found\n"
         "  why:  no process nowhere is deployed\n"
         "  next: see what exists with: molecule process list\n"
     )
 
 
-def test_faults_of_a_repository_are_listed_with_their_places(shell: Shell, service: FakeDoor) -> None:
+def test_faults_of_a_repository_are_listed_with_their_places(
+    shell: Shell, service: FakeDoor
+) -> None:
     (shell.folder / "environments").mkdir()
     (shell.folder / "environments/dev.yaml").write_text("environment: dev")
     service.down = InvalidProcess(
@@ -209,7 +211,7 @@ def test_faults_of_a_repository_are_listed_with_their_places(shell: Shell, servi
     said = shell.run("apply", "-f", ".", "--environment", "dev")
 
     assert said.code == 1
-    assert said.talk == (
+    assert said.stderr == (
         "error: apply . to dev: invalid process\n"
         "  why:  processes/a.yaml:3:5 steps[0].type: unknown step mapp (map?)\n"
         "        processes/a.yaml:9:1 a key is given twice\n"
@@ -223,7 +225,7 @@ def test_apply_to_an_environment_without_file_says_which_there_are(shell: Shell)
     said = shell.run("apply", "-f", ".", "--environment", "prod")
 
     assert said.code == 2
-    assert said.talk == (
+    assert said.stderr == (
         "error: . has no environment prod\n"
         "  why:  environments/ has: dev\n"
         "  next: write environments/prod.yaml\n"
@@ -235,7 +237,7 @@ def test_input_that_is_not_json_says_where(shell: Shell) -> None:
     said = shell.run("execution", "submit", "echo", "-f", "bad.jsonl")
 
     assert said.code == 2
-    assert said.talk.startswith("error: bad.jsonl is not valid JSON\n  why:  line 2, column 7: ")
+    assert said.stderr.startswith("error: bad.jsonl is not valid JSON\n  why:  line 2, column 7: ")
 
 
 def test_input_with_a_number_that_would_lose_digits_says_so(shell: Shell) -> None:
@@ -243,7 +245,7 @@ def test_input_with_a_number_that_would_lose_digits_says_so(shell: Shell) -> Non
     said = shell.run("execution", "submit", "echo", "-f", "long.json")
 
     assert said.code == 2
-    assert said.talk == (
+    assert said.stderr == (
         "error: a number in long.json is too large\n"
         "  why:  123456789012345678901 does not fit in 64 bits and would lose precision: "
         "send it as a string\n"
@@ -255,7 +257,7 @@ def test_wait_that_is_no_duration_is_wrong_usage(shell: Shell) -> None:
     said = shell.run("execution", "submit", "echo", "--wait", "soon")
 
     assert said.code == 2
-    assert said.talk == (
+    assert said.stderr == (
         "error: --wait soon is not a valid duration\n"
         "  next: use a value such as 500ms, 30s, 5m, 2h or 1d\n"
     )
@@ -268,7 +270,7 @@ def test_stranger_behind_the_address_is_told(shell: Shell, monkeypatch: pytest.M
     monkeypatch.setattr(shell.nodes, "handle_request", stranger)
     said = shell.run("cluster", "status")
 
-    assert said.talk == (
+    assert said.stderr == (
         "error: show the cluster: the response from https://n1:1 is not a Molecule API "
         "response\n"
         "  why:  status 200, 14 bytes\n"
@@ -288,7 +290,7 @@ def test_fault_of_ours_is_told_without_a_traceback(
     said = shell.run("cluster", "status")
 
     assert said.code == 1
-    assert said.talk == (
+    assert said.stderr == (
         "error: molecule cluster status failed unexpectedly\n"
         "  why:  ZeroDivisionError: the impossible\n"
         "  next: rerun it with MOLECULE_DEBUG=1 and report the output as a bug\n"

@@ -13,7 +13,7 @@ from tests.unit.cli.conftest import Shell
 def test_a_file_given_as_other_programs_take_it_is_told_how_to_give(shell: Shell) -> None:
     said = shell.run("execution", "submit", "echo", "--input", "@order.json")
     assert said.code == 2
-    assert said.talk == (
+    assert said.stderr == (
         "error: --input expects JSON, not a file name\n"
         "  why:  @order.json looks like a file reference\n"
         "  next: read it with: --file order.json\n"
@@ -28,15 +28,17 @@ def test_variable_that_was_not_set_is_no_document(
 ) -> None:
     said = shell.run(*command.split(), "--input", "")
 
-    assert (said.code, said.talk.splitlines()[0]) == (2, "error: --input is empty")
+    assert (said.code, said.stderr.splitlines()[0]) == (2, "error: --input is empty")
     assert service.calls == []
 
 
-def test_each_is_submitted_without_waiting_and_that_is_told(shell: Shell, service: FakeDoor) -> None:
+def test_each_is_submitted_without_waiting_and_that_is_told(
+    shell: Shell, service: FakeDoor
+) -> None:
     said = shell.run("execution", "submit", "echo", "--input", "1", "--each", "--wait", "5s")
 
     assert (said.code, len(service.calls)) == (0, 1)
-    assert said.talk.startswith("--wait is ignored with --each")
+    assert said.stderr.startswith("--wait is ignored with --each")
 
 
 def test_repository_is_found_whole_from_inside_of_it(

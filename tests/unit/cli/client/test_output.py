@@ -114,7 +114,7 @@ def test_part_with_many_facts_has_a_line_for_each(capsys: pytest.CaptureFixture[
 
 def test_show_leaves_out_what_is_empty(shell: Shell, service: FakeDoor) -> None:
     service.resources["execution/e1"] = an_execution()
-    told = shell.run("execution", "show", "e1").out.splitlines()
+    told = shell.run("execution", "show", "e1").stdout.splitlines()
     assert len(told) > 5
     assert not [line for line in told if line.endswith("  -")]
 
@@ -188,7 +188,7 @@ def test_empty_key_is_refused_because_it_would_be_no_key(
 ) -> None:
     said = shell.run(*command)
     assert said.code == ExitCode.WRONG_USAGE
-    assert "--key is empty" in said.talk
+    assert "--key is empty" in said.stderr
     assert not service.calls
 
 

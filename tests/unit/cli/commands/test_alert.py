@@ -16,9 +16,9 @@ def test_list_shows_what_fires_and_what_is_silent(shell: Shell, service: FakeDoo
     service.resources["alerts"] = {"items": [alert], "silences": [SILENCE], "next": None}
     said = shell.run("alert", "list")
     assert said.code == 0
-    assert "nobody leads" in said.out
-    assert "s1" in said.out
-    assert json.loads(shell.run("alert", "list", "-o", "json").out)["items"] == [alert]
+    assert "nobody leads" in said.stdout
+    assert "s1" in said.stdout
+    assert json.loads(shell.run("alert", "list", "-o", "json").stdout)["items"] == [alert]
 
 
 def test_a_silence_has_labels_and_an_end(shell: Shell, service: FakeDoor) -> None:
@@ -27,15 +27,15 @@ def test_a_silence_has_labels_and_an_end(shell: Shell, service: FakeDoor) -> Non
         *("alert", "silence", "PendingOldest", "--for", "2h"),
         *("--label", "process=orders", "--reason", "we load"),
     )
-    assert said.code == 0, said.talk
+    assert said.code == 0, said.stderr
     sent = json.loads(service.calls[-1].json)
     assert sent == {"labels": {"process": "orders"}, "for_ms": 7_200_000, "reason": "we load"}
     assert shell.run("alert", "silence", "x", "--for", "2h", "--label", "process").code == 2
 
 
 def test_rules_are_those_of_prometheus_and_may_be_faster(shell: Shell) -> None:
-    assert yaml.safe_load(shell.run("alert", "rules").out) == prometheus_rules.rules()
-    quick = yaml.safe_load(shell.run("alert", "rules", "--faster", "60").out)
+    assert yaml.safe_load(shell.run("alert", "rules").stdout) == prometheus_rules.rules()
+    quick = yaml.safe_load(shell.run("alert", "rules", "--faster", "60").stdout)
     durations = {one["alert"]: one["for"] for one in quick["groups"][0]["rules"] if "alert" in one}
     assert (durations["QuorumAtRisk"], durations["BackupTooOld"]) == ("2s", "60s")
     assert shell.run("alert", "rules", "--faster", "0").code == 2
@@ -51,8 +51,11 @@ def test_cluster_status_names_what_fires(shell: Shell, service: FakeDoor) -> Non
         "counts": {},
     }
     firing = {"name": "PendingOldest", "labels": {"process": "orders"}}
-    service.resources["cluster"] = {**told, "alerts": [firing, {"name": "QuorumAtRisk", "labels": {}}]}
+    service.resources["cluster"] = {
+        **told,
+        "alerts": [firing, {"name": "QuorumAtRisk", "labels": {}}],
+    }
     assert (
         "PendingOldest process=orders, QuorumAtRisk; see: molecule alert list"
-        in shell.run("cluster", "status").out
+        in shell.run("cluster", "status").stdout
     )

@@ -36,10 +36,10 @@ def test_each_node_has_a_line_and_one_that_fails_ends_the_command(
     works = {"items": [told("n1", ""), told("n2", "")], "next": None}
     service.resources["test_connection/dev/crm"] = works
     said = shell.run("connection", "test", "crm")
-    assert (said.code, said.out.count(" ok ")) == (0, 2)
+    assert (said.code, said.stdout.count(" ok ")) == (0, 2)
 
     works["items"] = [told("n1", ""), told("n2", "refused")]
     said = shell.run("connection", "test", "crm")
     assert said.code == 1
-    assert "refused" in said.out
-    assert "the test of crm failed on n2" in said.talk
+    assert "refused" in said.stdout
+    assert "the test of crm failed on n2" in said.stderr

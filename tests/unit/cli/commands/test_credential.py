@@ -20,9 +20,9 @@ def test_a_value_comes_from_a_file_without_the_end_of_its_line(
     (tmp_path / "token").write_text(" hidden-value \n", encoding="utf-8-sig")  # as of Windows
     for verb, condition in (("set", "always"), ("rotate", "present")):
         said = shell.run("credential", verb, "crm-token", "--file", str(tmp_path / "token"))
-        assert said.code == 0, said.talk
+        assert said.code == 0, said.stderr
         assert json.loads(service.calls[-1].json) == {"value": " hidden-value ", "if": condition}
-        assert "hidden-value" not in said.out + said.talk
+        assert "hidden-value" not in said.stdout + said.stderr
 
 
 def test_a_value_comes_from_stdin(
@@ -51,13 +51,13 @@ def test_without_a_terminal_or_a_file_nothing_is_sent(
 ) -> None:
     monkeypatch.setattr(sys, "stdin", io.StringIO())
     said = shell.run("credential", "set", "crm-token")
-    assert (said.code, "--file -" in said.talk) == (2, True)
+    assert (said.code, "--file -" in said.stderr) == (2, True)
     (tmp_path / "empty").write_text("\n")
     said = shell.run("credential", "set", "crm-token", "--file", str(tmp_path / "empty"))
-    assert (said.code, "is empty" in said.talk) == (2, True)
+    assert (said.code, "is empty" in said.stderr) == (2, True)
     (tmp_path / "binary").write_bytes(b"\xff\xfe")
     said = shell.run("credential", "set", "crm-token", "--file", str(tmp_path / "binary"))
-    assert (said.code, "is no text" in said.talk) == (2, True)
+    assert (said.code, "is no text" in said.stderr) == (2, True)
     assert not service.calls
 
 
@@ -71,7 +71,7 @@ def test_the_master_key_is_rotated_for_all_or_one_credential_by_name(
 ) -> None:
     service.resources["credential_wrap/"] = {"master_key": "k2", "wrapped": 3}
     said = shell.run("credential", "rotate", "--master", "-o", "json")
-    assert json.loads(said.out) == {"master_key": "k2", "wrapped": 3}
+    assert json.loads(said.stdout) == {"master_key": "k2", "wrapped": 3}
     for wrong in ((), ("crm-token", "--master")):
         assert shell.run("credential", "rotate", *wrong).code == 2
 

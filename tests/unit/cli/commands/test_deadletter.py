@@ -65,7 +65,7 @@ def test_many_are_named_by_what_they_are_and_settled_by_the_cluster(
         *("deadletter", "redrive", "--process", "echo", "--cause", "http_503", "--key", "N1"),
         *("--since", "5", "--yes", "--no-wait", "--from", "tell", "--rate", "10/s", "-o", "json"),
     )
-    assert (said.code, json.loads(said.out)["done"]) == (0, 3)
+    assert (said.code, json.loads(said.stdout)["done"]) == (0, 3)
     plan, begun = [fields for _, _, fields in acted(service)]
     assert (plan["plan"], begun["plan"]) == (True, False)
     filters = {"process": "echo", "error_code": "http_503", "key": "N1", "since": "5"}
@@ -77,7 +77,7 @@ def test_a_plan_counts_and_does_nothing(shell: Shell, service: FakeDoor) -> None
     said = shell.run(
         *("deadletter", "discard", "--cause", "data", "--reason", "old", "--plan", "-o", "json")
     )
-    (kind,) = json.loads(said.out)["items"]
+    (kind,) = json.loads(said.stdout)["items"]
     assert (kind["process"], kind["step"], kind["letters"]) == ("echo", "tell", 2)
     assert acted(service) == []
 
@@ -88,14 +88,14 @@ def test_a_plan_asks_for_one_letter_of_each_kind_where_it_would_begin(
     letters(service, "9.0", "8.0", action="redrive")
     service.resources["redrive/8.0"]["plan"] = {"refused": "", "begins_at": "tell", "version": "ab"}
     said = shell.run("deadletter", "redrive", "--process", "echo", "--plan", "-o", "json")
-    (kind,) = json.loads(said.out)["items"]
+    (kind,) = json.loads(said.stdout)["items"]
     assert (kind["letters"], kind["begins_at"], kind["refused"]) == (2, "tell", "")
     assert acted(service) == [("redrive", "8.0", {"plan": True})]
 
 
 def test_many_ask_first_and_need_a_filter(shell: Shell, service: FakeDoor) -> None:
     service.resources["begin_bulk/"] = {"action": "redrive", "items": 1, "effects": []}
-    assert "add --yes" in shell.run("deadletter", "redrive", "--process", "echo").talk
+    assert "add --yes" in shell.run("deadletter", "redrive", "--process", "echo").stderr
     assert shell.run("deadletter", "redrive", "--yes").code == 2
     assert shell.run("deadletter", "redrive", "--process", "echo", "--input", "1").code == 2
     assert all(fields["plan"] for _, _, fields in acted(service))
@@ -105,4 +105,4 @@ def test_a_refusal_tells_what_to_agree_to(shell: Shell, service: FakeDoor) -> No
     service.troubles.append(Conflict("it would happen again: pay", steps="pay"))
     said = shell.run("deadletter", "redrive", "7.0")
     assert said.code == 1
-    assert "it would happen again: pay" in said.talk
+    assert "it would happen again: pay" in said.stderr

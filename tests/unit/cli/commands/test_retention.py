@@ -14,8 +14,8 @@ def test_a_purge_asks_first(
 ) -> None:
     service.resources["retention"] = {}
     said = shell.run("retention", "purge", "--class", "history", *more)
-    assert (not shell.nodes.asked) == asks
-    assert ("add --yes" in said.talk) == asks
+    assert (not shell.nodes.requests) == asks
+    assert ("add --yes" in said.stderr) == asks
 
 
 def test_disks_are_those_that_any_node_knows() -> None:
@@ -34,5 +34,5 @@ def test_a_variable_that_was_not_set_purges_nothing(
 ) -> None:
     said = shell.run("retention", "purge", option, "", "--yes")
 
-    assert (said.code, said.talk.splitlines()[0]) == (2, f"error: {option} is empty")
+    assert (said.code, said.stderr.splitlines()[0]) == (2, f"error: {option} is empty")
     assert service.calls == []

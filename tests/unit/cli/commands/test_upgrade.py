@@ -21,8 +21,8 @@ def test_preflight_ends_with_1_when_a_check_failed(
     service.resources["upgrade_preflight/"] = answered(ok=ok)
     said = shell.run("upgrade", "preflight")
     assert said.code == code
-    assert "disk" in said.out
-    assert ("the cluster is not ready for an upgrade" in said.talk) is (ok is False)
+    assert "disk" in said.stdout
+    assert ("the cluster is not ready for an upgrade" in said.stderr) is (ok is False)
 
 
 def test_status_shows_the_nodes_and_what_waits(shell: Shell, service: FakeDoor) -> None:
@@ -32,9 +32,9 @@ def test_status_shows_the_nodes_and_what_waits(shell: Shell, service: FakeDoor) 
     service.resources["upgrade_status/"] = told
     said = shell.run("upgrade", "status")
     assert said.code == 0
-    assert "0.1.0" in said.out
-    assert "  begin bulk, pause queue\n" in said.out
-    assert json.loads(shell.run("upgrade", "status", "-o", "json").out) == told
+    assert "0.1.0" in said.stdout
+    assert "  begin bulk, pause queue\n" in said.stdout
+    assert json.loads(shell.run("upgrade", "status", "-o", "json").stdout) == told
 
 
 @pytest.mark.parametrize(("old", "code"), [(["n1"], 0), (["n1", "n2"], 1)])
@@ -52,8 +52,8 @@ def test_a_node_of_the_old_version_sends_nobody_away(
 
     monkeypatch.setattr(shell.nodes, "handle_request", handle)
     said = shell.run("upgrade", "status")
-    assert said.code == code, said.talk
-    assert ("runs an older version" in said.talk) is (code == 1)
+    assert said.code == code, said.stderr
+    assert ("runs an older version" in said.stderr) is (code == 1)
 
 
 @pytest.mark.parametrize("sure", [True, False])
@@ -62,5 +62,5 @@ def test_finalize_asks_first_for_there_is_no_way_back(
 ) -> None:
     service.resources["upgrade_finalize/"] = {"rules": 6, "repeated": False}
     said = shell.run("upgrade", "finalize", "--reason", "a quiet week", *(["--yes"] * sure))
-    assert bool(shell.nodes.asked) is sure
-    assert ("add --yes" in said.talk) is not sure
+    assert bool(shell.nodes.requests) is sure
+    assert ("add --yes" in said.stderr) is not sure

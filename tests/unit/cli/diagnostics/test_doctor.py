@@ -15,7 +15,7 @@ WELL = {"prod/shop": [{"node": "n1", "result": "ok", "error": ""}]}
 
 def found(healthy: Healthy, tests: Mapping[str, Any] = WELL) -> dict[str, Finding]:
     """By what they are about; what is well left out."""
-    told = doctor.run_checks(healthy.seen(), tests)
+    told = doctor.run_checks(healthy.snapshot(), tests)
     return {one.about: one for one in told if one.level != "ok"}
 
 
@@ -25,7 +25,7 @@ def only(healthy: Healthy, tests: Mapping[str, Any] = WELL) -> Finding:
 
 
 def test_a_healthy_cluster_has_no_fault_and_says_what_was_looked_at() -> None:
-    told = doctor.run_checks(Healthy().seen(), WELL)
+    told = doctor.run_checks(Healthy().snapshot(), WELL)
     assert {one.level for one in told} == {"ok"}
     assert {one.about for one in told} >= {
         *("leader", "links", "clocks", "certificates", "software", "n1", "growth"),
@@ -35,7 +35,7 @@ def test_a_healthy_cluster_has_no_fault_and_says_what_was_looked_at() -> None:
 
 def test_a_node_that_does_not_answer_is_named_with_the_reason() -> None:
     healthy = Healthy()
-    healthy.faults["n3"] = "Connection refused"
+    healthy.probe_errors["n3"] = "Connection refused"
     one = only(healthy)
     assert (one.level, one.about) == ("fault", "n3")
     assert "Connection refused" in one.told
@@ -58,7 +58,7 @@ def test_few_voters_are_a_choice_and_few_that_are_left_a_fault(
 
 def test_without_a_leader_it_says_how_many_voters_are_needed() -> None:
     healthy = Healthy()
-    healthy.faults |= {"n2": "timed out", "n3": "timed out"}
+    healthy.probe_errors |= {"n2": "timed out", "n3": "timed out"}
     healthy.metrics["n1"] = "molecule_raft_has_leader 0.0\n"
     one = found(healthy)["leader"]
     assert one.told == "no leader, so no work is accepted; 1 of 3 voters are reachable"
@@ -69,7 +69,7 @@ def test_without_a_leader_it_says_how_many_voters_are_needed() -> None:
 
 def test_with_one_node_that_never_saw_a_cluster_it_still_answers() -> None:
     healthy = Healthy()
-    healthy.faults |= {"n1": "refused", "n2": "refused", "n3": "refused"}
+    healthy.probe_errors |= {"n1": "refused", "n2": "refused", "n3": "refused"}
     healthy.cluster = {"cluster": {}}
     told = found(healthy, {})
     assert set(told) == {"n1", "n2", "n3", "leader"}
@@ -128,14 +128,16 @@ def test_a_clock_that_is_off_and_files_that_run_out() -> None:
 
 def test_whether_the_disk_lasts_the_night_and_which_process_fills_it() -> None:
     healthy = Healthy()
-    (growth,) = [one for one in doctor.run_checks(healthy.seen(), WELL) if one.about == "growth"]
+    (growth,) = [
+        one for one in doctor.run_checks(healthy.snapshot(), WELL) if one.about == "growth"
+    ]
     assert growth.told == "executions add 10.0 GB per day; prod/orders accounts for 90%"
     for name in healthy.nodes:
         healthy.metrics[name] = healthy.metrics[name].replace("8e+10", "9e+9")
     told = found(healthy)["n1"]
     assert told.level == "fault"
     assert told.told == (
-        "4.0 GB of disk space available, enough for 10 h at the current rate; prod/orders fills it"
+        "4.0 GB of disk space available, enough for 10 h at the current rate; prod/orders writes the most"
     )
     assert 9 * GB > 5 * GB, "five of a hundred are never used"
 
@@ -161,7 +163,7 @@ def test_orders_stopped_arriving(change: dict[str, Any], level: str, words: str)
 def test_no_orders_is_no_fault_and_says_since_when() -> None:
     healthy = Healthy()
     healthy.cluster["triggers"]["items"][0]["last_success_at_ms"] = NOW_MS - 7_200_000
-    told = {one.about: one for one in doctor.run_checks(healthy.seen(), WELL)}
+    told = {one.about: one for one in doctor.run_checks(healthy.snapshot(), WELL)}
     one = told["trigger prod/orders"]
     assert (one.level, one.told) == ("ok", "running on n2, last success: 2 h ago")
 
@@ -191,7 +193,7 @@ def test_how_much_would_be_lost_with_all_disks(minutes: int, every: int, level: 
     healthy.nodes["n2"]["checkup"]["log_every_ms"] = every * 60_000
     at_s = NOW_MS / 1000 - minutes * 60
     healthy.metrics["n3"] += f"molecule_backup_log_archived_timestamp_seconds {at_s}\n"
-    told = {one.about: one for one in doctor.run_checks(healthy.seen(), WELL)}["backup"]
+    told = {one.about: one for one in doctor.run_checks(healthy.snapshot(), WELL)}["backup"]
     assert told.level == level
     assert f"archived up to {minutes} min ago" in told.told
 
@@ -248,17 +250,17 @@ def test_a_node_lacks_a_library_that_a_deployed_process_needs() -> None:
 def test_the_command_ends_with_1_when_nobody_answers(shell: Shell) -> None:
     said = shell.run("doctor")
     assert said.code == 1
-    assert "FAULT" in said.out
+    assert "FAULT" in said.stdout
 
 
 def test_top_counts_executions_per_second_and_lists_trouble() -> None:
     before, after = Healthy(), Healthy()
     after.metrics["n1"] = after.metrics["n1"].replace("100.0", "140.0").replace("} 10.0", "} 12.0")
-    speeds = top_frame.rates(after.seen(at_ms=NOW_MS + 2_000), before.seen())
+    speeds = top_frame.rates(after.snapshot(at_ms=NOW_MS + 2_000), before.snapshot())
     assert speeds == {"orders": (21.0, 1.0)}
     after.cluster["triggers"]["items"][0] |= {"state": "waiting"}
     after.cluster["alerts"] = {"items": [{"name": "NoLeader", "text": "nobody leads"}]}
-    assert list(top_frame.problems(after.seen())) == [
+    assert list(top_frame.problems(after.snapshot())) == [
         "alert NoLeader: nobody leads",
         "trigger prod/orders: waiting",
     ]
@@ -273,10 +275,10 @@ def test_is_the_partner_slow_or_are_we() -> None:
                 f"molecule_connection_request_duration_seconds_count{of} {count}\n"
                 f"molecule_connection_request_duration_seconds_sum{of} {total}\n"
             )
-    assert top_frame.connection_latencies(after.seen(), before.seen()) == {
+    assert top_frame.connection_latencies(after.snapshot(), before.snapshot()) == {
         "prod/shop": (8.0, 2.0, 0.0)
     }
-    assert top_frame.connection_latencies(before.seen(), before.seen()) == {
+    assert top_frame.connection_latencies(before.snapshot(), before.snapshot()) == {
         "prod/shop": (20.0, 0.1, 0.0)
     }
 
@@ -290,7 +292,7 @@ def test_a_node_that_was_started_anew_makes_no_answer_come_before_its_request() 
             f"molecule_connection_request_duration_seconds_count{of} {count}\n"
             f"molecule_connection_request_duration_seconds_sum{of} {total}\n"
         )
-    assert top_frame.connection_latencies(after.seen(), before.seen()) == {
+    assert top_frame.connection_latencies(after.snapshot(), before.snapshot()) == {
         "prod/shop": (60.0, 0.1, 0.0)
     }
 
@@ -298,17 +300,17 @@ def test_a_node_that_was_started_anew_makes_no_answer_come_before_its_request() 
 def test_a_leader_that_was_started_anew_has_no_speed_yet() -> None:
     before, after = Healthy(), Healthy()
     after.metrics["n1"] = after.metrics["n1"].replace("100.0", "1.0")
-    assert top_frame.rates(after.seen(at_ms=NOW_MS + 2_000), before.seen()) == {}
+    assert top_frame.rates(after.snapshot(at_ms=NOW_MS + 2_000), before.snapshot()) == {}
 
 
 def test_after_a_change_of_leader_there_is_no_speed_yet() -> None:
     before, after = Healthy(), Healthy()
     before.metrics["n1"], before.metrics["n2"] = before.metrics["n2"], before.metrics["n1"]
-    assert top_frame.rates(after.seen(at_ms=NOW_MS + 2_000), before.seen()) == {}
+    assert top_frame.rates(after.snapshot(at_ms=NOW_MS + 2_000), before.snapshot()) == {}
 
 
 def test_one_frame_without_a_terminal(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("molecule.cli.diagnostics.top.pause", lambda _seconds: None)
     said = shell.run("top")
-    assert said.code == 0, said.talk
-    assert "executions/s" in said.out
+    assert said.code == 0, said.stderr
+    assert "executions/s" in said.stdout

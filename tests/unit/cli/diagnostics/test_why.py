@@ -45,12 +45,12 @@ LISTED = {
 def test_why_tells_each_answer_with_its_place_in_the_log(shell: Shell, service: FakeDoor) -> None:
     service.resources["why/e1"] = TOLD
     said = shell.run("why", "e1")
-    assert said.out == (
+    assert said.stdout == (
         "e1 is ASSIGNED\n"
         "here      log 17       is on n2 (attempt 1): of the nodes that fit, the least loaded one\n"
         "slow      now 40       9 of 10 ms it was assigned\n"
     )
-    assert "purged" in said.talk
+    assert "purged" in said.stderr
 
 
 def test_what_a_target_or_a_caller_said_does_not_steer_the_terminal(
@@ -63,13 +63,13 @@ def test_what_a_target_or_a_caller_said_does_not_steer_the_terminal(
     service.resources["execution/e2"] = {"documents": [{"value": odd}], "track": {odd: odd}}
     for words in (("why", "e1"), ("execution", "show", "e2"), ("execution", "show", odd)):
         said = shell.run(*words)
-        assert said.out + said.talk
-        assert not {"\x1b", "\x07", "\x9b"} & {*said.out, *said.talk}
+        assert said.stdout + said.stderr
+        assert not {"\x1b", "\x07", "\x9b"} & {*said.stdout, *said.stderr}
 
 
 def test_why_as_json_is_the_answer_itself(shell: Shell, service: FakeDoor) -> None:
     service.resources["why/e1"] = TOLD
-    assert json.loads(shell.run("why", "e1", "-o", "json").out) == TOLD
+    assert json.loads(shell.run("why", "e1", "-o", "json").stdout) == TOLD
 
 
 def test_why_of_an_empty_name_tells_of_no_other_execution(shell: Shell, service: FakeDoor) -> None:
@@ -81,20 +81,20 @@ def test_why_of_an_empty_name_tells_of_no_other_execution(shell: Shell, service:
 def test_why_of_an_unknown_execution_fails_in_words(shell: Shell) -> None:
     said = shell.run("why", "e9")
     assert said.code == 1
-    assert "e9" in said.talk
-    assert "and no process named" in said.talk
+    assert "e9" in said.stderr
+    assert "and no process named" in said.stderr
 
 
 def test_why_explains_an_error_code_without_a_cluster(shell: Shell) -> None:
     said = shell.run("why", "too_old")
     assert said.code == 0
-    assert "never accepted as new" in said.out
-    assert errors.ADVICE["too_old"] in said.out
-    assert shell.nodes.asked == []
+    assert "never accepted as new" in said.stdout
+    assert errors.ADVICE["too_old"] in said.stdout
+    assert shell.nodes.requests == []
 
 
 def test_why_explains_the_code_of_a_decision(shell: Shell) -> None:
-    assert reason_codes.EXPLANATIONS["lease_expired"] in shell.run("why", "lease_expired").out
+    assert reason_codes.EXPLANATIONS["lease_expired"] in shell.run("why", "lease_expired").stdout
 
 
 @pytest.mark.parametrize(
@@ -105,8 +105,8 @@ def test_why_explains_the_code_that_an_execution_shows(shell: Shell, code: str) 
     told = failure_codes.explain(code)
     assert told is not None
     said = shell.run("why", code, "--output", "json")
-    assert json.loads(said.out) == {"code": code, "means": told[0], "then": told[1]}
-    assert shell.nodes.asked == []
+    assert json.loads(said.stdout) == {"code": code, "means": told[0], "then": told[1]}
+    assert shell.nodes.requests == []
 
 
 def test_a_code_of_several_kinds_tells_each_meaning() -> None:
@@ -149,7 +149,7 @@ LOSS = {
 
 def test_the_last_post_mortem_is_told_in_words(shell: Shell, service: FakeDoor) -> None:
     service.resources["postmortems"] = {"items": [LOSS], "next": None}
-    out = shell.run("cluster", "postmortem", "--last").out
+    out = shell.run("cluster", "postmortem", "--last").stdout
     assert "2750 ms" in out
     assert reason_codes.EXPLANATIONS["lease_expired"] in out
     assert "execution=e1" in out
@@ -157,14 +157,14 @@ def test_the_last_post_mortem_is_told_in_words(shell: Shell, service: FakeDoor) 
 
 def test_one_post_mortem_is_asked_for_by_its_id(shell: Shell, service: FakeDoor) -> None:
     service.resources["postmortem/n2.2"] = LOSS
-    assert json.loads(shell.run("cluster", "postmortem", "n2.2", "-o", "json").out) == LOSS
+    assert json.loads(shell.run("cluster", "postmortem", "n2.2", "-o", "json").stdout) == LOSS
 
 
 def test_without_losses_the_last_post_mortem_says_so(shell: Shell, service: FakeDoor) -> None:
     service.resources["postmortems"] = {"items": [], "next": None}
     said = shell.run("cluster", "postmortem", "--last")
     assert said.code == 0
-    assert "no node has been lost" in said.talk
+    assert "no node has been lost" in said.stderr
 
 
 def test_timeline_prints_a_line_for_each_row(shell: Shell, service: FakeDoor) -> None:
@@ -181,7 +181,7 @@ def test_timeline_prints_a_line_for_each_row(shell: Shell, service: FakeDoor) ->
     service.resources["timeline/e1"] = {"items": [row], "next": None}
     said = shell.run("execution", "timeline", "e1")
 
-    assert said.out == (
+    assert said.stdout == (
         "2025-10-09 08:53:20.000Z       5 n2#1 token=7       assigned     reason=least loaded"
         " not_chosen=-\n"
     )
@@ -190,7 +190,7 @@ def test_timeline_prints_a_line_for_each_row(shell: Shell, service: FakeDoor) ->
 def test_why_of_a_process_is_that_of_its_latest_execution(shell: Shell, service: FakeDoor) -> None:
     service.resources["why/e1"] = TOLD
     service.resources["executions"] = LISTED
-    assert json.loads(shell.run("why", "orders", "-o", "json").out) == TOLD
+    assert json.loads(shell.run("why", "orders", "-o", "json").stdout) == TOLD
     states = [dict(one.query).get("state") for one in service.calls if one.resource == "executions"]
     assert states == [None, "CANCELLED,COMPLETED,FAILED"]
 
@@ -201,6 +201,6 @@ def test_a_process_that_is_called_like_a_code_can_be_asked_about(
     service.resources["why/e1"] = TOLD
     service.resources["executions"] = LISTED
     said = shell.run("why", "labels", "-o", "json")
-    assert json.loads(said.out)["means"] == reason_codes.EXPLANATIONS["labels"]
-    assert "molecule why labels --process" in said.talk
-    assert json.loads(shell.run("why", "labels", "--process", "-o", "json").out) == TOLD
+    assert json.loads(said.stdout)["means"] == reason_codes.EXPLANATIONS["labels"]
+    assert "molecule why labels --process" in said.stderr
+    assert json.loads(shell.run("why", "labels", "--process", "-o", "json").stdout) == TOLD

@@ -63,7 +63,7 @@ def test_an_authority_is_made_once_and_its_key_is_private(shell: Shell, authorit
     assert stat.S_IMODE((authority / "ca.key").stat().st_mode) == 0o600
     before = (authority / "ca.key").read_bytes()
     said = shell.run("ca", "init", "--cluster", "local", "--into", "ca")
-    assert (said.code, "an existing CA is never overwritten" in said.talk) == (1, True)
+    assert (said.code, "an existing CA is never overwritten" in said.stderr) == (1, True)
     assert (authority / "ca.key").read_bytes() == before
 
 
@@ -83,7 +83,7 @@ def test_certificates_are_issued_without_a_cluster_for_a_node_or_for_a_request(
     assert loaded.identity.uri == "spiffe://local/node/n1"
     Path("asked").write_bytes(certificate_signing.create_request("whatever").request_pem)
     said = shell.run("ca", "issue", *common, *key, "--request", "asked", "--role", "gateway")
-    made = certificate_renewal.parse_leaf(said.out.encode(), (authority / "ca.pem").read_bytes())
+    made = certificate_renewal.parse_leaf(said.stdout.encode(), (authority / "ca.pem").read_bytes())
     assert (made.holder.uri, made.addresses) == ("spiffe://local/gateway/n1", ("10.0.0.1",))
     assert shell.run("ca", "issue", *key).code == 2
     assert shell.run("ca", "issue", "--offline", *key).code == 2
@@ -118,7 +118,7 @@ def test_certificates_of_a_configured_node_are_replaced_in_place_and_looked_at(
     assert certificate_renewal.parse_leaf(
         (authority / "gateway.pem").read_bytes(), trusted
     ).addresses == ("h2",)
-    told = json.loads(shell.run("ca", "status", *named, "-o", "json").out)
+    told = json.loads(shell.run("ca", "status", *named, "-o", "json").stdout)
     assert [(row["kind"], row["state"]) for row in told["items"]] == [
         ("node", "valid"),
         ("gateway", "valid"),
@@ -134,7 +134,7 @@ def test_a_public_certificate_for_https_is_left_to_whom_it_is_from(
     certificates.write(made, authority / "public.pem", authority / "public.key")
     named = ("--config", configured(authority, front="public"))
     said = shell.run("ca", "issue", "--offline", *named, "--ca-key", str(authority / "ca.key"))
-    assert (said.code, "public.pem was issued by a different CA" in said.talk) == (0, True)
+    assert (said.code, "public.pem was issued by a different CA" in said.stderr) == (0, True)
     assert (authority / "public.pem").read_bytes() == made.certificate_pem
     assert (authority / "node.pem").exists()
 
@@ -163,13 +163,13 @@ def test_the_status_names_each_node_and_what_is_to_be_done(shell: Shell, service
         "nodes": {"items": [member("n1", "n1:1"), member("w1")], "next": None},
     }
     said = shell.run("ca", "status")
-    assert said.code == 0, said.talk
-    assert [line.split()[:3] for line in said.out.splitlines()[2:]] == [
+    assert said.code == 0, said.stderr
+    assert [line.split()[:3] for line in said.stdout.splitlines()[2:]] == [
         ["n1", "node", "expired"],
         ["w1", "node", "expired"],
     ]
-    assert "n1: certificates_expired; on that node's machine" in said.talk
-    assert "n1: no key" in said.talk
+    assert "n1: certificates_expired; on that node's machine" in said.stderr
+    assert "n1: no key" in said.stderr
 
 
 @pytest.mark.parametrize("has_key", [True, False])
@@ -179,8 +179,8 @@ def test_certificates_that_nobody_renews_have_no_time_of_renewal(
     service.resources["certificates"] = view("n1", has_authority_key=has_key)
     service.resources["nodes"] = {"items": [member("n1", "n1:1")], "next": None}
     said = shell.run("ca", "status")
-    assert ("2029-11-22" in said.out) is has_key
-    assert ("install new ones before 2030-03-17" in said.talk) is not has_key
+    assert ("2029-11-22" in said.stdout) is has_key
+    assert ("install new ones before 2030-03-17" in said.stderr) is not has_key
 
 
 def test_an_authority_is_changed_only_while_nobody_is_locked_out(
@@ -199,30 +199,32 @@ def test_an_authority_is_changed_only_while_nobody_is_locked_out(
     )
     before = ca.read_bytes()
     said = shell.run(*rotate)
-    assert (said.code, "n1 does not trust the same CAs yet" in said.talk) == (1, True)
-    assert "no running node has `ca_key`" in said.talk
+    assert (said.code, "n1 does not trust the same CAs yet" in said.stderr) == (1, True)
+    assert "no running node has `ca_key`" in said.stderr
     assert ca.read_bytes() == before
     service.resources["certificates"] = view("n1", signed_by=old, trusted=(old, new))
     assert shell.run(*rotate).code == 0
     service.resources["certificates"] = view("n1", signed_by=old, trusted=(new, old))
     said = shell.run(*rotate)
-    assert "n1 still presents a certificate from the old CA" in said.talk
-    assert "worker node w1 has not presented a new certificate yet" in said.talk
+    assert "n1 still presents a certificate from the old CA" in said.stderr
+    assert "worker node w1 has not presented a new certificate yet" in said.stderr
     seen = {"node": "w1", "expires_at_ms": 1, "signed_by": new}
     service.resources["certificates"] = view("n1", signed_by=new, trusted=(new, old), seen=[seen])
     assert shell.run(*rotate).code == 0
     assert certificate_authorities.fingerprint(ca.read_bytes()) == new
 
 
-def test_a_client_takes_over_the_authorities_of_its_cluster(shell: Shell, service: FakeDoor) -> None:
+def test_a_client_takes_over_the_authorities_of_its_cluster(
+    shell: Shell, service: FakeDoor
+) -> None:
     trusted = shell.folder / ".molecule" / "ca.pem"
     trusted.write_bytes(certificates.create_authority("local").certificate_pem)
     told = certificates.create_authority("local").certificate_pem
     service.resources["authority/"] = {"cluster": "local", "ca": told.decode()}
     said = shell.run("ca", "trust")
-    assert said.code == 0, said.talk
+    assert said.code == 0, said.stderr
     assert trusted.read_bytes() == told
-    assert "is already up to date" in shell.run("ca", "trust").talk
+    assert "is already up to date" in shell.run("ca", "trust").stderr
 
 
 def test_a_folder_that_was_off_for_too_long_starts_with_new_certificates(tmp_path: Path) -> None:

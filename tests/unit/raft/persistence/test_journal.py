@@ -56,7 +56,7 @@ def test_entries_terms_and_votes_survive_a_power_cut_once_synced() -> None:
 
     assert (after.term, after.voted_for, after.last_index) == (3, "b", 3)
     assert after.entry(3) == (3, b"\0two")
-    assert not after.is_doubtful
+    assert not after.needs_repair
 
 
 def test_entries_that_were_not_synced_are_not_durable() -> None:
@@ -238,7 +238,7 @@ def test_an_installed_journal_keeps_vote_doubt_and_agreeing_entries() -> None:
     files.lose_power()
     after = open_journal(files, bounds=SMALL)
     assert (after.head, after.last_index) == (SnapshotMark(6, 5), 10)
-    assert (after.term, after.voted_for, after.is_doubtful) == (5, "c", True)
+    assert (after.term, after.voted_for, after.needs_repair) == (5, "c", True)
 
 
 def test_an_installed_journal_drops_entries_that_contradict_the_snapshot() -> None:

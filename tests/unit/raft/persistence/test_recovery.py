@@ -45,7 +45,7 @@ def test_a_torn_tail_is_cut_and_leaves_doubt() -> None:
     journal = open_journal(files, bounds=SMALL)
 
     assert journal.last_index == 6
-    assert journal.is_doubtful
+    assert journal.needs_repair
 
 
 def test_doubt_survives_restarts_until_it_is_lifted() -> None:
@@ -53,12 +53,12 @@ def test_doubt_survives_restarts_until_it_is_lifted() -> None:
     flip(files, records_of(files)[-1].position + 20)
     open_journal(files, bounds=SMALL)
     again = open_journal(files, bounds=SMALL)
-    assert again.is_doubtful
+    assert again.needs_repair
 
-    again.trust()
+    again.mark_repaired()
     sync(again)
 
-    assert not open_journal(files, bounds=SMALL).is_doubtful
+    assert not open_journal(files, bounds=SMALL).needs_repair
 
 
 class Killed(BaseException):
@@ -122,8 +122,8 @@ def test_a_doubt_survives_a_kill_in_the_middle_of_the_cut(
             open_journal(files, bounds=SMALL)
         except Killed:
             files.calls_left = 1000
-            assert open_journal(files, bounds=SMALL).is_doubtful, calls
-            assert open_journal(files, bounds=SMALL).is_doubtful, calls
+            assert open_journal(files, bounds=SMALL).needs_repair, calls
+            assert open_journal(files, bounds=SMALL).needs_repair, calls
         else:
             assert calls > 3
             return
@@ -143,7 +143,7 @@ def test_a_doubt_survives_a_loss_of_power_in_the_middle_of_the_cut(
                 open_journal(files, bounds=SMALL)
             files.calls_left = 1000
             files.lose_power(random.Random(seed))
-            assert open_journal(files, bounds=SMALL).is_doubtful, (calls, seed)
+            assert open_journal(files, bounds=SMALL).needs_repair, (calls, seed)
 
 
 def test_a_header_that_did_not_reach_the_disk_is_no_damage() -> None:
@@ -161,7 +161,7 @@ def test_a_header_that_did_not_reach_the_disk_is_no_damage() -> None:
 
     after = open_journal(files, bounds=SMALL)
 
-    assert (after.last_index, after.is_doubtful) == (whole, True)
+    assert (after.last_index, after.needs_repair) == (whole, True)
     fill(after, 5)
     sync(after)
     assert open_journal(files, bounds=SMALL).last_index == whole + 5
@@ -185,7 +185,7 @@ def test_a_segment_whose_first_record_did_not_reach_the_disk_is_no_damage() -> N
 
     for _ in range(2):
         after = open_journal(files, bounds=SMALL)
-        assert (after.last_index, after.is_doubtful) == (whole, True)
+        assert (after.last_index, after.needs_repair) == (whole, True)
         assert after.log.configurations == [voters]
 
 
@@ -225,7 +225,7 @@ def test_a_torn_tail_is_cut_on_a_full_disk_too() -> None:
     flip(files, records_of(files)[-1].position + 20)
     files.full = True
 
-    assert open_journal(files, bounds=SMALL).is_doubtful
+    assert open_journal(files, bounds=SMALL).needs_repair
 
 
 def test_a_tail_torn_at_the_very_end_of_a_segment_is_cut() -> None:
@@ -243,9 +243,9 @@ def test_a_tail_torn_at_the_very_end_of_a_segment_is_cut() -> None:
 
     after = open_journal(files, bounds=SMALL)
 
-    assert after.is_doubtful
+    assert after.needs_repair
     assert after.last_index == 5
-    assert open_journal(files, bounds=SMALL).is_doubtful
+    assert open_journal(files, bounds=SMALL).needs_repair
 
 
 def test_a_journal_goes_on_behind_a_cut() -> None:
@@ -333,7 +333,7 @@ def test_half_of_a_second_segment_is_a_torn_tail() -> None:
 
     after = open_journal(files, bounds=SMALL)
 
-    assert after.is_doubtful
+    assert after.needs_repair
     assert after.last_index >= 101
     assert segment_name(2) not in files.names() or record_format.is_blank(
         files.read(segment_name(2))

@@ -19,7 +19,9 @@ class Forming:
                 member.saved()
 
     def tell(self, sender: str, receiver: str) -> None:
-        self.members[receiver].handle_message(sender, self.members[sender].frame(NOBODY, NOBODY).formation)
+        self.members[receiver].handle_message(
+            sender, self.members[sender].frame(NOBODY, NOBODY).formation
+        )
 
     def tell_all(self) -> None:
         for sender in self.members:

@@ -132,7 +132,7 @@ def test_one_voter_grows_to_five_and_back_while_it_commits() -> None:
 def test_a_learner_receives_everything_and_counts_for_nothing() -> None:
     voters = Voters("abc")
     leader = voters.leader()
-    voters.newcomer("d")
+    voters.add_empty_node("d")
     voters.change(AddLearner(D), at=leader)
     voters.commit(b"x", at=leader)
     voters.run(0.3)
@@ -158,7 +158,7 @@ def test_a_newcomer_far_behind_gets_a_snapshot_first() -> None:
         voters.commit(b"%d" % number, at=leader, ticket=number)
     last = voters[leader].committed[-1]
     voters[leader].replica.snapshot_saved(SnapshotMark(last.index, last.term), voters.now)
-    voters.newcomer("d")
+    voters.add_empty_node("d")
     voters.change(AddLearner(D), at=leader)
     voters.run(0.5)
 
@@ -173,7 +173,7 @@ def test_a_newcomer_far_behind_gets_a_snapshot_first() -> None:
 def test_a_learner_that_is_silent_is_not_promoted_and_can_be_removed() -> None:
     voters = Voters("abc")
     leader = voters.leader()
-    voters.newcomer("d")
+    voters.add_empty_node("d")
     voters.change(AddLearner(D), at=leader)
     voters.run(0.5)
     voters.cut("d")
@@ -189,7 +189,7 @@ def test_a_learner_that_is_silent_is_not_promoted_and_can_be_removed() -> None:
 def test_a_learner_is_not_blamed_for_the_disks_of_the_voters() -> None:
     voters = Voters("abc")
     leader = voters.leader()
-    voters.newcomer("d")
+    voters.add_empty_node("d")
     voters.change(AddLearner(D), at=leader)
     in_time = []
     for step in range(8_000):
@@ -210,7 +210,7 @@ def test_a_learner_is_not_blamed_for_the_disks_of_the_voters() -> None:
 def test_a_change_waits_for_the_one_before() -> None:
     voters = Voters("abc")
     leader = voters.leader()
-    voters.newcomer("d")
+    voters.add_empty_node("d")
     voters[leader].replica.change(AddLearner(D), 1, voters.now)
 
     with pytest.raises(ChangeInProgress):
@@ -331,7 +331,7 @@ def test_leadership_goes_to_the_voter_that_was_named() -> None:
     voters = Voters("abcde")
     leader = voters.leader()
     for name in others(voters, leader):
-        voters[leader].replica.transfer(voters.now, name)
+        voters[leader].replica.transfer_leadership(voters.now, name)
         assert voters.leader(among=name) == name
         leader = name
 
@@ -339,12 +339,12 @@ def test_leadership_goes_to_the_voter_that_was_named() -> None:
 def test_leadership_is_not_handed_to_a_learner_or_a_stranger() -> None:
     voters = Voters("abc")
     leader = voters.leader()
-    voters.newcomer("d")
+    voters.add_empty_node("d")
     voters.change(AddLearner(D), at=leader)
 
     for name in ("d", "z"):
         with pytest.raises(UnknownMember):
-            voters[leader].replica.transfer(voters.now, name)
+            voters[leader].replica.transfer_leadership(voters.now, name)
 
 
 # --- restart ------------------------------------------------------------------------------------

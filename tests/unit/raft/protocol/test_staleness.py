@@ -13,7 +13,7 @@ def test_a_copy_that_keeps_its_distance_under_load_does_not_grow_old(
     freshness, every_s = StalenessTracker(), 0.005
     for index in range(1, 3_001):
         now = index * every_s
-        freshness.heard(index, as_of=now)
+        freshness.record_commit(index, as_of=now)
         if index >= 1_000 and index % asked_every == 0:
             age = freshness.age(now, index - behind)
             assert age is not None
@@ -26,7 +26,7 @@ def test_nor_does_one_that_stays_seconds_behind(behind_s: float) -> None:
     behind = round(behind_s / every_s)
     for index in range(1, 24_001):
         now = index * every_s
-        freshness.heard(index, as_of=now)
+        freshness.record_commit(index, as_of=now)
         age = freshness.age(now, index - behind)
         if index > behind:
             assert age is not None

@@ -144,7 +144,7 @@ async def test_a_value_that_no_entry_takes_is_a_limit_of_its_step() -> None:
     """Its message could end the stream, and with it the worker and all that runs there."""
     heard = Heard()
     queues = ClusterOperations(AssignmentClient(heard, "e1", 1, LIMITS), "e1", 1, 0)
-    with pytest.raises(StepError, match="entry_bytes_max is reached") as caught:
+    with pytest.raises(StepError, match="entry_bytes_max was reached") as caught:
         await queues.put_item(
             "parcels",
             "x" * LIMITS.entry_bytes_max,
@@ -166,4 +166,4 @@ async def test_bytes_that_a_library_kept_in_a_text_end_no_execution() -> None:
     await AssignmentClient(heard, "e1", 1, LIMITS).finish(end)
     told = heard.word.commands[0].end_attempt
     assert {told.error, told.steps[0].detail} == {r"250 f\udcfcr sp\udce4ter"}
-    assert orjson.loads(orjson.dumps(failure.bound()))["message"] == told.error
+    assert orjson.loads(orjson.dumps(failure.to_dict()))["message"] == told.error

@@ -73,7 +73,7 @@ def test_what_people_see_of_an_execution_is_clean(redactor: Redactor) -> None:
     failure = Failure(ErrorClass.PERMANENT, "http_401", f"refused {SECRET}", "tell")
     echoed = {"headers": {"x": [SECRET, 1, None]}, "raw": SECRET.encode()}
     document = Document(DocumentId("0"), echoed, properties={"seen": SECRET})
-    (letter,) = redactor.failed([FailedDocument(document, failure, "tell")])
+    (letter,) = redactor.dead_letters([FailedDocument(document, failure, "tell")])
     note = StepNote("tell", "http.request", 0, 0, 1, 0, error=SECRET, detail=f"got {SECRET}")
     told = repr((letter, redactor.notes([note])))
     assert "p@ss" not in told
