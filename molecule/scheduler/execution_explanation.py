@@ -209,7 +209,8 @@ def _explain_moves(events: Sequence[TimelineEvent], state: ClusterState) -> Iter
         if event["token"] in reported_tokens:
             continue
         reported_tokens.add(event["token"])
-        text = f"moved off {event['node']} (fencing token {event['token']}): {reason_codes.explain(reason)}"
+        cause = reason_codes.explain(reason)
+        text = f"moved off {event['node']} (fencing token {event['token']}): {cause}"
         evidence: dict[str, Any] = {}
         loss = losses_by_entry.get((event["index"], event["node"]))
         if reason == "worker_died" and died is not None and died["index"] == event["index"]:
@@ -322,7 +323,8 @@ def _describe_death(facts: Mapping[str, Any]) -> str:
     evidence = str(facts.get("evidence") or facts.get("cause"))
     if facts.get("cause") != "memory":
         return evidence
-    return f"out of memory while using {int(facts.get('memory_bytes') or 0) // 1_000_000:,} MB; {evidence}"
+    megabytes = int(facts.get("memory_bytes") or 0) // 1_000_000
+    return f"out of memory while using {megabytes:,} MB; {evidence}"
 
 
 def _describe_location(step: str) -> str:
@@ -337,12 +339,14 @@ def _parked_text(view: Mapping[str, Any], facts: Mapping[str, Any]) -> str:
                 f"quarantined: {facts.get('crashes')} dedicated workers died while "
                 f"running it, the last {_describe_location(str(facts.get('step')))} on "
                 f"{facts.get('node')} "
-                f"({_describe_death(facts)}){_MEMORY_ADVICE if facts.get('cause') == 'memory' else ''}"
+                f"({_describe_death(facts)})"
+                f"{_MEMORY_ADVICE if facts.get('cause') == 'memory' else ''}"
             )
         case "HELD" if facts["reason"] == "restored":
             return f"held: {reason_codes.explain(facts['reason'])}"
         case "HELD":
-            return f"held until {facts.get('node')} is back, because {reason_codes.explain(facts['reason'])}"
+            cause = reason_codes.explain(facts["reason"])
+            return f"held until {facts.get('node')} is back, because {cause}"
         case "COMPENSATION_FAILED":
             error = facts.get("error") or facts.get("error_code")
             return f"compensation failed at step {facts.get('step')} ({error})"

@@ -187,7 +187,8 @@ def _gate_queue_cause(state: ClusterState, execution: Execution, connection: Con
         f"it is number {position} of {len(connection.waiting)} in the queue for {policy.connection}"
     )
     if policy.has_breaker:
-        text += f", whose circuit breaker is {connection_gates.breaker_state(connection, time_ms=state.time_ms)}"
+        breaker = connection_gates.breaker_state(connection, time_ms=state.time_ms)
+        text += f", whose circuit breaker is {breaker}"
     if policy.at_once:
         in_flight = connection_gates.in_flight(state, connection, time_ms=state.time_ms)
         facts |= {"at_once": policy.at_once, "under_way": in_flight}
@@ -220,7 +221,8 @@ def _pause_cause(state: ClusterState, execution: Execution) -> Cause | None:
         override = maintenance.override
         because = f": {override.reason}" if override.reason else ""
         facts = {"reason": "maintenance", "actor": override.actor, "at_ms": override.at_ms}
-        text = f"the cluster was put into maintenance mode by {override.actor or 'an operator'}{because}"
+        actor = override.actor or "an operator"
+        text = f"the cluster was put into maintenance mode by {actor}{because}"
         return Cause(text, override.index, override.at_ms, facts)
     deployment = state.deployments.get((execution.environment, execution.process))
     if deployment is None:
@@ -289,7 +291,10 @@ def key_holders(state: ClusterState, execution_id: str) -> list[ExecutionId]:
 def _straggler_details(state: ClusterState, straggler: Straggler) -> tuple[dict[str, Any], str]:
     """Explain why a finished or parked execution still holds a concurrency key."""
     status = "is parked" if straggler.execution in state.executions else "has finished"
-    held = f"its concurrency key {straggler.key.key} is still held by {straggler.execution}, which {status}"
+    held = (
+        f"its concurrency key {straggler.key.key} is still held by {straggler.execution}, "
+        f"which {status}"
+    )
     if straggler.node:
         facts: dict[str, Any] = {"reason": "key_held_by_straggler", "node": straggler.node}
         return facts, f"{held}, but node {straggler.node} has not confirmed that it stopped running"

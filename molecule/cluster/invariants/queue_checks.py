@@ -34,8 +34,9 @@ def violations(state: ClusterState) -> Iterator[str]:
         )
     if count != state.items_bytes:
         yield f"bytes of queues: counted {state.items_bytes}, recounted {count}"
-    if state.subscribers != subscriptions.build_index(state):
-        yield f"subscribers: indexed {state.subscribers}, recounted {subscriptions.build_index(state)}"
+    subscribers = subscriptions.build_index(state)
+    if state.subscribers != subscribers:
+        yield f"subscribers: indexed {state.subscribers}, recounted {subscribers}"
     collected = sorted(
         name for name in state.item_queues if collection_timers.is_collection_queue(name)
     )

@@ -178,7 +178,8 @@ def _check_stragglers(state: ClusterState) -> Iterator[str]:
             )
         if not straggler.node and not straggler.until_ms:
             yield (
-                f"straggler {straggler.execution} blocks its key but has neither a node nor an expiry"
+                f"straggler {straggler.execution} blocks its key but has neither a node nor an "
+                "expiry"
             )
 
 

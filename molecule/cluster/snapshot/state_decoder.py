@@ -75,7 +75,8 @@ def load_state(rows: Iterable[Row], *, index: int) -> ClusterState:
             raise DamagedData(f"row {key!r} of {table} in the snapshot is damaged") from error
     if state.rules_version > RULES_VERSION:
         raise DamagedData(
-            f"the snapshot uses the unsupported rules version {state.rules_version}: {_UPGRADE_HINT}"
+            f"the snapshot uses the unsupported rules version {state.rules_version}: "
+            f"{_UPGRADE_HINT}"
         )
     _rebuild_indexes(state)
     return state

@@ -196,7 +196,7 @@ async def test_a_log_level_is_set_for_a_while_and_shown(gateway: GatewayFixture)
     (deployment,) = told["deployments"]
     assert (deployment["log_level"], deployment["log_level_until_ms"] > 0) == ("debug", True)
     (line, *_) = (await gateway.read("changes"))["items"]
-    assert (line["text"], line["reason"]) == ("is debug for 60 s", "slow")
+    assert (line["text"], line["reason"]) == ("log level set to debug for 60 s", "slow")
     told = await gateway.act("log_level", "orders", level="off")
     assert told["deployments"][0]["log_level"] == ""
 
