@@ -264,7 +264,8 @@ class MockHttpClient:
         if not _is_http(answer):
             encoded_answer = orjson.dumps(readable(answer)).decode()
             raise MissingAnswer(
-                f"an HTTP answer must have the form {{status, headers, body}}, but got {encoded_answer[:80]}"
+                f"an HTTP answer must have the form {{status, headers, body}}, "
+                f"but got {encoded_answer[:80]}"
             )
         headers = {str(name).lower(): str(text) for name, text in answer.get("headers", {}).items()}
         content = answer.get("body")
@@ -349,4 +350,5 @@ def missing_answer_message(item: PerformRequest, problem: str) -> str:
         shown = "[{status: 200, body: {name: value}}]"
     else:
         shown = "[[{name: value}]]"
-    return f"{problem}, and the test case has no answer for it; add\n  answers:\n    {step.id}: {shown}"
+    snippet = f"  answers:\n    {step.id}: {shown}"
+    return f"{problem}, and the test case has no answer for it; add\n{snippet}"

@@ -95,7 +95,7 @@ def test_a_cell_that_no_document_can_hold_spoils_its_row_alone() -> None:
         "column x contains inf, which a document cannot represent",
     )
     (long,) = found(of_query("SELECT repeat('x', 101) AS x"), record_bytes_max=100)
-    assert long.reason == "longer than 100 characters"
+    assert long.reason == "the row is longer than the limit of 100 characters"
 
 
 def test_many_rows_in_few_bytes_come_one_by_one() -> None:
@@ -112,7 +112,9 @@ def test_damage_is_told() -> None:
         with pytest.raises(UnreadableInput, match="cannot read the Parquet file: ") as raised:
             found(wrong)
         assert "SELECT" not in str(raised.value)
-    with pytest.raises(UnreadableInput, match="no document can hold x of type INTERVAL"):
+    with pytest.raises(
+        UnreadableInput, match="column x has type INTERVAL, which a document cannot"
+    ):
         found(of_query("SELECT INTERVAL 1 MONTH AS x"))
 
 

@@ -69,5 +69,5 @@ def test_a_credential_that_no_request_carries() -> None:
 
 
 def test_tls_that_is_asked_for_refuses_clear_text() -> None:
-    with pytest.raises(InvalidConfig, match="base_url: begins with http://"):
+    with pytest.raises(InvalidConfig, match="base_url: http:// cannot be combined"):
         a_client("http", "{base_url: 'http://crm.example.com', tls: verify}")

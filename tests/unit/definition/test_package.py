@@ -136,7 +136,7 @@ def test_missing_files_are_told() -> None:
     missing = with_files(connections__inbox=None, tables__airlines=None)
     text = "\n".join(told(missing.findings))
     assert "unknown connection inbox" in text
-    assert "unknown table airlines (add tables/airlines.csv)" in text
+    assert "unknown table airlines (create tables/airlines.csv)" in text
     assert "there are no process files" in str(with_files(processes__late_flights=None).findings[0])
 
 

@@ -1,6 +1,7 @@
 """What a node's metrics say, as Prometheus scrapes it."""
 
 import os
+import re
 import signal
 
 import pytest
@@ -138,7 +139,8 @@ def test_a_trace_is_named_only_when_one_is_known_and_only_in_openmetrics() -> No
     metrics.cluster.execution_finished("orders", 0.3, trace="4bf92f")
     assert b'# {trace_id="4bf92f"} 0.3' in metrics.render(MetricsFormat.OPEN)
     assert b"trace_id" not in metrics.render()
-    assert b"_created" not in metrics.render() + metrics.render(MetricsFormat.OPEN)
+    both_formats = metrics.render() + metrics.render(MetricsFormat.OPEN)
+    assert not re.search(rb"^\w+_created[{ ]", both_formats, re.MULTILINE)
 
 
 def test_a_queue_that_is_empty_leaves_its_label_to_others() -> None:

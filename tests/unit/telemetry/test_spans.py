@@ -175,5 +175,5 @@ def test_lost_spans_of_workers_and_gateways_are_in_the_metrics() -> None:
     WorkerMetrics(tell, spans=a_lossy_one()).report()
     assert figure(metrics.registry, "telemetry_dropped_total", kind="span") == 2
     gateway = GatewayMetrics((), a_lossy_one())
-    gateway.written("", MetricsFormat.TEXT)
+    gateway.render("", MetricsFormat.TEXT)
     assert figure(gateway.registry, "gateway_telemetry_dropped_total", kind="span") == 2

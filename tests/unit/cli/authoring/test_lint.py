@@ -48,7 +48,7 @@ def test_lint_tells_places_as_compilers_do(capsys: pytest.CaptureFixture[str]) -
     )
     assert main.main(["process", "lint", "-f", "here"]) == 1
     said = capsys.readouterr()
-    assert said.stdout == (
+    assert said.out == (
         "here/processes/p.yaml:3:23: error: steps[0].type: unknown step type mop (did "
         "you mean map?)\n"
     )

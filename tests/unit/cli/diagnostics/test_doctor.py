@@ -137,7 +137,8 @@ def test_whether_the_disk_lasts_the_night_and_which_process_fills_it() -> None:
     told = found(healthy)["n1"]
     assert told.level == "fault"
     assert told.told == (
-        "4.0 GB of disk space available, enough for 10 h at the current rate; prod/orders writes the most"
+        "4.0 GB of disk space available, enough for 10 h at the current rate; "
+        "prod/orders writes the most"
     )
     assert 9 * GB > 5 * GB, "five of a hundred are never used"
 

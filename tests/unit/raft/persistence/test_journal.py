@@ -145,7 +145,7 @@ def test_an_entry_without_room_breaks_an_invariant_instead_of_a_file() -> None:
     while journal.has_space(100, 1):
         journal.add((bytes(100), journal.last_index + 1, 1))
 
-    with pytest.raises(BrokenInvariant, match="no room"):
+    with pytest.raises(BrokenInvariant, match="no space left"):
         journal.add((bytes(SMALL.reserve_bytes * 2), journal.last_index + 1, 1))
 
 
