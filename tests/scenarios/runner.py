@@ -41,7 +41,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
     def do_cluster(self, command: Command) -> None:
         """cluster nodes=3 leader=n1 slots=8 n2.disk=fast dedup_window=1m keys=100."""
         self.world.limits = Limits(
-            late_words_told_max=command.number("late_words", 20),
+            stale_commands_recorded_max=command.number("late_words", 20),
             dedup_window_ms=command.duration_ms("dedup_window", "1h"),
             dedup_keys_max=command.number("keys", 1000),
         )
