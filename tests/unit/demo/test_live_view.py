@@ -24,7 +24,7 @@ def drawn(frame: Frame) -> str:
 def test_the_picture_shows_who_leads_and_who_is_away() -> None:
     text = drawn(Frame(work=100, seconds=2.0, cluster=VIEW, messages=("n1 was killed",)))
     lines = [line.split() for line in text.splitlines()]
-    assert ["n1", "follower", "away", "0"] in lines
+    assert ["n1", "follower", "down", "0"] in lines
     assert ["n2", "leader", "ready", "7"] in lines
     assert "50 of 100 executions, 25 per second" in text
     assert "n1 was killed" in text

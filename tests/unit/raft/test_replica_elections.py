@@ -200,7 +200,7 @@ def test_a_leader_that_is_handing_over_takes_no_commands() -> None:
     leader = voters.leader()
     voters[leader].replica.transfer_leadership(voters.now)
 
-    with pytest.raises(NoLeader, match="handing"):
+    with pytest.raises(NoLeader, match="transferring its leadership"):
         voters[leader].replica.propose(b"x", 1, voters.now)
 
 

@@ -19,7 +19,7 @@ class Became(Exception):
 
 
 def test_every_child_names_its_node_and_its_data_folder() -> None:
-    children = Programs().of("n2", "/srv/molecule/n2/data")
+    children = Programs().for_node("n2", "/srv/molecule/n2/data")
     commands = (children.node, children.worker, children.gateway, children.report)
     assert {command[3:] for command in commands} == {("n2", "/srv/molecule/n2/data")}
 

@@ -151,7 +151,7 @@ def test_whether_a_target_is_reached_is_told_by_who_asked_it_last(metrics: NodeM
     }
 
     def reached(name: str, is_reached: bool) -> float | None:
-        workers[name].reached("prod", "desk", is_reached=is_reached)
+        workers[name].record_reachability("prod", "desk", is_reached=is_reached)
         workers[name].report()
         for message in told[name]:
             metrics.workers.add(name, message.measured)

@@ -71,7 +71,7 @@ def test_parts_of_two_envelopes_do_not_go_together(tmp_path: Path) -> None:
 
 def test_a_node_with_another_key_says_which_it_lacks(tmp_path: Path) -> None:
     sealed = vault(tmp_path, 1).seal(VALUE, **ABOUT)  # type: ignore[arg-type]
-    with pytest.raises(CredentialUnavailable, match=f"{sealed.master_key}, and node n1 has"):
+    with pytest.raises(CredentialUnavailable, match=f"{sealed.master_key}, but node n1 has"):
         vault(tmp_path, 2).unseal(sealed, **ABOUT)  # type: ignore[arg-type]
 
 

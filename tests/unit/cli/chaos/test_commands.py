@@ -170,7 +170,7 @@ def test_wrong_hooks_are_told_with_their_place(shell: Shell) -> None:
     said = shell.run("chaos", "list")
 
     assert said.code == 2
-    assert "`chaos.hooks.kill.begin` must name the node" in said.stderr
+    assert "`chaos.hooks.kill.begin` must contain {node}" in said.stderr
 
 
 def test_an_earlier_record_is_not_overwritten(shell: Shell) -> None:

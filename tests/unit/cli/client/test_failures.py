@@ -61,7 +61,7 @@ def test_no_cluster_is_known_says_how_to_get_one(shell: Shell) -> None:
     assert said.code == 2
     assert said.stderr == (
         "error: no cluster context found\n"
-        f"  why:  there is no .molecule/context.json in {shell.folder} or above\n"
+        f"  why:  there is no .molecule/context.json in {shell.folder} or any parent folder\n"
         "  next: start a local cluster with: molecule up\n"
         "        or select a context file with --context or MOLECULE_CONTEXT\n"
     )
@@ -153,7 +153,7 @@ def test_cancel_is_not_repeated_at_another_node_when_it_may_have_happened(shell:
 
     assert said.code == 3
     assert said.stderr == (
-        "error: cancel e1: outcome unknown\n"
+        "error: cancel e1: the outcome is unknown\n"
         "  why:  https://n1:1: connection reset\n"
         "  next: check whether the command took effect before you retry it\n"
     )
@@ -227,8 +227,8 @@ def test_apply_to_an_environment_without_file_says_which_there_are(shell: Shell)
     assert said.code == 2
     assert said.stderr == (
         "error: . has no environment prod\n"
-        "  why:  environments/ has: dev\n"
-        "  next: write environments/prod.yaml\n"
+        "  why:  environments/ contains: dev\n"
+        "  next: create environments/prod.yaml\n"
     )
 
 
@@ -246,7 +246,7 @@ def test_input_with_a_number_that_would_lose_digits_says_so(shell: Shell) -> Non
 
     assert said.code == 2
     assert said.stderr == (
-        "error: a number in long.json is too large\n"
+        "error: a number in long.json would lose precision\n"
         "  why:  123456789012345678901 does not fit in 64 bits and would lose precision: "
         "send it as a string\n"
         "  next: put the number in double quotes to send it as a string\n"

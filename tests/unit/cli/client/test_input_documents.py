@@ -16,7 +16,7 @@ def test_a_file_given_as_other_programs_take_it_is_told_how_to_give(shell: Shell
     assert said.stderr == (
         "error: --input expects JSON, not a file name\n"
         "  why:  @order.json looks like a file reference\n"
-        "  next: read it with: --file order.json\n"
+        "  next: read the file with: --file order.json\n"
     )
 
 

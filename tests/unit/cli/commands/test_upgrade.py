@@ -53,7 +53,7 @@ def test_a_node_of_the_old_version_sends_nobody_away(
     monkeypatch.setattr(shell.nodes, "handle_request", handle)
     said = shell.run("upgrade", "status")
     assert said.code == code, said.stderr
-    assert ("runs an older version" in said.stderr) is (code == 1)
+    assert ("run an older version" in said.stderr) is (code == 1)
 
 
 @pytest.mark.parametrize("sure", [True, False])

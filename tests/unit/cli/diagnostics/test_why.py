@@ -88,7 +88,7 @@ def test_why_of_an_unknown_execution_fails_in_words(shell: Shell) -> None:
 def test_why_explains_an_error_code_without_a_cluster(shell: Shell) -> None:
     said = shell.run("why", "too_old")
     assert said.code == 0
-    assert "never accepted as new" in said.stdout
+    assert "so it is not accepted" in said.stdout
     assert errors.ADVICE["too_old"] in said.stdout
     assert shell.nodes.requests == []
 

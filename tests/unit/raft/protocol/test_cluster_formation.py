@@ -73,7 +73,7 @@ def test_founders_that_name_different_peers_are_told_so() -> None:
 
     third.handle_message("a", two["a"].frame(NOBODY, NOBODY).formation)
 
-    assert "forms a cluster of a, b, without c" in (third.refusal or "")
+    assert "is forming a cluster of a, b, without c" in (third.refusal or "")
 
 
 def test_a_founder_of_a_cluster_that_exists_is_told_to_join() -> None:
