@@ -1,7 +1,7 @@
-"""For each alert metrics by which it fires, and others, near by, by which it must not.
+"""For each alert, metrics that must fire it and similar metrics that must not.
 
-Prometheus and the leader's own evaluator are tried on the same ones. Values are one a minute, in
-the notation of `promtool test rules`; time begins at 0.
+The same cases test both Prometheus and the leader's own evaluator. Series have one value per
+minute, start at time 0, and use the notation of `promtool test rules`.
 """
 
 import re
@@ -15,7 +15,7 @@ _RUN: Final = re.compile(r"(_|-?\d+)([+-]\d+)?(?:x(\d+))?")
 
 @dataclass(frozen=True)
 class Line:
-    """A metric as one node tells it."""
+    """One series as one node reports it."""
 
     metric: str
     values: str
@@ -25,7 +25,7 @@ class Line:
 
 @dataclass(frozen=True)
 class Case:
-    """`labels` are those of the alert, beside what all of them have."""
+    """The cases of one alert. `labels` are its labels in addition to the common ones."""
 
     alert: str
     fires: tuple[Line, ...]
@@ -35,7 +35,7 @@ class Case:
 
 
 def values(notation: str) -> Iterator[float | None]:
-    """One a minute; None where nothing is told."""
+    """Yield one value per minute, or None where there is no sample."""
     for run in notation.split():
         found = _RUN.fullmatch(run)
         assert found is not None, run
@@ -88,7 +88,7 @@ CASES: Final = (
             Line("storage_free_bytes", "9000x80 600x20", _DATA),
         ),
         quiet=(
-            # Nothing is set apart while there is much room.
+            # No reserve is allocated while there is plenty of free space.
             Line("storage_reserve_bytes", "900x99", _DATA),
             Line("storage_reserve_held_bytes", "0x99"),
             Line("storage_free_bytes", "9000x99", _DATA),
@@ -117,7 +117,7 @@ CASES: Final = (
     ),
     Case(
         "DeadlineBreached",
-        # The first one ever: the series begins with it.
+        # The first breach ever, so the series starts with it.
         fires=(Line("deadline_breached_total", "_x80 1x20", _LATE),),
         quiet=(
             Line("deadline_breached_total", "3x99", _LATE),
@@ -151,7 +151,7 @@ CASES: Final = (
     ),
     Case(
         "BackupTooOld",
-        # 0 is told while there was none; here both are later than that.
+        # The metric is 0 until the first backup. Both values here are later.
         fires=(Line("backup_last_success_timestamp_seconds", "60x1800"),),
         quiet=(
             Line("backup_last_success_timestamp_seconds", "60x1800"),
@@ -210,7 +210,7 @@ CASES: Final = (
     ),
     Case(
         "BreakerOpen",
-        # Half open for a minute while a try runs into its time-out.
+        # The breaker is half open for a minute while a probe times out.
         fires=(Line("connection_breaker_state", "0x70 2x4 1 2x4 1 2x4 1 2x4 1 2x4", _DESK),),
         quiet=(Line("connection_breaker_state", "0x70 2x8 1 0x20", _DESK),),
         labels=_DESK,
@@ -265,7 +265,7 @@ CASES: Final = (
         fires=(Line("telemetry_dropped_total", "0+1x99", {"kind": "span"}),),
         quiet=(
             Line("telemetry_dropped_total", "5x99", {"kind": "span"}),
-            # A dozen executions that fail in one second are enough for that.
+            # A dozen executions that fail within one second are enough to drop log lines.
             Line("telemetry_dropped_total", "0+1x99", {"kind": "log_line"}),
         ),
     ),

@@ -1,4 +1,4 @@
-"""The metrics of a leader where everything has happened once, as a scraper reads them."""
+"""The metrics of a leader on which every kind of event has happened once."""
 
 from collections.abc import Mapping
 
@@ -19,7 +19,7 @@ _DESK = ("prod", "desk")
 
 
 def scraped(form: MetricsFormat) -> bytes:
-    """What `/metrics` of this node answers."""
+    """Return the body of this node's `/metrics` response."""
     node = NodeMetrics(software="0.2.0", limits=Limits())
     _work(node)
     _standing(node)

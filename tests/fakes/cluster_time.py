@@ -1,11 +1,11 @@
-"""The cluster's time as a test says."""
+"""A cluster clock that the test controls."""
 
 from dataclasses import dataclass
 
 
 @dataclass(slots=True)
 class GivenTime:
-    """Stands still until the test moves it."""
+    """A cluster clock that advances only when the test sets it."""
 
     at_ms: int = 0
     forward_ms: int = 0

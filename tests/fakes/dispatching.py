@@ -1,4 +1,4 @@
-"""Executions that start others in a real state machine, and hear of their ends from it."""
+"""Executions that dispatch others through a real state machine and receive their results."""
 
 from dataclasses import replace
 from typing import Any
@@ -19,7 +19,7 @@ from tests.unit.cluster.builders import ENVIRONMENT, Replica
 
 
 class Keeping(Replica):
-    """A replica whose payloads can be read."""
+    """A replica that also stores its payload rows."""
 
     def __init__(self, **given: Any) -> None:
         self.rows: dict[tuple[str, str], PayloadRow] = {}
@@ -37,11 +37,11 @@ class Keeping(Replica):
 
     @property
     def started(self) -> list[str]:
-        """Executions that others have started and that have not ended."""
+        """The IDs of the dispatched executions that have not finished."""
         return [one.id for one in self.state.executions.values() if one.depth]
 
     def end_started(self, *values: Any, state: str = "COMPLETED", **fields: Any) -> None:
-        """Run all of these to their end, the n-th with the n-th value as result."""
+        """Finish every dispatched execution, giving the n-th one the n-th value as its result."""
         for place, name in enumerate(self.started):
             outcome = self.assign(name, "n2")
             assert isinstance(outcome, Applied), outcome
@@ -52,13 +52,13 @@ class Keeping(Replica):
 
 
 class Dispatching(KeyedExecution):
-    """`asked` counts how often something was to be started."""
+    """An execution that can dispatch others. `asked` counts its dispatch requests."""
 
     replica: Keeping
     asked = 0
 
     async def dispatch(self, asked: w.DispatchAsk) -> w.WordOutcome:
-        """As a node does it."""
+        """Commit a dispatch request as a node would."""
         self.asked += 1
         key = f"{asked.process} {asked.effect_key}"
         submission = c.SubmitExecution(

@@ -1,7 +1,7 @@
-"""A node process in memory: enough of the door for surfaces to be tested against.
+"""An in-memory gateway service for testing the HTTP API and the CLI.
 
-It accepts, remembers keys, ends executions at once with their input as result, and fails as told:
-`troubles` are raised one per call, `down` at every call.
+It accepts submissions, remembers idempotency keys, and completes executions immediately with their
+input as the result. Each call raises the next error in `troubles`, or always `down` if that is set.
 """
 
 import asyncio
@@ -30,7 +30,7 @@ TOKEN = "mol_test"
 
 
 def an_execution(name: str = "e1", **fields: Any) -> dict[str, Any]:
-    """An execution as the node process shows it."""
+    """Return an execution in the form that the node process reports."""
     shown = {
         "id": name,
         "durability": "durable",
@@ -76,25 +76,25 @@ def an_execution(name: str = "e1", **fields: Any) -> dict[str, Any]:
 
 @dataclass
 class FakeDoor:
-    """Implements the gateway's `DoorClient`."""
+    """A fake of the client through which the gateway calls the node process."""
 
     processes: frozenset[str] = frozenset({"echo"})
     resources: dict[str, Any] = field(default_factory=dict)
-    """JSON by `resource` or `resource/id`."""
+    """JSON responses, keyed by `resource` or `resource/id`."""
     ends: bool = True
-    """Whether executions that are waited for end."""
+    """Whether awaited executions finish."""
     fails: tuple[str, str] | None = None
-    """Executions that are waited for end FAILED with this code and text."""
+    """The error code and message with which awaited executions fail."""
     answer: HttpAnswer | None = None
-    """What executions that are waited for have answered already."""
+    """The HTTP response that awaited executions have already sent."""
     stuck: bool = False
-    """Submissions are accepted and then never answered."""
+    """Whether submissions are accepted but never answered."""
     down: MoleculeError | None = None
     troubles: deque[MoleculeError] = field(default_factory=deque)
     lost_answers: int = 0
-    """So many submit calls are carried out and then fail as `down` would: the answer is lost."""
+    """The number of submit calls that take effect but then raise the next error in `troubles`."""
     refusals: dict[str, deque[MoleculeError]] = field(default_factory=dict)
-    """By idempotency key: refusals of that one submission, one per call."""
+    """Rejections of single submissions by idempotency key. Each call uses up one."""
     calls: list[Any] = field(default_factory=list)
     timeouts_s: list[float] = field(default_factory=list)
     keys: dict[str, tuple[bytes, str]] = field(default_factory=dict)
@@ -102,7 +102,7 @@ class FakeDoor:
     waited: dict[str, str] = field(default_factory=dict)
     heard: asyncio.Event = field(default_factory=asyncio.Event)
     left: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set when a stuck call was given up."""
+    """Set when a stuck call is cancelled."""
 
     async def submit(self, request: SubmitRequest, *, timeout_s: float) -> SubmitReply:
         self._enter(request, timeout_s, request.credentials)
@@ -142,7 +142,7 @@ class FakeDoor:
         return ReadReply(json=orjson.dumps(self.resources[name]))
 
     async def called(self, times: int) -> None:
-        """Wait until it was called so often."""
+        """Wait until the service has been called `times` times."""
         while len(self.calls) < times:
             self.heard.clear()
             await self.heard.wait()
@@ -193,7 +193,7 @@ class FakeDoor:
 
 
 def refused(error: MoleculeError) -> SubmitResult:
-    """The refusal of one submission, as the node process tells it."""
+    """Return the result of a rejected submission, as the node process reports it."""
     return SubmitResult(
         refused_code=error.code,
         refused_message=error.message,

@@ -1,7 +1,8 @@
-"""One execution in memory: its committed words, its owners one after the other, crashes on purpose.
+"""Run one execution in memory through successive owners, with injected crashes.
 
-It keeps what the cluster keeps (position, blobs, open intents) and obeys the interpreter like a
-worker, without network or time. Answers come in an order drawn from a seed.
+The fake stores what the cluster would store (position, blobs and open intents) and carries out the
+interpreter's instructions as a worker would, without a network or real time. A seed determines the
+order in which concurrent instructions complete.
 """
 
 import random
@@ -67,7 +68,7 @@ from tests.fakes.target import Target
 
 NOW_MS = 1_700_000_000_000
 ANSWER_MS = 100
-"""After the start of an attempt each event happens so late."""
+"""The delay between the start of an attempt and each of its events."""
 HEAD = "molecule: 1\nprocess: story\ntrigger: {type: target.never}\n"
 LIMITS = Limits()
 
@@ -81,9 +82,10 @@ def a_process(
     called: Mapping[str, str] | None = None,
     tables: Mapping[str, str] | None = None,
 ) -> RunnableProcess:
-    """A process with these steps (YAML), opened for an empty environment.
+    """Return a process with these YAML steps, opened in an empty environment.
 
-    `called` are processes that it may call: name -> YAML from `trigger` on; `tables` are CSV files.
+    `called` maps the names of processes that it may call to their YAML from `trigger` on. `tables`
+    maps table names to CSV text.
     """
     text = HEAD + steps
     known = registry or fake_target.registry()
@@ -113,32 +115,32 @@ def a_process(
 
 
 def a_table(name: str, text: str) -> Table:
-    """A table of this CSV text."""
+    """Parse CSV text into a lookup table."""
     table = read_table(name, text.encode(), Findings(f"{name}.csv", limit=9))
     assert table is not None
     return table
 
 
 def documents(*values: Any) -> tuple[Document, ...]:
-    """Documents with ids from 0."""
+    """Return documents with these values and IDs counting from 0."""
     return tuple(Document(DocumentId(str(at)), value) for at, value in enumerate(values))
 
 
 class Crashed(BaseException):
-    """The owner died."""
+    """Raised to simulate the death of the execution's owner."""
 
 
 Crash = Callable[[str, Instruction], bool]
 
 
 def never(point: str, instruction: Instruction) -> bool:
-    """No crash."""
+    """Never crash."""
     del point, instruction
     return False
 
 
 def at_points(numbers: Iterable[int]) -> Crash:
-    """Crash when the n-th point (from 0) is passed, for each n given."""
+    """Return a policy that crashes at each of the given crash points, counting from 0."""
     wanted = set(numbers)
     passed = iter(range(1_000_000))
     return lambda _point, _instruction: next(passed) in wanted
@@ -146,24 +148,24 @@ def at_points(numbers: Iterable[int]) -> Crash:
 
 @dataclass
 class Kept:
-    """What the cluster holds of one execution."""
+    """The state that the cluster stores for one execution."""
 
     position: bytes = b""
     blobs: dict[Digest, bytes] = field(default_factory=dict)
     sequence: int = 0
     intents: dict[EffectKey, str] = field(default_factory=dict)
-    """effect key -> resolution"""
+    """The resolution of each open intent, by effect key."""
     steps: dict[EffectKey, str] = field(default_factory=dict)
     words: int = 0
     notes: list[StepNote] = field(default_factory=list)
     dead_letters: list[tuple[Any, str]] = field(default_factory=list)
     intents_ever: list[EffectKey] = field(default_factory=list)
     answers: list[Answer] = field(default_factory=list)
-    """What was said to the HTTP caller, each time it was said."""
+    """Every response sent to the HTTP caller, including repeats."""
 
 
 class Execution:
-    """Runs owners until one finishes for good. `ran` counts runs of local steps by path."""
+    """Runs attempts until the execution finishes. `ran` counts local step runs by path."""
 
     def __init__(
         self,
@@ -180,7 +182,7 @@ class Execution:
         self.crash = crash
         self.name = "e1"
         self.origin = ""
-        """The execution whose effect keys it goes on with; empty: its own."""
+        """The execution whose effect keys this one reuses, or empty for its own."""
         self.kept = Kept()
         self.attempts = 0
         self.finishes: list[Finish] = []
@@ -193,23 +195,23 @@ class Execution:
         self.fire_deadline = False
         self.is_cancelled = False
         self.is_lost = False
-        """True: the last owner died."""
+        """Whether the previous owner died."""
         self.is_late = False
-        """True: the deadline has passed before an attempt begins."""
+        """Whether the deadline has passed before an attempt starts."""
         self.forgets_resolved = False
-        """True: at each checkpoint the cluster forgets every intent that is resolved."""
+        """Whether the cluster drops all resolved intents at each checkpoint."""
         self.now_ms = NOW_MS
-        """Cluster time; it passes while the execution is WAITING."""
+        """The cluster time, which advances while the execution is WAITING."""
         self.signals: list[StoredSignal] = []
-        """Kept by the cluster, in the order in which they came."""
+        """The signals that the cluster stores, in order of arrival."""
         self.taken: list[str] = []
         self.stored = StoredParts()
         self.undo = ""
-        """What the last checkpoint told of steps that can be undone."""
+        """The compensation state from the last checkpoint."""
         self._chance = random.Random(seed)
 
     def run(self, *, attempts_max: int = 200) -> Finish:
-        """Owner after owner, until COMPLETED, FAILED or IN_DOUBT."""
+        """Run attempts until the execution is COMPLETED, FAILED or IN_DOUBT."""
         while self.attempts < attempts_max:
             try:
                 finish = self.attempt()
@@ -222,7 +224,7 @@ class Execution:
         raise AssertionError(f"not finished after {attempts_max} attempts")
 
     def _wait(self, finish: Finish) -> bool:
-        """Let time pass until the wait is over; False when only a signal would end it."""
+        """Advance time to the end of the wait. Return False if only a signal can end it."""
         if any(signal.awaited in finish.awaited for signal in self.signals):
             return True
         if finish.wait_until_ms:
@@ -232,23 +234,23 @@ class Execution:
         return bool(finish.wait_until_ms or finish.wait_ms)
 
     def signal(self, name: str, value: Any = None, *, correlation: str = "") -> None:
-        """Somebody tells the execution something."""
+        """Send a signal to the execution."""
         self._told = getattr(self, "_told", 0) + 1
         awaited = Awaited(name, correlation)
         self.signals.append(StoredSignal(SignalId(f"s{self._told}"), awaited, value))
 
     def answer(self, key: str, answer: str) -> None:
-        """A person resolves an effect in doubt."""
+        """Resolve an in-doubt effect, as an operator would."""
         assert key in self.kept.intents, self.kept.intents
         self.kept.intents[EffectKey(key)] = answer
 
     def attempt(self) -> Finish:
-        """One owner, from what is committed to its end. Raises `Crashed`."""
+        """Run one attempt from the committed state. Raise `Crashed` if the owner dies."""
         self.attempts += 1
         interpreter = Interpreter(self.process, self.facts(), self.limits)
         waiting: list[Instruction] = []
         event: Event | None = self._started()
-        self.is_lost = True  # unless it ends by itself
+        self.is_lost = True  # reset when the attempt finishes
         while event is not None:
             for instruction in interpreter.handle(event):
                 if isinstance(instruction, Finish):
@@ -258,7 +260,7 @@ class Execution:
             self.most_at_once = max(
                 self.most_at_once, sum(isinstance(item, PerformRequest) for item in waiting)
             )
-            assert waiting, "the interpreter waits for nothing"
+            assert waiting, "the interpreter is blocked with no pending work or timer"
             choices = [item for item in waiting if not self._is_deadline(item)] or waiting
             chosen = self.choose(choices)
             waiting.remove(chosen)
@@ -266,13 +268,13 @@ class Execution:
         raise AssertionError
 
     def facts(self) -> ExecutionFacts:
-        """What the interpreter is told besides the process."""
+        """Return the facts that the interpreter needs in addition to the process."""
         name, origin = ExecutionId(self.name), ExecutionId(self.origin or self.name)
         facts = ExecutionFacts(name, origin, NOW_MS, 7, settle_ms=2_750, begins_at=self.begins_at)
         return replace(facts, assume=self.assume)
 
     def choose(self, choices: list[Instruction]) -> Instruction:
-        """Which of the things under way ends next."""
+        """Choose the pending instruction that completes next."""
         return choices[self._chance.randrange(len(choices))]
 
     def _is_deadline(self, item: Instruction) -> bool:
@@ -343,7 +345,7 @@ class Execution:
 
         came = any(key == item.effect_key for key, _ in self.target.received)
         if came and item.step.effect is Effect.IDEMPOTENT:
-            assert item.may_repeat, "a repeat that nobody knows as one"
+            assert item.may_repeat, "the request is a repeat but is not marked as one"
         call = CallContext(item.effect_key, 1.0, 1.0, before_send, item.retry)
         found = fake_target.now(item.step.component.perform(self.client(item), item.request, call))
         if isinstance(found, Failure):
@@ -351,7 +353,7 @@ class Execution:
         return RequestPerformed(item.call, at_ms, 10, found)
 
     def client(self, item: PerformRequest) -> Any:
-        """What the operation talks to."""
+        """Return the client that the operation uses."""
         del item
         return self.target
 
@@ -361,7 +363,9 @@ class Execution:
         self._confirm(item)
         self._checkpoint(item)
         for intent in item.intents:
-            assert kept.intents.get(intent.effect_key) not in ("", "ask"), "an intent twice"
+            assert kept.intents.get(intent.effect_key) not in ("", "ask"), (
+                "an intent was recorded twice"
+            )
             kept.intents[intent.effect_key] = ""
             kept.steps[intent.effect_key] = intent.step
             kept.intents_ever.append(intent.effect_key)
@@ -380,7 +384,9 @@ class Execution:
             kept.position = item.checkpoint.position
             self.undo = item.checkpoint.undo
             taken = item.checkpoint.consumed
-            assert set(taken) <= {signal.id for signal in self.signals}, "a signal taken twice"
+            assert set(taken) <= {signal.id for signal in self.signals}, (
+                "a signal was consumed twice"
+            )
             self.signals = [signal for signal in self.signals if signal.id not in taken]
             self.taken.extend(taken)
             if self.forgets_resolved:

@@ -1,4 +1,4 @@
-"""Executions whose words about tables and claims are applied by a real state machine."""
+"""Executions whose table and claim commands are applied by a real state machine."""
 
 import hashlib
 from typing import Any
@@ -16,13 +16,13 @@ from tests.unit.cluster.builders import Replica
 
 
 class KeyedExecution(Execution):
-    """Each owner is a new assignment of the replica; `said` counts the words about keys."""
+    """An execution in which each attempt is a new assignment in the replica."""
 
     def __init__(self, replica: Replica, name: str, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
         self.replica, self.name = replica, name
         self.copies: list[c.Command] = []
-        """Every word about keys that was said: a network may bring any of them again."""
+        """Every command sent so far, so that tests can replay them as network duplicates."""
         self._token = 0
         self._calls: ClusterOperations | None = None
         if ExecutionId(name) not in replica.state.executions:
@@ -35,38 +35,40 @@ class KeyedExecution(Execution):
         outcome = self.replica.assign(self.name)
         assert isinstance(outcome, Applied), outcome
         self._token = outcome.value
-        self._calls = ClusterOperations(self, self.name, self._token, execution.sequence)  # type: ignore[arg-type]  # it asks this instead of a stream
+        # replaces the stream
+        self._calls = ClusterOperations(self, self.name, self._token, execution.sequence)  # type: ignore[arg-type]
         return super()._started()
 
     async def put(self, content: bytes) -> c.DocumentRef:
-        """Kept by a majority, whatever dies."""
+        """Store a document durably."""
         digest = hashlib.sha256(content).hexdigest()
         self.replica.stored[digest] = content
         return c.DocumentRef(digest=digest, size_bytes=len(content))
 
     async def fetch(self, reference: c.DocumentRef) -> bytes:
-        """Only what the state refers to is there for certain."""
+        """Return a document, asserting that the state references it."""
         assert Digest(reference.digest) in self.replica.state.documents
         return self.replica.stored[reference.digest]
 
     def shown(self, text: str) -> str:
-        """There is no secret here."""
+        """Return the text unchanged, because there are no secrets to redact."""
         return text
 
     async def ask(self, command: c.Command) -> w.WordOutcome:
-        """What the state machine makes of it."""
+        """Commit a command and return its outcome."""
         self.copies.append(command)
         outcome = self.replica.commit(command).outcomes[0]
         facts = outcome.facts
         if isinstance(outcome, Applied):
             told = {name: str(facts.get(name, "")) for name in ("answer", "value")}
-            return w.WordOutcome(applied=True, **told)  # type: ignore[arg-type]  # both are texts
+            # both are strings
+            return w.WordOutcome(applied=True, **told)  # type: ignore[arg-type]
         message = ", ".join(f"{name}={value}" for name, value in facts.items())
         current = int(facts.get("current", 0))
         return w.WordOutcome(code=outcome.reason, message=message, current=current)
 
     def client(self, item: PerformRequest) -> Any:
-        """The cluster, for those that talk to it."""
+        """Return the cluster operations for steps that use them, and otherwise the target."""
         return self._calls if item.step.spec.inside == "cluster" else super().client(item)
 
     def _confirm(self, item: Commit | Finish) -> None:
@@ -101,5 +103,5 @@ class KeyedExecution(Execution):
 
     @property
     def is_live(self) -> bool:
-        """True until it has ended."""
+        """Whether the execution has not finished yet."""
         return ExecutionId(self.name) in self.replica.state.executions

@@ -1,7 +1,7 @@
-"""The node's side of a worker's stream, in memory: commits the words of one execution.
+"""An in-memory node that commits a worker's commands for one execution.
 
-Like the cluster it keeps what must outlive an owner and refuses words of an old token; and it can
-let the owner die at any of its messages.
+Like the cluster, it stores the state that must outlive an owner and rejects stale fencing tokens. A
+test can make the owner die at any message.
 """
 
 import asyncio
@@ -28,11 +28,11 @@ CONFIRMED = {"sent": "done", "verified_done": "done"}
 
 
 class OwnerDied(BaseException):
-    """The worker was killed."""
+    """Raised to simulate a killed worker."""
 
 
 class HeldLease(Lease):
-    """A lease that needs no kernel; `is_over` ends it."""
+    """A lease without a kernel timer. Set `is_over` to expire it."""
 
     is_over = False
 
@@ -42,7 +42,7 @@ class HeldLease(Lease):
 
 
 class _TargetClient(OpenedProcess):
-    """A process whose operations all talk to one fake target."""
+    """A process whose operations all use one fake target."""
 
     target: Target
 
@@ -52,7 +52,7 @@ class _TargetClient(OpenedProcess):
 
 
 class OnePackage(ProcessCache):
-    """Gives one process, whatever is asked for."""
+    """A process cache that returns the same process for every version."""
 
     def __init__(self, process: RunnableProcess, target: Target) -> None:
         super().__init__(Registry(), Limits())
@@ -66,14 +66,14 @@ class OnePackage(ProcessCache):
 
 @dataclass
 class NodeSide:
-    """One execution as the cluster has it. Implements `speaker.Calls`."""
+    """The cluster's state of one execution, and the handler of a worker's calls."""
 
     token: int = 0
     sequence: int = 0
     undo: str = ""
     position: bytes = b""
     intents: dict[str, tuple[c.Intent, str]] = field(default_factory=dict)
-    """effect key -> intent and resolution"""
+    """The intent and its resolution, by effect key."""
     store: dict[str, bytes] = field(default_factory=dict)
     signals: list[w.SignalArrived] = field(default_factory=list)
     ended: c.EndAttempt | None = None
@@ -81,9 +81,9 @@ class NodeSide:
     steps: list[str] = field(default_factory=list)
     dead_letters: list[c.DeadLetter] = field(default_factory=list)
     answers: list[w.CallAnswer] = field(default_factory=list)
-    """Given instead of doing what is asked, in order."""
+    """Canned answers to return, in order, instead of handling the calls."""
     hold: asyncio.Event | None = None
-    """While it is not set, nothing is answered."""
+    """If given, calls are not answered until this event is set."""
     before: Callable[[w.FromWorker], None] = lambda _message: None
     after: Callable[[w.FromWorker], None] = lambda _message: None
 
@@ -126,7 +126,9 @@ class NodeSide:
             case "record_intents":
                 for intent in said.intents:
                     known = self.intents.get(intent.effect_key)
-                    assert known is None or known[1] == "not_done", "begun although in doubt"
+                    assert known is None or known[1] == "not_done", (
+                        "an in-doubt effect was started again"
+                    )
                     self.intents[intent.effect_key] = (intent, "")
             case "confirm_effects":
                 for one in said.confirmations:
@@ -159,7 +161,7 @@ class NodeSide:
         self.dead_letters += said.dead_letters
 
     def results(self) -> tuple[Document, ...]:
-        """Documents of the end."""
+        """Return the result documents of the finished execution."""
         assert self.ended is not None
         body = self.ended.result
         stored = body.WhichOneof("body") == "stored"
@@ -168,7 +170,7 @@ class NodeSide:
 
 
 class Owners:
-    """Workers one after the other, each with its own token, until the execution is at an end."""
+    """Runs an execution on successive workers, each with a new fencing token."""
 
     def __init__(
         self,
@@ -191,22 +193,22 @@ class Owners:
         self.attempt_number = 1
         self.is_careful = False
         self.origin = ""
-        """The execution that this one tries again."""
+        """The execution that this one retries."""
         self.trace = b""
-        """The span that caused it, packed."""
+        """The packed trace context of the span that caused the execution."""
         self.now_ms = 1_700_000_000_000
 
     async def run(self, *, attempts_max: int = 50) -> c.EndAttempt:
-        """Until COMPLETED, FAILED or IN_DOUBT."""
+        """Run attempts until the execution is COMPLETED, FAILED or IN_DOUBT."""
         while self.attempts < attempts_max:
             await self.attempt()
             ended = self.node.ended
             if ended is not None and ended.state != "WAITING":
                 return ended
-        raise AssertionError(f"not at an end after {attempts_max} attempts")
+        raise AssertionError(f"not finished after {attempts_max} attempts")
 
     async def attempt(self) -> None:
-        """One owner, to its end or death."""
+        """Run one attempt until it finishes or its owner dies."""
         self.attempts += 1
         self.node.token += 1
         self.node.ended = None
@@ -232,14 +234,14 @@ class Owners:
             processing.close()
 
     def hand_back(self, *, at_once: bool) -> None:
-        """Ask the owner that runs now to give the execution back, as the worker's host does."""
+        """Ask the current owner to hand the execution back, as the worker host does."""
         runner, task = self._running
         runner.hand_back(at_once=at_once)
         if at_once:
             task.cancel()
 
     def stop(self) -> None:
-        """Take the token of the owner that runs now, whose task goes on for a moment."""
+        """Revoke the current owner's fencing token while its task is still running."""
         self._running[0].stop()
 
     def _tell_step(self, execution: str, token: int, step: str) -> Awaitable[None]:
@@ -250,7 +252,7 @@ class Owners:
         return heard
 
     def order(self) -> w.RunExecution:
-        """What the node would deliver now."""
+        """Return the order that the node would send to a worker now."""
         node = self.node
         return w.RunExecution(
             execution="e1",

@@ -1,10 +1,10 @@
-"""A clock that moves only when somebody pauses."""
+"""A clock that advances only when the code under test sleeps."""
 
 from molecule.api.http.retry import RetryTiming
 
 
 class VirtualTime:
-    """Seconds since the test began."""
+    """Simulated seconds since the start of the test."""
 
     def __init__(self) -> None:
         self.now_s = 0.0

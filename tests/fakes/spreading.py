@@ -1,4 +1,4 @@
-"""Executions that have parts in a real state machine, and run those, too."""
+"""Executions with a distributed `foreach`, whose children run in a real state machine."""
 
 import random
 from collections.abc import Iterable
@@ -19,9 +19,9 @@ from tests.fakes.dispatching import Dispatching, Keeping
 
 
 class Spreading(Dispatching):
-    """While it waits for parts, one of them is run to its end after the other, in any order.
+    """An execution that runs its children to completion, in random order, while it waits.
 
-    `crash` counts the points of all of them together.
+    `crash` counts the crash points of the parent and all children together.
     """
 
     def __init__(
@@ -36,12 +36,12 @@ class Spreading(Dispatching):
         super().__init__(replica, name, process, given, **options)
         self.whole = part_ids.parent_of(name)
         self.parts: dict[str, Spreading] = {}
-        """All that it ever had."""
+        """Every child execution created so far."""
         self._order = random.Random(options.get("seed", 0))
         self._options = options
 
     def facts(self) -> ExecutionFacts:
-        """As a worker tells them."""
+        """Return the execution facts as a worker would build them."""
         facts, whole = super().facts(), self.whole
         step = self.replica.execution(self.name).begins_at
         return replace(
@@ -49,7 +49,7 @@ class Spreading(Dispatching):
         )
 
     async def to_payload(self, content: bytes, refers_to: Iterable[DocumentRef] = ()) -> c.Payload:
-        """What a word says of bytes."""
+        """Wrap bytes in an inline payload."""
         refs = [c.DocumentRef(digest=one.digest, size_bytes=one.size_bytes) for one in refers_to]
         return c.Payload(inline=content, refers_to=refs)
 
@@ -74,7 +74,7 @@ class Spreading(Dispatching):
         return self._is_told() or self._wait(finish)
 
     def run_part(self, name: str) -> Finish:
-        """Run a part until it has ended."""
+        """Run a child execution until it finishes."""
         if name not in self.parts:
             content = self.replica.rows[name, "input"].inline
             given = payload.decode_documents(content or b"")

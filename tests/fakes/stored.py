@@ -1,4 +1,4 @@
-"""Stored documents of an execution in memory, and their records, read as a worker does."""
+"""In-memory stored documents whose records are read in the same way as in a worker."""
 
 from collections.abc import Mapping
 
@@ -20,13 +20,13 @@ _CHUNK = 7
 
 
 class StoredParts:
-    """Parts by digest."""
+    """The parts of stored documents, by digest."""
 
     def __init__(self) -> None:
         self._contents: dict[str, bytes] = {}
 
     def keep(self, name: str, content: bytes) -> Stored:
-        """A document's value, in small parts."""
+        """Split content into small parts and return it as a stored document value."""
         found = []
         for start in range(0, len(content), _PART):
             reference = reference_of(content[start : start + _PART])
@@ -35,13 +35,13 @@ class StoredParts:
         return Stored(name, found)
 
     def read(self, item: ReadParts) -> Parts | Failure:
-        """What an instruction asks for."""
+        """Return the records that a `ReadParts` instruction requests."""
         return self.parts(item.step, item, size=item.size)
 
     def parts(
         self, step: StepNode, item: ReadParts | RecordRange, *, size: int = 1, until: int = 0
     ) -> Parts | Failure:
-        """Some records; the document is always opened anew."""
+        """Read records from a cursor, reopening the document on every call."""
         content = b"".join(self._contents[part.digest] for part in item.document.value.parts)
         reader = PartReader(
             item.document,
@@ -57,7 +57,7 @@ class StoredParts:
     def unread(
         self, process: RunnableProcess, position: bytes, blobs: Mapping[Digest, bytes]
     ) -> dict[int, tuple[Document, ...]]:
-        """What a position needs besides its blobs."""
+        """Return the records that must be read again to resume from a position."""
         steps = {step.path: step for step in process.definition.all_steps()}
         found = {}
         for item in positions.records_to_reread(position, blobs) if position else ():

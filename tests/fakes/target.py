@@ -1,4 +1,4 @@
-"""A target outside that remembers what reached it, and the operations that send to it."""
+"""A fake target system that records what it receives, and the operations that call it."""
 
 import asyncio
 from collections.abc import Coroutine
@@ -19,7 +19,7 @@ from molecule.model.errors import StepError
 
 
 def now(work: Coroutine[Any, Any, Reply]) -> Reply | Failure:
-    """The result of a coroutine that waits for nothing."""
+    """Return the result of a coroutine that never suspends."""
     try:
         work.send(None)
     except StopIteration as done:
@@ -32,26 +32,28 @@ def now(work: Coroutine[Any, Any, Reply]) -> Reply | Failure:
 
 @dataclass
 class Target:
-    """Counts what it received by effect key; `answers` are failures to give, by step, in order."""
+    """Records the requests it receives by effect key, and fails them as planned."""
 
     received: list[tuple[str, bytes]] = field(default_factory=list)
     reads: int = 0
     failures: dict[str, list[tuple[ErrorClass, bool]]] = field(default_factory=dict)
-    """step path -> (class, whether it happened all the same), one per call."""
+    """Planned failures by step path, one per call: the error class and whether the effect
+    happened.
+    """
 
     after_ms: int = 0
-    """With each failure it asks to be left alone for so long."""
+    """The retry delay that each failure requests."""
 
     hold: asyncio.Event | None = None
-    """While it is not set, an effect that arrived is not answered."""
+    """If given, received requests are not answered until this event is set."""
     reached: asyncio.Event = field(default_factory=asyncio.Event)
 
     def keys(self) -> list[str]:
-        """Effect keys in the order in which they arrived."""
+        """Return the effect keys in order of arrival."""
         return [key for key, _ in self.received]
 
     def step_counts(self) -> dict[str, int]:
-        """How often each step's effect arrived."""
+        """Return how often the effect of each step was received."""
         counts: dict[str, int] = {}
         for key in self.keys():
             step = key.split("/", 1)[1].rsplit("/", 1)[0]
@@ -59,7 +61,7 @@ class Target:
         return counts
 
     def take(self, request: Request, call: CallContext) -> None:
-        """One effect arrives, unless it was told to fail."""
+        """Receive one request, or raise the next failure planned for its step."""
         step = call.effect_key.split("/", 1)[1].rsplit("/", 1)[0]
         planned = self.failures.get(step)
         if planned:
@@ -74,7 +76,7 @@ class Target:
 
 
 class Sending:
-    """What is sent, and how; the effect is its subclass's."""
+    """The base of the operations that send a request. Subclasses set the effect type."""
 
     effect: Effect
     default_output = "keep"
@@ -131,7 +133,7 @@ class Ask:
         self._of = config.optional_text("of") or ""
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        # In a `repeat` an effect belongs to its round.
+        # Inside a `repeat`, an effect key includes the iteration.
         around = context.names.execution.get("round")
         of_round = f"~{around}" if around else ""
         return Request("target", f"{self._of}/{document.id}{of_round}")
@@ -192,7 +194,7 @@ class Never:
 
 
 def registry() -> Registry:
-    """The built-in steps and the operations of the fake target."""
+    """Return a registry with the built-in steps and the fake target's operations."""
     found = discover(("molecule.steps",), extensions=False)
     for component in (Tell, Put, Ask, Read, Find, Never):
         found.add(component)

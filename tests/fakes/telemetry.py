@@ -1,4 +1,4 @@
-"""A node that may be told where its traces go."""
+"""A builder for node configurations with telemetry settings."""
 
 from typing import Any
 
@@ -7,7 +7,7 @@ from molecule.model.settings.telemetry_settings import TelemetrySettings
 
 
 def a_config(node: str = "n1", **settings: Any) -> NodeConfig:
-    """Its configuration, with these settings of `telemetry`."""
+    """Return a node configuration with these `telemetry` settings."""
     return NodeConfig(
         id=node,
         data="d",

@@ -1,4 +1,4 @@
-"""Triggers of which no node told anything."""
+"""A trigger health client with no reports from any node."""
 
 from molecule.model.errors import NoLeader
 from molecule.node.leader.trigger_health import TriggerHealthClient
@@ -10,5 +10,5 @@ async def _nobody(leader: str) -> p.TriggersReply:
 
 
 def untold(me: str = "n1") -> TriggerHealthClient:
-    """What the door of `me` asks; as leader it was told nothing, and nobody else answers."""
+    """Return a client that has no local reports and cannot reach any other node."""
     return TriggerHealthClient(me=me, read_local=p.TriggersReply, ask=_nobody)

@@ -1,4 +1,4 @@
-"""Small volumes of their own for tests of full disks; where none can be mounted, the test skips."""
+"""Small volumes for testing full disks. The test is skipped if none can be mounted."""
 
 import contextlib
 import subprocess
@@ -10,7 +10,7 @@ import pytest
 
 @contextlib.contextmanager
 def small_volume(folder: Path, *, megabytes: int) -> Iterator[Path]:
-    """A tmpfs of this size at `folder`, gone at the end."""
+    """Mount a tmpfs of this size at `folder`, and unmount it on exit."""
     folder.mkdir(parents=True, exist_ok=True)
     options = ["-t", "tmpfs", "-o", f"size={megabytes}m", "molecule-test", str(folder)]
     try:

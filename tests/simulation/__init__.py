@@ -1,5 +1,6 @@
-"""The deterministic simulator of the consensus boundary.
+"""The deterministic simulator for Raft. `whole/` extends it to whole nodes.
 
-One thread, one seed, a virtual clock, network and disk per run; may import `molecule.raft` and the
-wire messages, nothing above them. Start reading at `world.py`; `run.py` is the command line.
+Each run has one thread, one seed, and a simulated clock, network and disk. The Raft simulator may
+import `molecule.raft` and the wire messages, but no layer above them. Start reading at `world.py`;
+`run.py` is the command line.
 """

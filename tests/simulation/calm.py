@@ -1,8 +1,7 @@
-"""The end of a run: faults stop, and what must then happen is waited for.
+"""The recovery phases at the end of a run, which check liveness after the faults stop.
 
-First, in some runs, only a majority is left in peace while the others stay in trouble; then
-everybody is. Faults and traffic are left to others. What must stay true: in peace a leader exists
-soon and stays, everything asked is answered, and all members end with one state.
+In some runs only a majority is healed at first. Then every member is. Invariant: once healed, the
+cluster soon has a stable leader, answers every request, and converges to one state.
 """
 
 import random
@@ -20,10 +19,12 @@ from tests.simulation.options import Options
 from tests.simulation.strikes import SLOWEST_SYNC_S
 
 _POLL_S = 0.02
-# In election timeouts: how long a leader may be missing, from when it must stay, for how long.
+# Measured in election timeouts: the longest time without a leader, and the time a new leader gets
+# to become stable.
 _LEADERLESS_MAX = 10
 _SETTLING = 2
-# Where a sync takes a third of an election timeout, campaigns meet: this often in a row at most.
+# The limit on consecutive split elections, which happen when a sync takes a third of an election
+# timeout.
 _ELECTIONS_MAX = 3
 _LINKING_MAX_S = 8.0
 _CONVERGING_MAX_S = 30.0
@@ -31,7 +32,7 @@ _CHANGING_MAX_S = 60.0
 
 
 class Stage(Protocol):
-    """The parts of the world that the calm phases look at."""
+    """The parts of the world that the recovery phases use."""
 
     options: Options
     hosts: dict[str, Host]
@@ -46,15 +47,17 @@ class Stage(Protocol):
 
     @property
     def members(self) -> list[str]:
-        """Those that count."""
+        """The current members of the cluster."""
 
     operator: Operator
     draining_max_s: float
-    """How long work that was asked for may take once all is well."""
+    """How long submitted work may take to finish once the cluster is healthy."""
     steady_elections: int
-    """For so many election timeouts a leader is watched before clients stop."""
+    """For how many election timeouts a leader must be stable before the clients stop."""
     stops_early: bool
-    """Clients stop with the faults, and the leader is watched until all is done."""
+    """Whether clients stop when the faults do. The leader is then watched until all work is
+    done.
+    """
 
     def heal_all(self) -> None: ...
 
@@ -62,7 +65,7 @@ class Stage(Protocol):
 
 
 class CalmPhases:
-    """Runs the calm phases; `leader_after_s` holds how long a talking majority had no leader."""
+    """Runs the recovery phases. `leader_after_s` records how long each election took."""
 
     def __init__(self, stage: Stage, election_s: float, rng: random.Random) -> None:
         self._stage = stage
@@ -70,21 +73,21 @@ class CalmPhases:
         self._rng = rng
         self._blocked: list[tuple[str, str]] = []
         self._steady: tuple[list[str], tuple[str, int] | None] | None = None
-        """Who must go on to lead whom while something else is waited for."""
+        """The members and the leader that must stay stable while another condition is awaited."""
         self._steady_from_s = 0.0
         self.leader_after_s: list[float] = []
         self.is_undecided = False
-        """Disks of a majority were lost or damaged: nothing is asked of the end of this run."""
+        """Whether liveness cannot be checked, because a majority of disks was lost or damaged."""
 
     def run(self) -> None:
-        """Both phases, up to the first violation."""
+        """Run both phases, stopping at the first violation."""
         stage = self._stage
         stage.heal_all()
         stage.traffic.is_stopping = stage.stops_early
         if FaultKind.SLOW_DISK in stage.options.kinds and not stage.advance(
             stage.now_s + SLOWEST_SYNC_S
         ):
-            # A sync that began on a slow disk is as slow as that.
+            # A sync that started on a slow disk stays slow, so wait for it.
             return
         if stage.options.changes_every_s and not self._members_settle():
             return
@@ -103,13 +106,13 @@ class CalmPhases:
             self._drain(names)
 
     def well_for_s(self, member: str) -> float:
-        """For how long it has been one of members that all talk, under one leader."""
+        """Return how long the member has been connected to all others under one leader."""
         if self._steady is None or member not in self._steady[0]:
             return 0.0
         return self._stage.now_s - self._steady_from_s
 
     def _members_settle(self) -> bool:
-        """What was begun with members comes to an end, and the rest is switched off."""
+        """Wait for membership changes to finish, then shut down the machines that are not members."""
         stage = self._stage
         operator = stage.operator
         operator.is_finishing = True
@@ -117,17 +120,20 @@ class CalmPhases:
         if stage.checker.violation is not None:
             return False
         if not done:
-            # One disk was lost for good, another lost its tail: then there is no majority to trust.
+            # If one disk was lost and another lost its tail, no trustworthy majority remains.
             views = [host.view for host in stage.hosts.values() if host.view is not None]
             self.is_undecided = operator.emptied is not None and any(v.has_doubts for v in views)
             if not self.is_undecided:
-                self._missed("changes of members end", f"{operator.committed} stayed")
+                self._missed(
+                    "membership changes finish",
+                    f"the configuration is stuck at {operator.committed}",
+                )
             return False
         operator.retire_others()
         return True
 
     def _majority(self, names: list[str]) -> list[str] | None:
-        """Some majority that kept its disks, if others are left to be troubled."""
+        """Return a random majority with intact disks, or None if there is none or no minority."""
         views = {name: self._stage.hosts[name].view for name in names}
         sound = [name for name, view in views.items() if view and not view.has_doubts]
         self._rng.shuffle(sound)
@@ -135,7 +141,7 @@ class CalmPhases:
         return sorted(sound[:needed]) if len(sound) >= needed < len(names) else None
 
     def _trouble(self, minority: list[str]) -> None:
-        """Leave a minority in a state that must not disturb the others."""
+        """Put a minority into a faulty state that must not disturb the majority."""
         stage = self._stage
         kind = self._rng.choice(("isolated", "deaf", "mute", "down", "stopped"))
         for name in minority:
@@ -169,12 +175,12 @@ class CalmPhases:
         stage.reach_changed()
 
     def _keeps_a_leader(self, members: list[str]) -> bool:
-        """Among members that talk a leader appears in time, and once settled it stays."""
+        """Check that connected members elect a leader in time, and that it then stays leader."""
         stage = self._stage
         if not self._wait(lambda: self._are_linked(members), _LINKING_MAX_S):
-            return self._missed("members that can talk do", f"{members} are not linked")
+            return self._missed("reachable members connect", f"{members} are not linked")
         linked_s = stage.now_s
-        # Another campaign may have been on its way, with two syncs of its own ahead of it.
+        # Another campaign may be in progress and may still need two syncs.
         settling_s = _SETTLING * self._election_s + 4 * stage.options.sync_max_s
         for attempt in range(_ELECTIONS_MAX):
             if not self._finds_a_leader(members):
@@ -197,31 +203,31 @@ class CalmPhases:
     def _still_leads(self, members: list[str], before: tuple[str, int] | None) -> bool:
         now = self._leader_of(members)
         return (now is not None and now == before) or self._missed(
-            "no elections while all is well", f"{members} went from {before} to {now}"
+            "no elections in a healthy cluster", f"{members} went from {before} to {now}"
         )
 
     def _finds_a_leader(self, members: list[str]) -> bool:
         stage = self._stage
         begun_s, limit_s = stage.now_s, _LEADERLESS_MAX * self._election_s
         return self._wait(lambda: self._leader_of(members) is not None, limit_s) or self._missed(
-            "a majority that talks has a leader",
-            f"{members} had none {limit_s:.1f} s after {begun_s:.3f} s",
+            "a connected majority has a leader",
+            f"{members} had no leader {limit_s:.1f} s after {begun_s:.3f} s",
         )
 
     def _drain(self, members: list[str]) -> None:
-        """Clients stop; each has its answer, and all members end with the same state."""
+        """Stop the clients, then check that each got an answer and that all members converge."""
         stage = self._stage
         stage.traffic.is_stopping = True
         if not self._wait(stage.traffic.is_drained, stage.draining_max_s):
-            self._missed("what clients ask is answered", "clients still wait")
+            self._missed("every client request is answered", "clients are still waiting")
             return
         if not self._wait(lambda: self._are_equal(members), _CONVERGING_MAX_S):
             ends = {name: stage.hosts[name].register.applied for name in members}
-            self._missed("all members catch up", f"they stand at {ends}")
+            self._missed("all members catch up", f"their applied indexes are {ends}")
             return
         hashes = {name: stage.hosts[name].register.state_hash().hex() for name in members}
         if min(hashes.values()) != max(hashes.values()):
-            self._missed("applied prefixes are equal", f"whole states differ: {hashes}")
+            self._missed("applied prefixes are equal", f"the state hashes differ: {hashes}")
         stage.checker.converged(
             {
                 name: (stage.hosts[name].register.applied, stage.hosts[name].register.chain)
@@ -250,7 +256,7 @@ class CalmPhases:
         )
 
     def _leader_of(self, members: list[str]) -> tuple[str, int] | None:
-        """Whom a majority of all voters follows, and in which term."""
+        """Return the leader that a majority of voters follows, and its term."""
         stage = self._stage
         for name in members:
             view = stage.hosts[name].view

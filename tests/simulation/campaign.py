@@ -1,7 +1,7 @@
-"""Many runs, one after another or on several processes, and the sum of what they did.
+"""Run many seeds, sequentially or in several processes, and add up their results.
 
-One run is left to `setups.py`. What must stay true: a failure carries all that is needed to replay
-it, and a sum tells whether the runs proved anything.
+Invariant: each failure contains everything needed to replay it, and the totals show how much the
+runs exercised.
 """
 
 import itertools
@@ -32,18 +32,18 @@ _COUNTS = (
 
 
 class AnySetup(Protocol):
-    """One kind of run, of consensus alone or of whole nodes."""
+    """A kind of run: either Raft alone or whole nodes."""
 
     def command(self, seed: int) -> str:
-        """The command that replays a seed."""
+        """Return the command that replays a seed."""
 
     def run(self, seed: int, faults: tuple[Fault, ...] | None = None) -> Report:
-        """Run a seed, or what is left of its faults."""
+        """Run a seed, optionally with a subset of its faults."""
 
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """A seed that broke an invariant."""
+    """A seed that violated an invariant."""
 
     seed: int
     setup: AnySetup
@@ -52,7 +52,7 @@ class Failure:
 
 @dataclass(slots=True)
 class Sum:
-    """What a number of runs came to; grown by `add` and `merge` only."""
+    """The totals of a series of runs. Only `add` and `merge` change them."""
 
     runs: int = 0
     faults: int = 0
@@ -63,7 +63,9 @@ class Sum:
     leader_changes: int = 0
     member_changes: int = 0
     undecided: int = 0
-    """Runs that were safe, and of which no end could be asked: see `CalmPhases.is_undecided`."""
+    """Runs that were safe but whose liveness could not be checked. See
+    `CalmPhases.is_undecided`.
+    """
     virtual_s: float = 0.0
     cpu_s: float = 0.0
     leader_after_s: list[float] = field(default_factory=list)
@@ -91,26 +93,26 @@ class Sum:
         self.failures += other.failures
 
     def leader_after_p99_s(self) -> float:
-        """The 99th percentile of how long a talking majority had no leader."""
+        """Return the 99th percentile of the time that a connected majority had no leader."""
         ordered = sorted(self.leader_after_s)
         return ordered[int(len(ordered) * 0.99)] if ordered else 0.0
 
     def __str__(self) -> str:
         return (
-            f"{self.runs} runs, {self.faults} faults, {self.leader_changes} leader changes, "
-            f"{self.member_changes} changes of members, "
-            f"{self.written} writes and {self.read} reads answered, {self.unknown} unknown, "
-            f"{self.virtual_s:.0f} virtual s in {self.cpu_s:.0f} CPU s: "
+            f"{self.runs} runs, {self.faults} faults, {self.leader_changes} leader "
+            f"changes, {self.member_changes} membership changes, {self.written} writes "
+            f"and {self.read} reads answered, {self.unknown} with unknown outcome, "
+            f"{self.virtual_s:.0f} s simulated in {self.cpu_s:.0f} s of CPU time: "
             f"{self.faults / max(self.cpu_s, 0.001):.0f} faults/s per core, "
-            f"{self.virtual_s / max(self.cpu_s, 0.001):.0f} times real time; "
-            f"a leader after {self.leader_after_p99_s():.2f} s (p99), "
-            f"{max(self.leader_after_s, default=0.0):.2f} s (longest); "
-            f"{self.undecided} runs whose end was not judged; {len(self.failures)} failures"
+            f"{self.virtual_s / max(self.cpu_s, 0.001):.0f} times real time; time to "
+            f"elect a leader {self.leader_after_p99_s():.2f} s (p99), "
+            f"{max(self.leader_after_s, default=0.0):.2f} s (longest); {self.undecided} "
+            f"runs without a liveness check; {len(self.failures)} failures"
         )
 
 
 def explain(report: Report, setup: AnySetup, *, minimises: bool = True) -> str:
-    """Everything a person needs to replay and understand a broken invariant."""
+    """Describe a violation, with the command that replays it and the faults that cause it."""
     faults = report.plan
     if minimises:
         faults = minimise(report, lambda fewer: setup.run(report.seed, fewer))
@@ -118,17 +120,17 @@ def explain(report: Report, setup: AnySetup, *, minimises: bool = True) -> str:
         str(report.violation),
         f"seed {report.seed}, commit {current_commit()[:7]}",
         f"replay: {setup.command(report.seed)}",
-        f"{len(faults)} of {len(report.plan)} faults are enough{':' if faults else ''}",
+        f"{len(faults)} of {len(report.plan)} faults reproduce it{':' if faults else ''}",
         *(f"  {fault}" for fault in faults),
     ]
     if faults != report.plan:
-        # The same invariant, but another run: it may break at another time and place.
-        lines.append(f"with these: {setup.run(report.seed, faults).violation}")
+        # The smaller set violates the same invariant, but possibly at another time and node.
+        lines.append(f"with only these faults: {setup.run(report.seed, faults).violation}")
     return "\n".join(lines)
 
 
 def hush() -> None:
-    """Let members log nothing: thousands of them live in one process, each for a moment."""
+    """Silence logging, because thousands of short-lived members run in one process."""
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.CRITICAL))
 
 
@@ -138,7 +140,7 @@ def _prepare() -> None:
 
 
 def run_some(setups: Iterable[tuple[int, AnySetup]], *, minimises: bool = True) -> Sum:
-    """Run some seeds on this core."""
+    """Run the given seeds in this process."""
     total = Sum()
     for seed, setup in setups:
         began_s = time.process_time()
@@ -152,14 +154,14 @@ def run_some(setups: Iterable[tuple[int, AnySetup]], *, minimises: bool = True) 
 
 
 def all_setups(first_seed: int, faults: int) -> Iterator[tuple[int, Setup]]:
-    """Seeds without end: mostly three and five voters; in each third batch machines come and go."""
+    """Yield Raft runs forever: mostly 3 or 5 voters, with membership changes in a third."""
     for seed in itertools.count(first_seed):
         voters = VOTER_COUNTS[1 + seed % 2] if seed % 8 else VOTER_COUNTS[0]
         yield seed, Setup(voters=voters, faults=faults, changes=seed // 8 % 3 == 0)
 
 
 def whole_setups(first_seed: int, faults: int) -> Iterator[tuple[int, WholeSetup]]:
-    """Seeds without end, of whole nodes: three and five of them."""
+    """Yield whole-node runs forever, with 3 or 5 nodes."""
     for seed in itertools.count(first_seed):
         yield seed, WholeSetup(voters=VOTER_COUNTS[1 + (seed % 4 == 0)], faults=faults)
 
@@ -171,9 +173,9 @@ def run_many(
     processes: int,
     minimises: bool = True,
 ) -> Iterator[Sum]:
-    """Run until that many faults struck; yields the sum so far after each batch."""
+    """Run until `total_faults` were injected, yielding the running totals after each batch."""
     total = Sum()
-    # Fresh interpreters: a forked one would share what the parent had imported and patched.
+    # Spawn new interpreters, because forked ones would inherit the parent's imports and patches.
     with ProcessPoolExecutor(processes, get_context("spawn"), initializer=_prepare) as pool:
         running: list[Future[Sum]] = []
         while total.faults < total_faults and len(total.failures) < _BATCH:

@@ -1,9 +1,8 @@
-"""Traffic: clients that write and read, and on every member a leader loop that claims epochs and
-gives jobs away.
+"""Simulated traffic: clients that write and read, and a leader loop on each member.
 
-Faults and checks are left to others; a client only remembers what it was told. What must stay
-true: an answer that never came is "unknown", never "failed"; a read's floor is what was
-acknowledged to anybody before the read began.
+The leader loop claims epochs and assigns jobs. Invariant: a missing response counts as an unknown
+outcome, never as a failure. The floor of a read is the highest index acknowledged to any client
+before the read started.
 """
 
 import random
@@ -19,7 +18,7 @@ from tests.simulation.register import claim, give_job, put
 
 @dataclass(frozen=True, slots=True)
 class TrafficProfile:
-    """How much the clients of one run ask for."""
+    """The load that the clients generate in one run."""
 
     clients: int = 2
     pause_s: float = 0.05
@@ -31,15 +30,15 @@ class TrafficProfile:
 
 
 class Connectivity(Protocol):
-    """Whom a member could exchange words with."""
+    """The history of which members could reach each other."""
 
     def has_met_majority(self, member: str, since_s: float) -> bool:
-        """Could it talk with a majority since an instant, though perhaps not with all at once."""
+        """Return whether the member reached a majority since then, not necessarily all at once."""
 
 
 @dataclass(slots=True)
 class _Asked:
-    """A question on its way; removed when it is answered or given up."""
+    """A request in flight. It is removed when it is answered or abandoned."""
 
     client: "_Client | None"
     began_s: float
@@ -49,7 +48,7 @@ class _Asked:
 
 @dataclass(slots=True)
 class _Client:
-    """One client: it asks one thing at a time and repeats what certainly did not happen."""
+    """A client with one request at a time. It retries requests that definitely failed."""
 
     name: str
     sequence: int = 0
@@ -59,20 +58,20 @@ class _Client:
 
 @dataclass(slots=True)
 class _Leading:
-    """What the leader loop of one member knows; it dies with the process."""
+    """The state of one member's leader loop. It is lost when the process dies."""
 
     life: int = 0
     term: int = -1
     planned: int = 0
     claim: int = 0
-    """The ticket of the claim under way or committed."""
+    """The ticket of the pending or committed claim."""
     claim_index: int = 0
     claimed_at_s: float = 0.0
 
 
 @dataclass(slots=True)
 class Tally:
-    """What the clients were told."""
+    """Counts of the responses that the clients received."""
 
     written: int = 0
     read: int = 0
@@ -114,24 +113,24 @@ class Traffic:
             self._queue.after(self._rng.random(), self._lead, name)
 
     def burst(self, host: Host, count: int) -> None:
-        """One-time clients that nobody waits for."""
+        """Propose `count` entries without waiting for the responses."""
         for _ in range(count):
             self._say(host, put(f"b-{self._tickets}"))
 
     def is_drained(self) -> bool:
-        """Has every client had its answer."""
+        """Return whether every client has received its response."""
         return all(client.waiting is None and client.again is None for client in self._clients)
 
     def forget(self) -> None:
-        """Clients hang up: answers to what was asked before now are not waited for."""
+        """Abandon all pending requests, as if the clients had disconnected."""
         for client in self._clients:
             if client.waiting is not None:
                 self._give_up(client, client.waiting)
 
-    # Answers.
+    # Responses.
 
     def settled(self, member: str, ticket: int, index: int | None, *, definite: bool) -> None:
-        """A proposal came to an end on a member."""
+        """Handle the result of a proposal on a member."""
         asked = self._asked.pop(ticket, None)
         if asked is None or asked.data is None:
             return
@@ -151,7 +150,7 @@ class Traffic:
             self._next(client)
 
     def read_from(self, member: str, ticket: int, index: int | None) -> None:
-        """A fresh read came to an end on a member."""
+        """Handle the result of a linearizable read on a member."""
         asked = self._asked.pop(ticket, None)
         if asked is None:
             return
@@ -160,7 +159,7 @@ class Traffic:
         else:
             self._check_reach(member, asked, f"served a fresh read from {index}")
             self._checker.read(member, index, asked.floor)
-            # Whoever reads later must not see less.
+            # A later read must not return an older state.
             self._checker.acknowledged_last = max(self._checker.acknowledged_last, index)
             self.tally.read += 1
         if asked.client is not None and asked.client.waiting == ticket:
@@ -204,13 +203,13 @@ class Traffic:
         return put(f"{client.name}-{client.sequence}", padding)
 
     def _give_up(self, client: _Client, ticket: int) -> None:
-        # At the end all is well, and whoever still waits has a right to an answer.
+        # During recovery the cluster is healthy, so a waiting client must get a response.
         if client.waiting == ticket and not self.is_stopping:
             self.tally.unknown += 1
             self._next(client)
 
     def _choose(self) -> Host | None:
-        """Mostly whoever claims to lead (there may be several), sometimes anybody."""
+        """Pick a host: usually one that claims to be the leader, sometimes any running one."""
         awake = [host for host in self._hosts.values() if host.state is not ProcessState.DOWN]
         leading = [host for host in awake if host.view and host.view.role is Role.LEADER]
         among = leading if leading and self._rng.random() < 0.95 else awake
@@ -223,7 +222,7 @@ class Traffic:
     # Leader loops.
 
     def _lead(self, name: str) -> None:
-        """One round of a member's leader loop: claim when elected, plan when the claim stands."""
+        """Run one tick of a leader loop: claim an epoch once elected, then plan jobs."""
         pause_s = self._profile.plans_every_s * (0.5 + self._rng.random())
         self._queue.after(pause_s, self._lead, name)
         host, leading = self._hosts[name], self._leading[name]
@@ -249,7 +248,7 @@ class Traffic:
             leading.claim = self._say(host, claim(host.name, f"{host.life}.{self._tickets}"))
 
     def _carry_out(self, planner: str, epoch: int, job: int) -> None:
-        """A plan is proposed some time after it was made, by whichever member leads then."""
+        """Propose a job some time after it was planned, through the member that leads by then."""
         host = self._choose()
         if host is not None:
             self.tally.jobs += 1

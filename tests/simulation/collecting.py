@@ -1,7 +1,7 @@
-"""When the interpreter looks for what one run leaves behind: once, before the next one.
+"""Run the garbage collector only between simulation runs.
 
-Nearly all that a run makes lasts as long as the run, and looking through it again and again finds
-nothing. What must stay true: the garbage of one run is gone before the next one begins.
+Almost every object lives as long as its run, so collecting during a run wastes time. Invariant: the
+garbage of one run is freed before the next one starts.
 """
 
 import contextlib
@@ -10,15 +10,15 @@ from collections.abc import Iterator
 
 
 def keep_what_is_loaded() -> None:
-    """Never look through it again: for a process that does nothing but runs."""
-    # What is garbage when it is frozen stays for ever.
+    """Exclude all current objects from collection, in a process that only runs simulations."""
+    # Collect first, because frozen garbage is never freed.
     gc.collect()
     gc.freeze()
 
 
 @contextlib.contextmanager
 def uncollected() -> Iterator[None]:
-    """Within it the collector sleeps."""
+    """Collect once, then disable the garbage collector inside the block."""
     gc.collect()
     gc.disable()
     try:

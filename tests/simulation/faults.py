@@ -1,7 +1,7 @@
-"""Faults as plain values, and plans of them drawn from a seed.
+"""Faults as plain values, and random plans of them.
 
-Doing them to a world is left to `strikes.py`. What must stay true: a plan is a list of values that
-do not depend on each other, so that a minimiser can drop them one by one.
+Invariant: the faults of a plan are independent of each other, so the minimiser can drop any of
+them.
 """
 
 import enum
@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 
 class FaultKind(enum.Enum):
-    """What can go wrong; the names appear in fault lists."""
+    """The kinds of fault. Their values appear in printed fault lists."""
 
     KILL = "kill"
     KILL_IN_WRITE = "kill_in_write"
@@ -33,15 +33,15 @@ class FaultKind(enum.Enum):
     DRIFT = "drift"
 
 
-# How a member is chosen when the fault strikes.
+# How the target member is chosen when the fault is injected.
 _TARGETS = ("leader", "leader", "follower", "any")
-# How long a fault lasts, in mean gaps between faults.
+# Fault durations, as multiples of the mean interval between faults.
 _DURATIONS = (0.1, 0.3, 0.5, 1.0, 1.0, 2.0, 4.0, 10.0)
 
 
 @dataclass(frozen=True, slots=True)
 class Fault:
-    """One planned fault; `salt` decides all that is left to chance when it strikes."""
+    """One planned fault. `salt` seeds every random choice made when it is injected."""
 
     at_s: float
     kind: FaultKind
@@ -59,7 +59,7 @@ class Fault:
 def plan(
     rng: random.Random, kinds: tuple[FaultKind, ...], count: int, every_s: float
 ) -> tuple[Fault, ...]:
-    """`count` faults of the given kinds, one every `every_s` on average, often in clusters."""
+    """Plan `count` faults of the given kinds, on average `every_s` apart and often in bursts."""
     faults = []
     at_s = 1.0
     for _ in range(count):

@@ -1,9 +1,7 @@
-"""What must hold in every run, whatever the members, the network and the disks do.
+"""The safety invariants of Raft, which must hold under any faults.
 
-The checker sees everything and takes part in nothing: it is told each thing that leaves a member
-and compares it with all that was ever told. Faults and traffic are left to others. What must stay
-true: a violation is recorded once, the first one, with what is needed to understand it; a checker
-never mends or forgets.
+The checker observes every output of every member and compares it with all earlier ones, without
+influencing the run. Invariant: only the first violation is recorded, and it is never cleared.
 """
 
 from dataclasses import dataclass
@@ -11,13 +9,13 @@ from dataclasses import dataclass
 from tests.simulation.member import Role, View
 from tests.simulation.register import Outcome, show
 
-# More than any run writes: a log that claims more was read from garbage.
+# More entries than any run writes. A longer log must have been read from garbage.
 _ENTRIES_MAX = 1_000_000
 
 
 @dataclass(frozen=True, slots=True)
 class Violation:
-    """A broken invariant: its name, when, and what was seen."""
+    """A violated invariant, with the time and the details."""
 
     invariant: str
     at_s: float
@@ -29,7 +27,7 @@ class Violation:
 
 @dataclass(slots=True)
 class _Life:
-    """What the checker remembers of one member; only the checker changes it."""
+    """The checker's record of one member."""
 
     term: int = 0
     spoken_term: int = 0
@@ -40,18 +38,18 @@ class _Life:
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """A committed entry as a member applied it, and the state that it led to."""
+    """A committed entry as one member applied it, with the resulting state hash."""
 
     term: int
     data: bytes
     chain: bytes
     member: str
     in_term: int
-    """The member's own term then; the first one to apply is as a rule the leader that committed."""
+    """The member's term when it applied the entry. The first to apply is usually the leader."""
 
 
 class Checker:
-    """Invariants over one run; the world calls one method per observation."""
+    """Checks the invariants of one run. The world calls one method per observation."""
 
     def __init__(self, members: tuple[str, ...]) -> None:
         self._lives = {member: _Life() for member in members}
@@ -71,7 +69,7 @@ class Checker:
     # Elections.
 
     def voted(self, member: str, term: int, candidate: str) -> None:
-        """One vote per member and term, over all its lives."""
+        """Check that a member votes once per term, across all its incarnations."""
         first = self._votes.setdefault((member, term), candidate)
         if first != candidate:
             self._broken(
@@ -80,11 +78,11 @@ class Checker:
             )
 
     def seen(self, member: str, view: View) -> None:
-        """A member as it stands after a round."""
+        """Check the state of a member after a round."""
         life = self._lives[member]
         life.view = view
         if view.term < life.term:
-            self._broken("terms never go back", f"{member} fell from {life.term} to {view.term}")
+            self._broken("terms never decrease", f"{member} fell from {life.term} to {view.term}")
         life.term = view.term
         if view.role is Role.LEADER:
             first = self._leaders.setdefault(view.term, member)
@@ -99,51 +97,51 @@ class Checker:
             )
 
     def spoke(self, member: str, term: int) -> None:
-        """A member said something in a term; a term it only thought of may be forgotten."""
+        """Record that a member sent a message in a term. Only such terms must survive a restart."""
         life = self._lives[member]
         life.spoken_term = max(life.spoken_term, term)
 
     def damaged(self, member: str) -> None:
-        """Its disk lost what it should have kept: what it said before binds it no more."""
+        """Release a member from its earlier votes and acknowledgements, because its disk lost data."""
         life = self._lives[member]
         life.promised = life.spoken_term = 0
         for vote in [vote for vote in self._votes if vote[0] == member]:
             del self._votes[vote]
 
     def starting(self, member: str) -> None:
-        """A new life begins; its state machine is empty until a snapshot or the log fills it."""
+        """Record a restart. The state machine is empty until a snapshot or the log fills it."""
         life = self._lives[member]
         life.view = None
         life.applied = 0
         life.term = life.spoken_term
 
     def started(self, member: str, view: View) -> None:
-        """A new life came up with what the disk gave back."""
+        """Check the state that a restarted member recovered from its disk."""
         life = self._lives[member]
         if view.log_last - view.log_first > _ENTRIES_MAX:
             self._broken(
-                "damage is never taken for data",
+                "corruption is never read as data",
                 f"{member} came back with {view.log_first} to {view.log_last}",
             )
         if view.log_last < life.promised:
             self._broken(
-                "durable is never less than acknowledged",
-                f"{member} acknowledged its log up to {life.promised} and came back "
-                f"with {view.log_first} to {view.log_last}",
+                "acknowledged entries are durable",
+                f"{member} acknowledged its log up to {life.promised} but restarted with "
+                f"entries {view.log_first} to {view.log_last}",
             )
 
     # The log.
 
     def promised(self, member: str, index: int) -> None:
-        """The member told a leader that it holds the log up to here."""
+        """Record that a member acknowledged the log up to `index`."""
         life = self._lives[member]
         life.promised = max(life.promised, index)
 
     def cut(self, member: str, index: int, term: int, *, in_term: int) -> None:
-        """An entry left the end of a member's log.
+        """Check an entry that a member truncated from its log.
 
-        Never one that was committed in the member's term or before. A later leader may have
-        committed it with others, while this member still hears the leader of an earlier term.
+        The entry must not have been committed in the member's term or earlier. A later leader may
+        have committed it on other members while this one still follows an earlier leader.
         """
         life = self._lives[member]
         life.promised = min(life.promised, index - 1)
@@ -151,12 +149,12 @@ class Checker:
         if entry is not None and entry.term == term and in_term >= entry.in_term:
             self._broken(
                 "a committed entry is never lost",
-                f"{member} cut entry {index} of term {term} in term {in_term}, which"
-                f" {entry.member} had applied in term {entry.in_term}",
+                f"{member} truncated entry {index} of term {term} in term {in_term}, but "
+                f"{entry.member} had applied it in term {entry.in_term}",
             )
 
     def applied(self, index: int, entry: Entry, outcome: Outcome) -> None:
-        """A member applied an entry; each member does so in one order with one result."""
+        """Check that every member applies the same entries in the same order with the same result."""
         member, data = entry.member, entry.data
         life = self._lives[member]
         if index <= life.applied:
@@ -192,26 +190,28 @@ class Checker:
             )
 
     def loaded(self, member: str, index: int, chain: bytes) -> None:
-        """A member took its state from a snapshot of an index."""
+        """Check the state that a member loaded from a snapshot at `index`."""
         known = self._committed.get(index)
         if known is not None and known.chain != chain:
-            self._broken("applied prefixes are equal", f"{member} loaded another state for {index}")
+            self._broken(
+                "applied prefixes are equal", f"{member} loaded a different state for index {index}"
+            )
         self._lives[member].applied = index
 
     def active_configuration(
         self, leader: str, follower: str, index: int, *, own: int | None, theirs: int | None
     ) -> None:
-        """A leader counts an entry as held by a follower of its term; the terms found at both."""
+        """Check that a follower really stores an entry that its leader counts as replicated."""
         if own is not None and own != theirs:
             self._broken(
-                "durable is never less than acknowledged",
+                "acknowledged entries are durable",
                 f"{leader} counts {index} of term {own} as held by {follower}, which has {theirs}",
             )
 
-    # Answers to clients.
+    # Responses to clients.
 
     def acknowledged(self, member: str, index: int, data: bytes) -> None:
-        """A client was told that its entry is committed at an index."""
+        """Check an entry that was reported to a client as committed at `index`."""
         first = self._acknowledged.setdefault(index, data)
         known = self._committed.get(index)
         if first != data:
@@ -221,7 +221,7 @@ class Checker:
         self.acknowledged_last = max(self.acknowledged_last, index)
 
     def read(self, member: str, index: int, floor: int) -> None:
-        """A read begun when `floor` was known to be committed was served from `index`."""
+        """Check that a read served at `index` sees everything acknowledged before it (`floor`)."""
         if index < floor:
             self._broken(
                 "a fresh read sees what was acknowledged before it",
@@ -229,20 +229,20 @@ class Checker:
             )
 
     def spoke_while_cut_off(self, member: str, what: str, since_s: float) -> None:
-        """A member that met no majority since `since_s` answered something that began then."""
+        """Fail because a member answered a request without reaching a majority since it started."""
         self._broken(
-            "a leader cut off acknowledges nothing",
+            "a partitioned leader acknowledges nothing",
             f"{member}, without a majority since {since_s:.3f} s, {what}",
         )
 
     # The end of a run.
 
     def converged(self, states: dict[str, tuple[int, bytes]]) -> None:
-        """Every member's last applied index and state, when all should be equal."""
+        """Check each member's last applied index and state, once all of them should be equal."""
         for index in self._acknowledged:
             if index not in self._committed:
                 self._broken(
-                    "what was acknowledged is committed for ever", f"{index} is nowhere any more"
+                    "acknowledged entries stay committed", f"entry {index} no longer exists"
                 )
         for member in sorted(states):
             index, chain = states[member]
@@ -253,10 +253,10 @@ class Checker:
                 )
             known = self._committed.get(index)
             if known is not None and known.chain != chain:
-                self._broken("applied prefixes are equal", f"{member} ends with another state")
+                self._broken("applied prefixes are equal", f"{member} ends with a different state")
 
     def missed(self, invariant: str, detail: str) -> None:
-        """Something that had to happen by now did not."""
+        """Record a liveness violation."""
         self._broken(invariant, detail)
 
     def _first_applied(self, index: int, outcome: Outcome) -> None:
@@ -265,7 +265,8 @@ class Checker:
         elif outcome.epoch is not None and outcome.leader is not None:
             if outcome.epoch != self._epoch + 1:
                 self._broken(
-                    "epochs never go back", f"{index} minted {outcome.epoch} after {self._epoch}"
+                    "epochs never decrease",
+                    f"entry {index} created epoch {outcome.epoch} after epoch {self._epoch}",
                 )
             self._epoch = outcome.epoch
             self._epoch_leaders[outcome.epoch] = outcome.leader
@@ -280,13 +281,14 @@ class Checker:
         job = outcome.job or 0
         if job in self._jobs:
             self._broken(
-                "one leader per epoch", f"job {job} was given at {self._jobs[job]} and at {index}"
+                "one leader per epoch",
+                f"job {job} was assigned at {self._jobs[job]} and again at {index}",
             )
         self._jobs[job] = index
 
     def _lost_acknowledged(self, index: int, acknowledged: bytes, now: bytes) -> None:
         self._broken(
-            "what was acknowledged is committed for ever",
+            "acknowledged entries stay committed",
             f"{index} was acknowledged as {show(acknowledged)} and is {show(now)}",
         )
 

@@ -1,10 +1,10 @@
-"""How many runs it takes until a guard that is taken away is missed, by series of fresh seeds.
+"""Measure how many random seeds a mutation test needs to detect a disabled safety check.
 
-    python -m tests.simulation.medians --series 20 --json museum.json grace lease_margin 9
-    ./dev chaos record --mutation-tests museum.json
+    python -m tests.simulation.medians --series 20 --json mutations.json grace lease_margin 9
+    ./dev chaos record --mutation-tests mutations.json
 
-Limits of the tests that look for one guard come from that record, see `limits.py`. What must stay
-true: a series is played as those tests do it, and one that finds nothing is told, never left out.
+The recorded medians limit how many seeds each mutation test may try (see `limits.py`). Each series
+runs as those tests do. A series that detects nothing is reported, never left out.
 """
 
 import argparse
@@ -28,17 +28,23 @@ _FAULTS = 60
 
 
 def main() -> int:
-    """Print a line for each guard as soon as it is known."""
+    """Measure each safety check and print its row as soon as it is done."""
     parser = argparse.ArgumentParser(prog="python -m tests.simulation.medians", description=__doc__)
     parser.add_argument("--series", type=int, default=20)
-    parser.add_argument("--json", type=Path, help="write what was found to a file, too")
-    parser.add_argument("guards", nargs="*", help="rows of the replica, or names of the contract")
+    parser.add_argument("--json", type=Path, help="also write the results to this JSON file")
+    parser.add_argument(
+        "guards",
+        nargs="*",
+        help="Raft findings by number, or whole-node safety checks by name (default: all)",
+    )
     asked = parser.parse_args()
     hush()
     every = [*map(str, ROWS), *GUARDS]
     if unknown := [name for name in asked.guards if name not in every]:
-        parser.error(f"no guard {unknown[0]}; there are {', '.join(every)}")
-    sys.stdout.write("| guard | series | median of runs | most | not found | CPU s a run |\n")
+        parser.error(f"unknown safety check {unknown[0]}; valid checks: {', '.join(every)}")
+    sys.stdout.write(
+        "| safety check | series | median runs | max runs | undetected | CPU s per run |\n"
+    )
     sys.stdout.write("|---|---|---|---|---|---|\n")
     measured: dict[str, dict[str, Any]] = {}
     for name in asked.guards or every:
@@ -56,7 +62,7 @@ def main() -> int:
 
 
 def _measured(name: str, series: int) -> dict[str, Any]:
-    """A series that found nothing counts as one of all its runs."""
+    """Measure one safety check. A series that detects nothing counts as `_RUNS_MAX` runs."""
     found = [_runs_until_found(_setups(name)) for _ in range(series)]
     runs = [_RUNS_MAX if one is None else one for one in found]
     return {
@@ -69,7 +75,7 @@ def _measured(name: str, series: int) -> dict[str, Any]:
 
 
 def _setups(name: str) -> Callable[[int], AnySetup]:
-    """What the run of a number plays, as `test_guards.py` and `test_museum.py` have it."""
+    """Return a function from run number to setup that matches the mutation tests."""
     if name in GUARDS:
         return lambda _: WholeSetup(guard_off=name)
     row = int(name)

@@ -1,7 +1,6 @@
-"""The shortest fault list that still breaks the same invariant.
+"""Shrink the fault list of a failing run to a smaller one that violates the same invariant.
 
-Runs are repeated with ever fewer faults; nothing else of the run changes. What must stay true: the
-list returned was run and did break it.
+Invariant: the returned list has been run and did violate it.
 """
 
 from collections.abc import Callable
@@ -18,7 +17,7 @@ def minimise(
     *,
     runs_max: int = _RUNS_MAX,
 ) -> tuple[Fault, ...]:
-    """Drop faults in halves, quarters and one by one while the invariant still breaks."""
+    """Drop ever smaller groups of faults for as long as the invariant is still violated."""
     violation = report.violation
     if violation is None:
         return report.plan

@@ -1,7 +1,7 @@
-"""What kind of run a seed stands for: which faults, which links, disks, clocks and clients.
+"""Derive the faults, links, disks, clocks and clients of a run from its seed.
 
-Each seed switches fault kinds on and off, so that runs differ in kind and not only in order.
-Carrying them out is left to the world. What must stay true: options are drawn from the seed alone.
+Each seed enables a different subset of fault kinds (swarm testing), so runs differ in more than
+event order. Invariant: the options depend on the seed alone.
 """
 
 import random
@@ -16,19 +16,19 @@ from tests.simulation.network import NetworkProfile
 
 VOTER_COUNTS = (1, 3, 5)
 _SAFETY_MAX_S = 40.0
-"""For how long faults strike, unless more are wanted than come in that time at the quickest."""
+"""How long faults are injected, unless the requested number needs longer at the highest rate."""
 _QUICKEST_S = 0.1
 _LARGE_BYTES = 20_000
 _LARGE_BANDWIDTH_BYTES_S = 2_000_000.0
-"""Four clients write up to 320,000 a second; a voter alone does not wait for its learners."""
+"""Bandwidth for four clients that write up to 320 kB/s. A sole voter does not wait for learners."""
 _CROWDING_BYTES = 5_000
 _CROWDING_BANDWIDTH_BYTES_S = 500_000.0
-"""They write up to 100,000 a second then, which is all that the narrowest links carry."""
+"""Bandwidth for clients that write up to 100 kB/s, which would saturate the slowest links."""
 
 
 @dataclass(frozen=True, slots=True)
 class Options:
-    """Everything that a run does besides the order of its events."""
+    """All parameters of a run except the order of its events."""
 
     voters: int
     faults: int
@@ -39,12 +39,12 @@ class Options:
     sync_max_s: float = 0.002
     drift: float = 0.0
     drifts: tuple[float, ...] = (-1.0, 0.0, 1.0)
-    """What becomes of it in one machine."""
+    """The factors by which a machine may multiply `drift`."""
     survivals: tuple[Survival, ...] = (Survival.PREFIX,)
     disks_forget: bool = False
-    """No later sync keeps what a failed one was to keep, and nobody restarts the machine for it."""
+    """Whether the data of a failed sync is never persisted, while the machine keeps running."""
     snapshot_every_s: float = 0.0
-    # Machines that may join, and how often somebody changes who belongs to the cluster.
+    # The number of machines that may join, and the interval between membership changes.
     spares: int = 0
     changes_every_s: float = 0.0
     changes_wait: bool = True
@@ -52,16 +52,16 @@ class Options:
     troubles_minority: bool = True
     checks_epoch: bool = True
     checks_calm: bool = True
-    # A member that finds one of its own invariants broken just stops; otherwise that ends the run.
+    # If true, a member that detects a broken internal invariant stops. Otherwise the run fails.
     forgives: bool = False
 
     def disk_profile(self) -> DiskProfile:
-        """The speed of an untroubled disk of this run."""
+        """Return the sync times of a healthy disk in this run."""
         return DiskProfile(self.sync_min_s, self.sync_max_s)
 
 
 def draw(seed: int, voters: int, faults: int) -> Options:
-    """The options of a seed."""
+    """Return the random options of a seed."""
     rng = random.Random(f"options {seed}")
     kinds = tuple(kind for kind in FaultKind if rng.random() < 0.45)
     every_s = rng.choice((0.1, 0.1, 0.2, 0.2, 0.4, 0.4, 1.0))
@@ -94,12 +94,12 @@ def draw(seed: int, voters: int, faults: int) -> Options:
 
 
 def _has_large_entries(seed: int) -> bool:
-    """Now and then entries fill an append alone; from numbers of their own, as seeds last."""
+    """Decide whether entries fill a whole append. A separate RNG keeps recorded seeds valid."""
     return random.Random(f"large entries {seed}").random() < 0.2
 
 
 def _with_large_entries(options: Options) -> Options:
-    """Entries that fill an append alone, on links that can carry all that is written."""
+    """Return options with entries that fill a whole append, and links fast enough for them."""
     network = options.network
     bandwidth = max(network.bandwidth_bytes_s, _LARGE_BANDWIDTH_BYTES_S)
     return replace(
@@ -110,19 +110,19 @@ def _with_large_entries(options: Options) -> Options:
 
 
 def directed(options: Options, row: int, seed: int) -> Options:
-    """The same options, but bent towards the conditions under which a row's guard is needed."""
+    """Return the options biased towards the conditions that expose a finding."""
     return replace(options, **_DIRECTIONS[row](random.Random(f"directed {seed}")))
 
 
 def with_changes(options: Options, seed: int) -> Options:
-    """The same options, with machines that come and go."""
+    """Return the options with membership changes enabled."""
     rng = random.Random(f"changes {seed}")
     network = options.network
     if options.traffic.padding_max_bytes >= _CROWDING_BYTES:
-        # Else a newcomer would be as far behind for ever, and never vote.
+        # On a saturated link, a joining node would never catch up and become a voter.
         bandwidth = max(network.bandwidth_bytes_s, _CROWDING_BANDWIDTH_BYTES_S)
         network = replace(network, bandwidth_bytes_s=bandwidth)
-    # A flipped byte costs a disk, and so does each voter that is replaced: one kind at a time.
+    # A flipped byte and a replaced voter each lose a disk, so do not combine them.
     kinds = tuple(kind for kind in options.kinds if kind is not FaultKind.FLIPPED_BYTE)
     return replace(
         options,
@@ -136,7 +136,7 @@ def with_changes(options: Options, seed: int) -> Options:
 
 
 def with_disks_that_forget(options: Options) -> Options:
-    """The same options, with syncs that fail and machines that lose their power behind them."""
+    """Return the options with failing syncs that are followed by power loss."""
     kinds = (FaultKind.SYNC_ERROR, FaultKind.POWER_LOSS, FaultKind.POWER_LOSS_MANY, FaultKind.KILL)
     return replace(
         options, disks_forget=True, kinds=kinds, fault_every_s=0.4, survivals=tuple(Survival)
@@ -147,7 +147,7 @@ Changes = dict[str, Any]
 
 
 def _towards_lost_power(_: random.Random) -> Changes:
-    """Rows 1 and 2: disks that forget."""
+    """Favour findings 1 and 2: disks lose unsynced data."""
     return {
         "kinds": (FaultKind.POWER_LOSS, FaultKind.POWER_LOSS_MANY, FaultKind.KILL_IN_WRITE),
         "fault_every_s": 0.5,
@@ -156,7 +156,7 @@ def _towards_lost_power(_: random.Random) -> Changes:
 
 
 def _towards_crossing_appends(rng: random.Random) -> Changes:
-    """Row 3: many appends on their way at once, of several leaders."""
+    """Favour finding 3: many appends from several leaders are in flight."""
     return {
         "kinds": (FaultKind.SLOW_LINK, FaultKind.ISOLATE, FaultKind.PAUSE, FaultKind.RESET),
         "network": NetworkProfile(latency_s=0.01, jitter_s=rng.choice((0.02, 0.1))),
@@ -165,7 +165,7 @@ def _towards_crossing_appends(rng: random.Random) -> Changes:
 
 
 def _towards_snapshots(rng: random.Random) -> Changes:
-    """Rows 4 and 10: followers and deposed leaders behind the journal, slow transfers."""
+    """Favour findings 4 and 10: lagging followers and old leaders need slow snapshot transfers."""
     return {
         "kinds": (
             FaultKind.ISOLATE,
@@ -184,7 +184,7 @@ def _towards_snapshots(rng: random.Random) -> Changes:
 
 
 def _towards_late_words(_: random.Random) -> Changes:
-    """Row 5: words that arrive when their time is over, long tails that nobody else has."""
+    """Favour finding 5: stale messages arrive, and some nodes have long uncommitted logs."""
     return {
         "kinds": (FaultKind.HELD_WORDS,),
         "fault_every_s": 5.0,
@@ -199,7 +199,7 @@ def _towards_late_words(_: random.Random) -> Changes:
 
 
 def _towards_lonely_candidates(rng: random.Random) -> Changes:
-    """Row 6: members that campaign although others have a leader."""
+    """Favour finding 6: members campaign while the others have a leader."""
     return {
         "kinds": (FaultKind.ISOLATE, FaultKind.ONE_WAY, FaultKind.FLAP, FaultKind.SLOW_LINK),
         "network": NetworkProfile(
@@ -211,7 +211,7 @@ def _towards_lonely_candidates(rng: random.Random) -> Changes:
 
 
 def _towards_slow_disks(_: random.Random) -> Changes:
-    """Row 7: syncs that take most of an election timeout."""
+    """Favour finding 7: syncs take most of an election timeout."""
     return {
         "kinds": (FaultKind.ISOLATE,),
         "faults": 2,
@@ -222,7 +222,7 @@ def _towards_slow_disks(_: random.Random) -> Changes:
 
 
 def _towards_lonely_changes(_: random.Random) -> Changes:
-    """Row 9: leaders without a majority that change who belongs to it, before they give up."""
+    """Favour finding 9: leaders without a majority change the membership before stepping down."""
     return {
         "kinds": (FaultKind.ISOLATE,),
         "fault_every_s": 0.5,
@@ -236,7 +236,7 @@ def _towards_lonely_changes(_: random.Random) -> Changes:
 
 
 def _towards_cut_off_leaders(_: random.Random) -> Changes:
-    """Rows 8 and 15: leaders that do not know that they lead no more."""
+    """Favour findings 8 and 15: leaders do not know that they were deposed."""
     return {
         "kinds": (FaultKind.ISOLATE, FaultKind.PAUSE, FaultKind.HALVES),
         "fault_every_s": 0.8,

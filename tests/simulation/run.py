@@ -1,12 +1,12 @@
-"""The command line of the simulator: replay one seed, or run many on several processes.
+"""Run the deterministic fault simulator: replay one seed, or run many seeds in parallel.
 
     ./dev simulate --seed 7 --voters 3
     ./dev simulate --seed 7 --guards-off 3 --trace
     ./dev simulate --total-faults 100000 --processes 2
     ./dev simulate --whole --seed 7
 
-The runs themselves are `setups.py` and `campaign.py`. What must stay true: every failure is
-printed with the command that replays it, and the exit code says whether there was one.
+Each failure is printed with the command that replays it. The exit code is 1 if an invariant was
+violated, and 0 otherwise.
 """
 
 import argparse
@@ -31,9 +31,11 @@ from tests.simulation.whole.museum import GUARDS
 from tests.simulation.whole.setups import WholeSetup
 
 _FAULTS = 1_200
-"""Many: the calm end of a run takes as long whatever their number."""
+"""The default number of faults per run. It is high because the final recovery phase takes the same
+time however many faults came before.
+"""
 _WHOLE_FAULTS = 4_800
-"""Of whole nodes: most of them are small."""
+"""The default number of faults per run with `--whole`, where most faults are small."""
 _VOTERS = 3
 _OF_CONSENSUS = ("member", "guards_off", "aim", "changes")
 _OF_WHOLE_NODES = ("guard_off", "control", "toward")
@@ -42,7 +44,7 @@ _OF_MANY_RUNS = ("processes", "json")
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Run what the arguments ask for; 1 when an invariant broke."""
+    """Run the requested simulation, and return 1 if an invariant was violated."""
     hush()
     parser = _parser()
     asked = parser.parse_args(arguments)
@@ -62,62 +64,118 @@ def _parser() -> argparse.ArgumentParser:
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("--seed", type=int, help="replay this seed (default: a fresh one)")
-    parser.add_argument("--voters", type=int, choices=(1, 3, 5), help=f"default: {_VOTERS}")
+    parser.add_argument(
+        "--seed",
+        type=int,
+        help="the seed to replay, or the first seed with --total-faults (default: random)",
+    )
+    parser.add_argument(
+        "--voters", type=int, choices=(1, 3, 5), help=f"number of voters (default: {_VOTERS})"
+    )
     parser.add_argument(
         "--faults",
         type=int,
-        help=f"planned faults of one run (default: {_FAULTS}, of whole nodes {_WHOLE_FAULTS})",
+        help=f"faults to plan per run (default: {_FAULTS}, or {_WHOLE_FAULTS} with --whole)",
     )
-    parser.add_argument("--member", default="replica", choices=("replica", "library"))
     parser.add_argument(
-        "--guards-off", type=_rows, default=(), help="`GUARDS` of setups.py, as 3 or 3,5"
+        "--member",
+        default="replica",
+        choices=("replica", "library"),
+        help="the Raft implementation: Molecule's replica (default) or unmodified PySyncObj",
     )
-    parser.add_argument("--aim", type=int, choices=ROWS, help="make what this guard is for likely")
-    parser.add_argument("--changes", action="store_true", help="members join and leave")
-    parser.add_argument("--disks-forget", action="store_true", help="failed syncs lose for good")
-    parser.add_argument("--whole", action="store_true", help="whole nodes, not consensus alone")
-    parser.add_argument("--guard-off", default="", choices=GUARDS, help="with --whole")
-    parser.add_argument("--control", action="store_true", help="as --guard-off, with the guard on")
-    parser.add_argument("--toward", default="", choices=AIMS, help="with --whole")
+    parser.add_argument(
+        "--guards-off",
+        type=_rows,
+        default=(),
+        help=(
+            "mutation test: disable the Raft safety checks for these findings of "
+            "docs/consensus.md, such as 3 or 3,5"
+        ),
+    )
+    parser.add_argument(
+        "--aim",
+        type=int,
+        choices=ROWS,
+        help="favour the faults that this finding is about, with all safety checks enabled",
+    )
+    parser.add_argument("--changes", action="store_true", help="add, remove and replace members")
+    parser.add_argument(
+        "--disks-forget",
+        action="store_true",
+        help="simulate disks that never persist the data of a failed sync",
+    )
+    parser.add_argument(
+        "--whole",
+        action="store_true",
+        help="simulate whole nodes with their workers, not only Raft",
+    )
+    parser.add_argument(
+        "--guard-off",
+        default="",
+        choices=GUARDS,
+        help="mutation test: disable this safety check (requires --whole)",
+    )
+    parser.add_argument(
+        "--control",
+        action="store_true",
+        help="control run: use the conditions of --guard-off, but keep the safety check enabled",
+    )
+    parser.add_argument(
+        "--toward",
+        default="",
+        choices=AIMS,
+        help="favour the faults of this scenario (requires --whole)",
+    )
     parser.add_argument("--trace", action="store_true", help="print the last events of the run")
-    parser.add_argument("--no-minimise", action="store_true", help="keep the whole fault list")
-    parser.add_argument("--total-faults", type=int, help="run fresh seeds until so many struck")
-    parser.add_argument("--processes", type=int, default=1)
-    parser.add_argument("--json", type=Path, help="write what the fresh seeds came to to a file")
+    parser.add_argument(
+        "--no-minimise",
+        action="store_true",
+        help="on failure, print all faults without searching for a smaller set",
+    )
+    parser.add_argument(
+        "--total-faults",
+        type=int,
+        help="run consecutive seeds until this many faults have been injected",
+    )
+    parser.add_argument(
+        "--processes", type=int, default=1, help="parallel processes (requires --total-faults)"
+    )
+    parser.add_argument(
+        "--json", type=Path, help="write the totals to this JSON file (requires --total-faults)"
+    )
     return parser
 
 
 def _refuse_idle(asked: argparse.Namespace, parser: argparse.ArgumentParser) -> None:
-    """Leave where an option would do nothing: the run would pass, and prove less than was asked."""
+    """Reject options that would have no effect, because the run would prove less than intended."""
     rules = (
-        (asked.total_faults, _OF_ONE_RUN, "is for one run: leave --total-faults out"),
-        (not asked.total_faults, _OF_MANY_RUNS, "is for many runs: add --total-faults"),
-        (asked.whole, _OF_CONSENSUS, "is for consensus alone: leave --whole out"),
-        (not asked.guard_off, ("control",), "is for a guard: add --guard-off"),
-        (not asked.whole, _OF_WHOLE_NODES, "is for whole nodes: add --whole"),
+        (asked.total_faults, _OF_ONE_RUN, "applies to a single run: remove --total-faults"),
+        (not asked.total_faults, _OF_MANY_RUNS, "applies to a series of runs: add --total-faults"),
+        (asked.whole, _OF_CONSENSUS, "applies only when simulating Raft alone: remove --whole"),
+        (not asked.guard_off, ("control",), "applies to a mutation test: add --guard-off"),
+        (not asked.whole, _OF_WHOLE_NODES, "applies only when simulating whole nodes: add --whole"),
     )
     for applies, names, remedy in rules:
         for name in names:
             if applies and getattr(asked, name) != parser.get_default(name):
                 parser.error(f"--{name.replace('_', '-')} {remedy}")
     if asked.total_faults and asked.faults is not None and asked.faults < 1:
-        parser.error("--faults has to be 1 or more: runs without faults never come to a total")
+        parser.error("--faults must be at least 1: runs without faults never reach --total-faults")
 
 
 def _refuse_impossible(asked: argparse.Namespace, parser: argparse.ArgumentParser) -> None:
-    """Leave before anything has run."""
+    """Reject invalid values before any run starts."""
     for name, least in (("faults", 0), ("total_faults", 1), ("processes", 1)):
         if (given := getattr(asked, name)) is not None and given < least:
-            parser.error(f"--{name.replace('_', '-')} has to be {least} or more")
+            parser.error(f"--{name.replace('_', '-')} must be at least {least}")
     if asked.json is not None and (asked.json.is_dir() or not asked.json.parent.is_dir()):
-        parser.error(f"--json has to name a file in a folder that is there, not {asked.json}")
+        parser.error(f"--json must name a file in an existing folder, not {asked.json}")
 
 
 def _rows(text: str) -> tuple[int, ...]:
     words = text.split(",")
     if unknown := [word for word in words if word not in map(str, ROWS)]:
-        raise argparse.ArgumentTypeError(f"no guard of row {unknown[0]}; there are {ROWS}")
+        raise argparse.ArgumentTypeError(f"unknown finding {unknown[0]}; valid findings: {ROWS}")
     return tuple(map(int, words))
 
 
@@ -144,13 +202,13 @@ def _one(asked: argparse.Namespace) -> int:
     if asked.trace:
         _say(*report.trace)
     _say(
-        f"seed {seed}: {report.struck} faults, {report.virtual_s:.1f} virtual s, "
+        f"seed {seed}: {report.struck} faults, {report.virtual_s:.1f} s simulated, "
         f"{report.rounds} rounds, {report.leader_changes} leader changes, "
-        f"{report.member_changes} changes of members, "
-        f"trace {report.trace_hash:08x}, {report.tally}",
+        f"{report.member_changes} membership changes, trace {report.trace_hash:08x}, "
+        f"{report.tally}",
     )
     if report.violation is None:
-        _say("no invariant broke")
+        _say("no invariant was violated")
         return 0
     _say(explain(report, setup, minimises=not asked.no_minimise))
     return 1
@@ -173,7 +231,7 @@ def _many(asked: argparse.Namespace) -> int:
         sys.stderr.write(f"\r{total.faults} of {asked.total_faults} faults")
         sys.stderr.flush()
         if asked.json is not None:
-            # After each batch: one that is ended early did what it did.
+            # Write after each batch, so that an interrupted series keeps its results.
             _write(asked.json, total, first_seed=first_seed, whole_nodes=asked.whole)
     _say("", str(total))
     return 1 if told else 0

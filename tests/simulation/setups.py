@@ -1,7 +1,7 @@
-"""What is simulated: the replica or the unmodified library, and which guards are off.
+"""Select what to simulate: our replica or unmodified PySyncObj, and the disabled checks.
 
-Worlds and options are built from here, so that a test, the command line and the minimiser mean the
-same run. What must stay true: a setup and a seed together name one run.
+Tests, the command line and the minimiser all build their runs here. Invariant: a setup and a seed
+together identify exactly one run.
 """
 
 from dataclasses import dataclass, replace
@@ -21,11 +21,11 @@ from tests.simulation.options import (
 from tests.simulation.replica_member import make_replica_factory
 from tests.simulation.world import Report, World
 
-# The library's own timing; the replica's election timeout is half a second at most.
+# PySyncObj keeps its own timing. The replica's election timeout is at most half a second.
 _LIBRARY_ELECTION_S = 1.4
 _REPLICA_ELECTION_S = 0.6
 
-# Findings about the library by their number, with the switch of the guard against each.
+# The findings of docs/consensus.md by number, each with the switch of its safety check.
 GUARDS = {
     1: "durable_journal",
     2: "durable_before_sending",
@@ -38,16 +38,16 @@ GUARDS = {
     9: "one_change_at_a_time",
     10: "own_snapshots",
 }
-# The check of the epoch is the state machine's, not the replica's.
+# The epoch check belongs to the state machine, not to the replica.
 EPOCH_CHECK = 15
 ROWS = (*GUARDS, EPOCH_CHECK)
 MISSED_BY = {5: (5,), 9: (3,)}
-"""With how many voters the guard of a row is missed soon; with three or five those of others."""
+"""The cluster sizes that expose a finding quickly. The other findings use 3 and 5 voters."""
 
 
 @dataclass(frozen=True, slots=True)
 class Setup:
-    """One kind of run; guards off, or a row to aim at, bend its options towards that row."""
+    """A kind of Raft run. `guards_off` and `aim` bias its options towards a finding."""
 
     voters: int = 3
     faults: int = 150
@@ -55,12 +55,12 @@ class Setup:
     guards_off: tuple[int, ...] = ()
     aim: int | None = None
     changes: bool = False
-    """Machines join, leave and are replaced."""
+    """Whether machines join, leave and are replaced."""
     disks_forget: bool = False
-    """Syncs fail, and what they were to keep is seen until the power is lost."""
+    """Whether syncs fail in such a way that their data stays readable until the power is lost."""
 
     def command(self, seed: int) -> str:
-        """The command that replays a seed of this setup."""
+        """Return the command that replays a seed of this setup."""
         words = ["./dev simulate", f"--seed {seed}", f"--voters {self.voters}"]
         words.append(f"--faults {self.faults}")
         if self.member != "replica":
@@ -76,7 +76,7 @@ class Setup:
         return " ".join(words)
 
     def options(self, seed: int) -> Options:
-        """The options of a seed in this setup."""
+        """Return the options of a seed in this setup."""
         options = draw(seed, self.voters, self.faults)
         row = self.aim or next(iter(self.guards_off), None)
         if row is not None:
@@ -92,7 +92,7 @@ class Setup:
         )
 
     def run(self, seed: int, faults: tuple[Fault, ...] | None = None) -> Report:
-        """Run a seed, or what is left of its faults."""
+        """Run a seed, optionally with a subset of its faults."""
         with uncollected():
             return self._run(seed, faults)
 
@@ -100,7 +100,7 @@ class Setup:
         if self.member == "library":
             options = self.options(seed)
             if options.changes_every_s:
-                # What the library's own changes leave behind is its affair; only safety is checked.
+                # PySyncObj makes its own membership changes, so only safety is checked.
                 options = replace(options, spares=0, checks_calm=False)
             return World(
                 seed,

@@ -151,35 +151,35 @@ def _job_twice(checker: Checker) -> None:
 
 
 def _no_leader(checker: Checker) -> None:
-    checker.missed("a majority that talks has a leader", "")
+    checker.missed("a connected majority has a leader", "")
 
 
 PLANTED: list[tuple[Callable[[Checker], None], str]] = [
     (_second_vote, "one vote per member and term"),
     (_second_leader, "one leader per term"),
-    (_older_term, "terms never go back"),
-    (_older_term_after_restart, "terms never go back"),
+    (_older_term, "terms never decrease"),
+    (_older_term_after_restart, "terms never decrease"),
     (_applied_entry_cut, "a committed entry is never lost"),
     (_committed_entry_cut, "a committed entry is never lost"),
-    (_acknowledged_log_gone, "durable is never less than acknowledged"),
-    (_miscounted, "durable is never less than acknowledged"),
-    (_garbage_loaded, "damage is never taken for data"),
+    (_acknowledged_log_gone, "acknowledged entries are durable"),
+    (_miscounted, "acknowledged entries are durable"),
+    (_garbage_loaded, "corruption is never read as data"),
     (_changed_entry, "a committed entry is never changed"),
     (_entry_twice, "entries are applied once and in order"),
     (_skipped_entry, "entries are applied once and in order"),
     (_other_state, "applied prefixes are equal"),
     (_other_snapshot, "applied prefixes are equal"),
-    (_other_acknowledgement, "what was acknowledged is committed for ever"),
-    (_acknowledged_then_other, "what was acknowledged is committed for ever"),
-    (_acknowledged_nowhere, "what was acknowledged is committed for ever"),
+    (_other_acknowledgement, "acknowledged entries stay committed"),
+    (_acknowledged_then_other, "acknowledged entries stay committed"),
+    (_acknowledged_nowhere, "acknowledged entries stay committed"),
     (_stale_read, "a fresh read sees what was acknowledged before it"),
     (_ended_short, "a committed entry is never lost"),
     (_ended_otherwise, "applied prefixes are equal"),
-    (_spoke_alone, "a leader cut off acknowledges nothing"),
-    (_epoch_skipped, "epochs never go back"),
+    (_spoke_alone, "a partitioned leader acknowledges nothing"),
+    (_epoch_skipped, "epochs never decrease"),
     (_job_of_another, "one leader per epoch"),
     (_job_twice, "one leader per epoch"),
-    (_no_leader, "a majority that talks has a leader"),
+    (_no_leader, "a connected majority has a leader"),
 ]
 
 

@@ -77,9 +77,9 @@ def test_failure_tells_how_to_replay_it_and_which_faults_are_enough() -> None:
 
     assert f"--seed {report.seed} --voters 3 --faults 30 --guards-off 3" in text
     assert str(report.violation) in text
-    assert f"of {len(report.plan)} faults are enough" in text
+    assert f"of {len(report.plan)} faults reproduce it" in text
     assert report.violation is not None
-    assert f"with these: {report.violation.invariant}" in text
+    assert f"with only these faults: {report.violation.invariant}" in text
 
 
 def test_a_run_that_held_says_so(
@@ -88,22 +88,25 @@ def test_a_run_that_held_says_so(
     monkeypatch.setattr(run, "hush", lambda: None)  # it would be for all tests behind this one
 
     assert run.main(["--seed", "7", "--faults", "5"]) == 0
-    assert capsys.readouterr().out.splitlines()[-1] == "no invariant broke"
+    assert capsys.readouterr().out.splitlines()[-1] == "no invariant was violated"
 
 
 @pytest.mark.parametrize(
     ("arguments", "told"),
     [
-        ("--guard-off dedup", "--guard-off is for whole nodes: add --whole"),
-        ("--whole --guards-off 3", "--guards-off is for consensus alone: leave --whole out"),
-        ("--total-faults 9 --voters 5", "--voters is for one run: leave --total-faults out"),
-        ("--seed 7 --json x.json", "--json is for many runs: add --total-faults"),
-        ("--total-faults 9 --faults 0", "runs without faults never come to a total"),
-        ("--whole --control", "--control is for a guard: add --guard-off"),
-        ("--faults -1", "--faults has to be 0 or more"),
-        ("--total-faults 9 --processes 0", "--processes has to be 1 or more"),
-        ("--total-faults 9 --json nowhere/x.json", "in a folder that is there"),
-        ("--guards-off x", "no guard of row x"),
+        ("--guard-off dedup", "--guard-off applies only when simulating whole nodes: add --whole"),
+        (
+            "--whole --guards-off 3",
+            "--guards-off applies only when simulating Raft alone: remove --whole",
+        ),
+        ("--total-faults 9 --voters 5", "--voters applies to a single run: remove --total-faults"),
+        ("--seed 7 --json x.json", "--json applies to a series of runs: add --total-faults"),
+        ("--total-faults 9 --faults 0", "runs without faults never reach --total-faults"),
+        ("--whole --control", "--control applies to a mutation test: add --guard-off"),
+        ("--faults -1", "--faults must be at least 0"),
+        ("--total-faults 9 --processes 0", "--processes must be at least 1"),
+        ("--total-faults 9 --json nowhere/x.json", "in an existing folder"),
+        ("--guards-off x", "unknown finding x"),
     ],
 )
 def test_an_option_that_would_do_nothing_is_refused(

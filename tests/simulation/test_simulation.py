@@ -76,7 +76,7 @@ def test_questions_that_nobody_answers_are_missed(monkeypatch: pytest.MonkeyPatc
     reports = [Setup(faults=0).run(seed) for seed in range(3)]
 
     broken = {report.violation.invariant for report in reports if report.violation is not None}
-    assert broken == {"what clients ask is answered"}
+    assert broken == {"every client request is answered"}
 
 
 def test_a_fault_that_finds_nothing_to_break_does_not_count() -> None:

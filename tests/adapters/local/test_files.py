@@ -179,7 +179,7 @@ def test_nodes_of_two_clusters_never_share_a_folder(tmp_path: Path) -> None:
     ours, others = (cluster_folder.create(tmp_path / name, Layout(nodes=1)) for name in ("a", "b"))
     node_enrollment._check_same_cluster(ours.folder, ours.ca.read_text())
     node_enrollment._check_same_cluster(tmp_path / "new", others.ca.read_text())
-    with pytest.raises(Failure, match="holds nodes of another cluster"):
+    with pytest.raises(Failure, match="contains nodes of another cluster"):
         node_enrollment._check_same_cluster(ours.folder, others.ca.read_text())
 
 
@@ -218,7 +218,10 @@ def test_what_went_wrong_is_told_from_the_log_once_and_without_what_went_well(
     log.write_text("\n".join([*map(json.dumps, lines), said]))
 
     assert node_log.excerpt(log) == (
-        f"storage_failed: the disk is full\nnode_failed: ValueError: 7\n{said}\nMore is in {log}"
+        "storage_failed: the disk is full\n"
+        "node_failed: ValueError: 7\n"
+        f"{said}\n"
+        f"For details, see {log}"
     )
 
 
@@ -250,11 +253,13 @@ def test_errors_of_an_earlier_start_are_not_told(tmp_path: Path) -> None:
     before = node_log.size(log)
     with log.open("a") as more:
         more.write(json.dumps({"level": "error", "msg": "new"}) + "\n")
-    assert node_log.excerpt(log, since=before) == f"new\nMore is in {log}"
+    assert node_log.excerpt(log, since=before) == f"new\nFor details, see {log}"
 
 
 def test_a_log_without_errors_is_told_by_its_end(tmp_path: Path) -> None:
     log = tmp_path / "log.jsonl"
-    assert node_log.excerpt(log) == f"It left no log in {log}."
+    assert node_log.excerpt(log) == f"The node wrote no log to {log}."
     log.write_text('{"level": "info", "msg": "node_started"}\n')
-    assert node_log.excerpt(log) == f'The end of {log}:\n{{"level": "info", "msg": "node_started"}}'
+    assert (
+        node_log.excerpt(log) == f'Last lines of {log}:\n{{"level": "info", "msg": "node_started"}}'
+    )

@@ -1,4 +1,4 @@
-"""A backup and its log as nodes make them, of a cluster that lives in one state machine."""
+"""Build real backups and log archives from a cluster that is a single state machine."""
 
 import base64
 from collections.abc import AsyncIterator, Sequence
@@ -32,7 +32,7 @@ MEMBERS = (("n1", "birth1"), ("n2", "birth2"), ("n3", "birth3"))
 
 
 def config(data: Path, *, cluster: str = "test", node: str = "n1") -> NodeConfig:
-    """Of the voter into whose folder is restored."""
+    """Return the configuration of the voter whose data directory is restored."""
     return NodeConfig(
         cluster=cluster,
         id=node,
@@ -44,7 +44,7 @@ def config(data: Path, *, cluster: str = "test", node: str = "n1") -> NodeConfig
 
 
 class Journaled(StateMachine):
-    """Each entry is in a journal before it is applied."""
+    """A state machine that adds each entry to a journal before applying it."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -56,7 +56,7 @@ class Journaled(StateMachine):
 
 
 class Logged(Replica):
-    """A replica with its log."""
+    """A replica that keeps its log."""
 
     def create_machine(self) -> StateMachine:
         return Journaled()
@@ -71,7 +71,7 @@ class Logged(Replica):
         return self.machine.index
 
     def has_live_leader(self) -> bool:
-        """It leads itself."""
+        """Return True, because this replica is the leader."""
         return True
 
     @property
@@ -88,9 +88,9 @@ async def archive(
     members: tuple[tuple[str, str], ...] = MEMBERS,
     **told: Any,
 ) -> Path:
-    """A piece of the log beside the backups: all behind `above`, with these documents.
+    """Write a log segment with the entries after `above` and these documents.
 
-    `told`: what its name says otherwise.
+    Keyword arguments override the fields of the segment's name.
     """
     index, generation = replica.applied_index, replica.state.generation.number
     manifest = LogManifest(
@@ -118,7 +118,7 @@ async def archive(
 
 
 async def make(replica: Replica, folder: Path, documents: Sequence[bytes] = ()) -> Path:
-    """A file with all that this replica and these documents are."""
+    """Write a backup of this replica and these documents, and return its path."""
     folder.mkdir(exist_ok=True)
     store = await StateStore.create(folder / "state.db", limits=LIMITS)
     store.stage(storage_rows.snapshot_batch(replica.machine.take_dirty()))

@@ -134,7 +134,7 @@ async def test_it_ends_before_a_piece_that_is_missing_or_damaged(tmp_path: Path)
     first.unlink()
     told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
     assert (told["index"], told["last_entry_at_ms"]) == (story.backed_up, NOW_MS)
-    assert f"behind entry {story.backed_up} is missing" in told["log_ends_because"]
+    assert f"after entry {story.backed_up} has a gap" in told["log_ends_because"]
     # Another voter has archived the same: one good piece is enough.
     await archive(story.replica, story.folder, story.backed_up - 1, [LARGE])
     told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
@@ -165,7 +165,7 @@ async def test_a_log_that_leads_to_another_state_is_refused(tmp_path: Path) -> N
     other = Logged(nodes=3)
     other.submit("theirs")
     await archive(other, file.parent, 3)
-    with pytest.raises(DamagedData, match="another state"):
+    with pytest.raises(DamagedData, match="a state that differs"):
         await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
 
 
@@ -182,7 +182,10 @@ async def test_a_person_names_the_backup_and_the_instant(
     words = ["cluster", "restore", file.name, "--config", str(place), "--until"]
     assert await asyncio.to_thread(main, [*words, "2023-11-14T22:50:00Z"]) == 0
     told = capsys.readouterr()
-    assert "forgotten is what came after 2023-11-14 22:43:20.000Z" in told.out + told.err
+    assert (
+        "changes made after 2023-11-14 22:43:20.000Z are not in the restored data"
+        in told.out + told.err
+    )
     assert replica_reader.count_by_state((await replica_reader.read(tmp_path / "n1")).machine) == {
         "HELD": 1
     }

@@ -53,7 +53,7 @@ async def test_nothing_in_it_can_be_read_without_the_key(tmp_path: Path) -> None
     content = file.read_bytes()
     assert LARGE not in content
     assert KEY.secret not in content
-    with pytest.raises(CredentialUnavailable, match="bring that key"):
+    with pytest.raises(CredentialUnavailable, match="provide the matching key"):
         await restore.verify(file, [MasterKey(bytes(32))], LIMITS, now_ms=NOW_MS)
 
 

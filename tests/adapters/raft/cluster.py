@@ -1,4 +1,4 @@
-"""Drivers on real disks, joined by links inside the process."""
+"""Raft drivers on real disks, connected by in-process links."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Mapping
@@ -12,7 +12,7 @@ from molecule.raft.runtime.driver import RaftDriver
 
 
 class Recorder:
-    """A state machine that keeps its entries; the result of one is how many there are."""
+    """A state machine that records its entries and returns their count."""
 
     def __init__(self) -> None:
         self.entries: list[bytes] = []
@@ -26,7 +26,7 @@ class Recorder:
 
 
 class Snapshots:
-    """Snapshots that are the recorder's entries, one chunk each."""
+    """Snapshots of a recorder, with one entry per chunk."""
 
     def __init__(self, member: "Member") -> None:
         self.member = member
@@ -54,7 +54,7 @@ class Snapshots:
 
 
 class Member:
-    """One voter: folder, driver, state machine."""
+    """One voter with its data directory, driver and state machine."""
 
     def __init__(self, network: "Network", name: str, path: Path) -> None:
         self.network = network
@@ -68,7 +68,7 @@ class Member:
         self.network.deliver(self.name, peer, connection, frame)
 
     def set_peers(self, addresses: Mapping[str, str]) -> None:
-        """Links are made by the tests."""
+        """Do nothing, because the tests create the links."""
 
     async def start(self, *, snapshot: SnapshotMark | None = None, birth: str = "") -> None:
         snapshots = Snapshots(self)
@@ -101,14 +101,14 @@ class Member:
 
 
 async def until(condition: Callable[[], object]) -> None:
-    """Wait, with a bound that only a broken test reaches."""
+    """Wait for a condition, with a timeout that only a failing test reaches."""
     async with asyncio.timeout(120):
-        while not condition():  # noqa: ASYNC110  # what is waited for has no event of its own
+        while not condition():  # noqa: ASYNC110  # there is no event to wait for
             await asyncio.sleep(0.005)
 
 
 class Network:
-    """Links that deliver in order on the next turn of the loop."""
+    """Links that deliver frames in order on the next iteration of the event loop."""
 
     def __init__(
         self, path: Path, names: str = "abc", *, bounds: RaftLimits | None = None, scale: float = 1
@@ -159,7 +159,7 @@ class Network:
                 await member.stop()
 
     async def leader(self, *, among: str | None = None) -> Member:
-        """Wait for a leader that answers a barrier."""
+        """Wait for a leader that completes a read barrier."""
         async with asyncio.timeout(120):
             while True:
                 for name in among or self.names:

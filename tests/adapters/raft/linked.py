@@ -1,4 +1,4 @@
-"""Drivers on real disks, joined by real links: gRPC over mutual TLS on free ports."""
+"""Raft drivers on real disks, connected by gRPC with mutual TLS on free ports."""
 
 import asyncio
 import contextlib
@@ -34,7 +34,7 @@ _LINKS = LinkTiming(link_ping_ms=100, link_silence_ms=1000, link_redial_max_ms=1
 
 
 class Node:
-    """One node process, without what is above consensus; restarts itself after an install."""
+    """The Raft layer of one node process. It restarts after installing a snapshot."""
 
     def __init__(self, site: "Site", name: str) -> None:
         self.site, self.name = site, name
@@ -113,10 +113,10 @@ class Node:
         await self.stop()
         await self.start()
 
-    # --- the state: entries, one a line, below the mark they stand for --------------------------
+    # The state file holds a snapshot mark, followed by one entry per line.
 
     def save(self) -> None:
-        """Make the state durable, so that the journal below it may go."""
+        """Make the state durable, so that the journal up to it can be compacted."""
         machine = self.machine
         self._write(self.folder.generation.state, b"\n".join(machine.entries))
         self.driver.snapshot_saved(SnapshotMark(machine.last_index, machine.last_term))
@@ -171,7 +171,7 @@ class Site:
         return max(leading, key=lambda node: node.driver.term, default=None)
 
     async def leader(self) -> Node:
-        """Whoever leads with a majority."""
+        """Wait for a leader that has a majority."""
         async with asyncio.timeout(120):
             while True:
                 node = self._leading()
@@ -182,14 +182,14 @@ class Site:
                 await asyncio.sleep(0.02)
 
     async def grow(self, name: str) -> None:
-        """Start a machine with an empty folder and let it become a voter."""
+        """Start a machine with an empty data directory and make it a voter."""
         await self[name].start()
         member = self[name].member
         await self.repeat(lambda leader: leader.driver.add_learner(member))
         await self.repeat(lambda leader: leader.driver.promote(name))
 
     async def shrink(self, name: str) -> None:
-        """Take a voter out and switch it off once it heard so."""
+        """Remove a voter, and stop it once it has learned of its removal."""
         await self.repeat(lambda leader: leader.driver.remove(name))
         if self[name].is_running:
             await until(lambda: self[name].refused)
@@ -197,7 +197,7 @@ class Site:
             self[name].refused.clear()
 
     async def repeat(self, ask: Callable[[Node], Awaitable[object]]) -> None:
-        """Ask the leader of the moment until it is done."""
+        """Retry a request on the current leader until it succeeds."""
         async with asyncio.timeout(120):
             while True:
                 try:
@@ -210,7 +210,7 @@ class Site:
                 await asyncio.sleep(0.05)
 
     async def write_for_ever(self) -> None:
-        """A client that writes numbers and remembers those that were acknowledged."""
+        """Keep writing numbers, and record those that were acknowledged."""
         number = 0
         while True:
             number += 1
@@ -226,7 +226,7 @@ class Site:
 
 @asynccontextmanager
 async def a_site(path: Path, *names: str, founders: tuple[str, ...]) -> AsyncIterator[Site]:
-    """Machines, the founders started, with a client that writes all the time."""
+    """Start the founding members and a client that writes continuously."""
     site = Site(path, names, founders)
     for founder in founders:
         await site[founder].start()

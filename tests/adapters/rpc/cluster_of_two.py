@@ -1,4 +1,4 @@
-"""A small certified world: an authority, two nodes and a service that answers who called."""
+"""A CA, two node certificates, and an echo service that returns the caller's identity."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -37,7 +37,7 @@ def credentials(node: str) -> Credentials:
 
 
 def material(pair: KeyPair, node: str, cluster: str = CLUSTER) -> Credentials:
-    """Unchecked, as an attacker would use it."""
+    """Return TLS credentials for this key pair without validating them."""
     return Credentials(
         ca_pem=authority().certificate_pem,
         certificate_pem=pair.certificate_pem,
@@ -67,7 +67,7 @@ def written(folder: Path, pair: KeyPair, ca: KeyPair | None = None) -> Files:
 
 
 class Echo:
-    """Answers with who called; fails as it is told."""
+    """A service that returns the caller's identity, or raises the configured error."""
 
     def __init__(self, error: BaseException | None = None) -> None:
         self.error = error

@@ -1,4 +1,4 @@
-"""Voters with real links to each other, and what each of them was told."""
+"""Voters connected by real Raft links, each recording the events it receives."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -27,7 +27,7 @@ class Mark:
 
 @dataclass
 class Told:
-    """What one voter was told, and a way to wait for it."""
+    """Records the link events of one voter and lets tests wait for them."""
 
     events: list[tuple[Any, ...]] = field(default_factory=list)
     snapshots: list[tuple[str, int, int, list[bytes]]] = field(default_factory=list)
@@ -84,7 +84,7 @@ def free_ports() -> dict[str, int]:
 
 
 class World:
-    """Voters by name on free ports; each may stop and come back on its port."""
+    """Named voters on free ports. Each can stop and restart on the same port."""
 
     def __init__(self, limits: Limits, silence_ms: int) -> None:
         self.limits = limits
@@ -120,7 +120,7 @@ class World:
 
 @asynccontextmanager
 async def world(*, silence_ms: int = 60_000, **limits: int) -> AsyncIterator[World]:
-    """`silence_ms`: behind it a link is given up; for tests that wait for that."""
+    """Yield a world whose links time out after `silence_ms` without traffic."""
     made = World(Limits(**limits), silence_ms)
     try:
         yield made
@@ -131,7 +131,7 @@ async def world(*, silence_ms: int = 60_000, **limits: int) -> AsyncIterator[Wor
 
 @asynccontextmanager
 async def a_pair(**limits: int) -> AsyncIterator[tuple[World, Voter, Voter]]:
-    """The greater id first, because the smaller dials."""
+    """Yield two linked voters. The higher ID starts first, because the lower one dials."""
     async with world(**limits) as made:
         answering = await made.start("n2")
         dialling = await made.start("n1")

@@ -41,7 +41,7 @@ def test_who_signs_is_the_first_authority_of_the_file_in_every_step() -> None:
             certificate_authorities.parse(step.authorities_pem)[:1]
         )
     before, *_, forget = steps()
-    with pytest.raises(InvalidConfig, match="does not belong to the first certificate"):
+    with pytest.raises(InvalidConfig, match="does not match the first certificate"):
         certificate_authorities.signing_pair(forget.authorities_pem, before.key_pem)
 
 

@@ -90,11 +90,11 @@ def test_the_name_by_which_another_node_is_known_is_no_address() -> None:
         "n1.local.molecule.",
     )
     for address in written:
-        with pytest.raises(InvalidInput, match="is the name of another node"):
+        with pytest.raises(InvalidInput, match="is the host name of another node"):
             certificate_signing.sign(
                 CA, wanted.request_pem, cluster="local", node="n4", addresses=[address]
             )
-    with pytest.raises(InvalidInput, match="is no address"):
+    with pytest.raises(InvalidInput, match="is not a valid address"):
         certificate_signing.sign(
             CA, wanted.request_pem, cluster="local", node="n4", addresses=["zürich"]
         )

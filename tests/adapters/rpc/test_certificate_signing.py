@@ -46,7 +46,7 @@ def test_what_is_no_request_is_refused() -> None:
 def test_an_authority_whose_key_is_another_ones_signs_nothing(tmp_path: Path) -> None:
     other = certificates.create_authority("local")
     mixed = KeyPair(CA.certificate_pem, other.key_pem)
-    with pytest.raises(InvalidConfig, match="does not belong"):
+    with pytest.raises(InvalidConfig, match="does not match"):
         certificate_signing.sign(
             mixed,
             certificate_signing.create_request("n4").request_pem,

@@ -92,13 +92,13 @@ def test_file_without_pem_is_named(tmp_path: Path, name: str) -> None:
 
 def test_key_of_another_certificate_is_refused(tmp_path: Path) -> None:
     swapped = KeyPair(node_pair("n1").certificate_pem, node_pair("n2").key_pem)
-    assert "does not belong to the certificate" in refusal(written(tmp_path, swapped))
+    assert "does not match the certificate" in refusal(written(tmp_path, swapped))
 
 
 def test_certificate_of_another_authority_is_refused(tmp_path: Path) -> None:
     other = certificates.create_authority(CLUSTER)
     pair = certificates.issue_node(other, cluster=CLUSTER, node="n1")
-    assert "not signed by the authority" in refusal(written(tmp_path, pair))
+    assert "not signed by the CA" in refusal(written(tmp_path, pair))
 
 
 def test_certificate_of_another_cluster_is_refused(tmp_path: Path) -> None:
@@ -118,14 +118,16 @@ def test_certificate_of_a_gateway_is_no_nodes(tmp_path: Path) -> None:
 
 
 def test_authority_itself_is_no_node(tmp_path: Path) -> None:
-    assert "one URI and has 0" in refusal(written(tmp_path, authority()))
+    assert "exactly one URI that identifies its holder, but has 0" in refusal(
+        written(tmp_path, authority())
+    )
 
 
 def test_expired_certificate_is_refused_with_the_time(tmp_path: Path) -> None:
     pair = certificates.issue_node(authority(), cluster=CLUSTER, node="n1", now=NOW, days=1)
     files = written(tmp_path, pair)
     assert "it expired at 2030-01-02T" in refusal(files, now=NOW + timedelta(days=2))
-    assert "valid only from 2029-12-31T" in refusal(files, now=NOW - timedelta(days=2))
+    assert "not valid until 2029-12-31T" in refusal(files, now=NOW - timedelta(days=2))
 
 
 def test_a_client_that_is_strict_trusts_what_the_authority_issued(tmp_path: Path) -> None:

@@ -87,7 +87,7 @@ async def test_status_is_for_clients_that_do_not_know_the_tree() -> None:
             await say(channels.channel_to("n1", f"127.0.0.1:{server.port}"))
         await channels.close()
     assert raised.value.code() is grpc.StatusCode.RESOURCE_EXHAUSTED
-    assert raised.value.details() == "2 is over the limit x of 1"
+    assert raised.value.details() == "2 exceeds the limit x (1)"
     (metadata,) = raised.value.trailing_metadata()
     assert json.loads(metadata[1])["code"] == "limit_exceeded"
 

@@ -79,7 +79,7 @@ async def test_folder_open_to_others_is_refused(tmp_path: Path) -> None:
 async def test_folder_that_is_a_link_is_refused(tmp_path: Path) -> None:
     (tmp_path / "theirs").mkdir(mode=0o700)
     (tmp_path / "run").symlink_to(tmp_path / "theirs")
-    with pytest.raises(InvalidConfig, match="folder of this user"):
+    with pytest.raises(InvalidConfig, match="directory owned by this user"):
         async with listening(tmp_path / "run" / "node.sock"):
             pass
 
@@ -89,7 +89,7 @@ async def test_folder_of_another_user_is_refused(tmp_path: Path) -> None:
         pytest.skip("needs root, to give a folder to another user")
     (tmp_path / "run").mkdir(mode=0o700)
     os.chown(tmp_path / "run", 12345, 12345)
-    with pytest.raises(InvalidConfig, match="folder of this user"):
+    with pytest.raises(InvalidConfig, match="directory owned by this user"):
         async with listening(tmp_path / "run" / "node.sock"):
             pass
 

@@ -107,7 +107,7 @@ async def test_member_of_another_cluster_of_the_same_authority_is_refused_with_t
     async with serving(echo) as server:
         error = await refused(shown, server)
     assert (error.code(), echo.calls) == (grpc.StatusCode.PERMISSION_DENIED, 0)
-    assert error.details() == "spiffe://trains/node/n2 is no member of cluster 'flights'"
+    assert error.details() == "spiffe://trains/node/n2 is not a member of cluster 'flights'"
 
 
 async def test_member_that_the_node_does_not_admit_is_refused_with_the_reason() -> None:
@@ -190,7 +190,7 @@ async def test_a_machine_too_busy_for_the_probe_is_no_wrong_setting(
     monkeypatch.setattr(tls, "_PROBE_S", 0.01)
     with (
         socket.create_server(("127.0.0.1", 0)) as silent,
-        pytest.raises(Unavailable, match="did not answer this node itself"),
+        pytest.raises(Unavailable, match="did not respond to this node's own TLS check"),
     ):
         await probe("127.0.0.1", silent.getsockname()[1])
 
@@ -206,8 +206,8 @@ async def test_port_in_use_is_named_with_its_setting() -> None:
     ("address", "why"),
     [
         ("192.0.2.1:7400", "Cannot assign requested address"),
-        ("nowhere.invalid:7400", "is not a host of this machine"),
-        ("no-port", "is not host:port"),
+        ("nowhere.invalid:7400", "does not resolve to an address of this machine"),
+        ("no-port", "is not in the form host:port"),
     ],
 )
 async def test_address_that_cannot_be_used_is_named(address: str, why: str) -> None:

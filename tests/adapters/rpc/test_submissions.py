@@ -106,7 +106,7 @@ async def test_an_error_comes_back_as_it_was_raised_and_the_stream_goes_on(
     server = await node.start()
     with pytest.raises(NotFound) as found:
         await calls.submit(d.SubmitRequest(process="missing"), timeout_s=30)
-    with pytest.raises(MoleculeError, match="its log says why") as broken:
+    with pytest.raises(MoleculeError, match="see its log for details") as broken:
         await calls.submit(d.SubmitRequest(process="broken"), timeout_s=30)
     await calls.submit(d.SubmitRequest(process="echo"), timeout_s=30)
     await server.stop()

@@ -1,4 +1,4 @@
-"""Rows with defaults, so that a test names only what it is about."""
+"""Builders for storage rows, with defaults for the fields that a test does not care about."""
 
 from molecule.storage.rows import (
     Batch,

@@ -57,7 +57,7 @@ async def test_a_document_that_cannot_be_read_here_comes_from_another_voter(
 
 async def test_it_is_not_called_lost_when_nobody_else_has_it(store: DocumentStore) -> None:
     """The next try may read it."""
-    with pytest.raises(Unavailable, match="n1 cannot be asked"):
+    with pytest.raises(Unavailable, match="could not be read from n1"):
         await of(store, None).get(DIGEST)
 
 

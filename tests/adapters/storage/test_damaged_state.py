@@ -64,7 +64,7 @@ async def test_file_of_something_else_is_refused(tmp_path: Path) -> None:
 async def test_database_of_another_program_is_refused(tmp_path: Path) -> None:
     with closing(sqlite3.connect(tmp_path / "state.db")) as connection:
         connection.execute("CREATE TABLE cats (name TEXT)")
-    assert "not a database of Molecule" in await refusal(tmp_path / "state.db")
+    assert "not a Molecule database" in await refusal(tmp_path / "state.db")
 
 
 @pytest.mark.parametrize("share", [0.1, 0.5, 0.9])
@@ -94,7 +94,7 @@ async def test_a_bit_that_flipped_inside_a_row_is_refused_when_the_rows_are_read
     path.write_bytes(bytes(content))
     # The pages are sound, so SQLite sees nothing.
     store = await StateStore.open(path, limits=LIMITS)
-    with pytest.raises(DamagedData, match="a row of its table 'snapshot' is not what"):
+    with pytest.raises(DamagedData, match="a row in table 'snapshot' does not match its checksum"):
         list(store.snapshot_rows())
     await store.close()
 
@@ -111,9 +111,9 @@ async def test_a_bit_that_flipped_inside_a_payload_is_refused_when_it_is_read(
     content[content.index(b"pay 7") + 4] ^= 1
     path.write_bytes(bytes(content))
     store = await StateStore.open(path, limits=LIMITS)
-    with pytest.raises(DamagedData, match="a row of its table 'payloads' is not what"):
+    with pytest.raises(DamagedData, match="a row in table 'payloads' does not match its checksum"):
         await store.payload("e1", "input")
-    with pytest.raises(DamagedData, match="a row of its table 'payloads' is not what"):
+    with pytest.raises(DamagedData, match="a row in table 'payloads' does not match its checksum"):
         await store.payloads([("e1", "input")])
     await store.close()
 
@@ -136,7 +136,7 @@ async def test_lost_table_is_refused(tmp_path: Path) -> None:
 
 async def test_create_never_overwrites(tmp_path: Path) -> None:
     path = await a_filled_store(tmp_path / "state.db")
-    with pytest.raises(DamagedData, match="never overwritten"):
+    with pytest.raises(DamagedData, match="will not be overwritten"):
         await StateStore.create(path, limits=LIMITS)
 
 

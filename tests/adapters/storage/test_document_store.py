@@ -113,7 +113,7 @@ async def test_put_given_up_by_its_caller_does_not_disturb_others(store: Documen
 
 
 async def test_wrong_digest_and_names_that_are_none_are_refused(store: DocumentStore) -> None:
-    with pytest.raises(InvalidInput, match="have the digest"):
+    with pytest.raises(InvalidInput, match="digest mismatch"):
         await store.put_with_digest(digest_of(b"other"), SMALL)
     for name in ("../../etc/passwd", "", "A" * 64, "a" * 63, "a" * 64 + "\n"):
         with pytest.raises(InvalidInput, match="not a sha256"):

@@ -188,7 +188,7 @@ async def test_snapshot_with_a_flipped_byte_is_refused(
 async def test_snapshot_of_a_newer_schema_is_refused(tmp_path: Path) -> None:
     header = snapshot_pb2.SnapshotHeader(index=1, term=1, schema=99)
     chunk = snapshot_pb2.SnapshotChunk(header=header).SerializeToString()
-    with pytest.raises(DamagedData, match="newer schema 99"):
+    with pytest.raises(DamagedData, match="has schema 99, but this version reads only"):
         await installed([chunk], tmp_path / "state.db")
 
 
@@ -200,7 +200,7 @@ async def test_snapshot_with_a_foreign_table_is_refused(store: StateStore, tmp_p
         columns=[snapshot_pb2.SnapshotColumn(integers=[1])],
     )
     foreign = snapshot_pb2.SnapshotChunk(rows=rows).SerializeToString()
-    with pytest.raises(DamagedData, match="do not fit"):
+    with pytest.raises(DamagedData, match="do not match its columns"):
         await installed([chunks[0], foreign, *chunks[1:]], tmp_path / "state.db")
 
 
@@ -221,7 +221,7 @@ async def test_a_row_that_is_damaged_where_it_comes_from_is_refused(tmp_path: Pa
     (tmp_path / "rotten.db").write_bytes(bytes(content))
     source = await StateStore.open(tmp_path / "rotten.db", limits=LIMITS)
     (tmp_path / "target").mkdir()
-    with pytest.raises(DamagedData, match="damaged where it comes from"):
+    with pytest.raises(DamagedData, match="corrupt on the sender"):
         await installed(await chunks_of(source), tmp_path / "target" / "state.db")
     await source.close()
 

@@ -81,7 +81,9 @@ async def test_a_bit_that_flipped_in_what_ended_is_refused_when_it_is_read(
         ("dead_letters", store.dead_letter(1, 0)),
     ):
         if name == table:
-            with pytest.raises(DamagedData, match=f"a row of its table '{table}' is not what"):
+            with pytest.raises(
+                DamagedData, match=f"a row in table '{table}' does not match its checksum"
+            ):
                 await reading
         else:
             assert await reading
@@ -97,7 +99,7 @@ async def test_a_bit_that_flipped_in_the_cursor_of_a_sweep_is_refused(tmp_path: 
     await store.close()
     flip(path, b"2000/e1")
     store = await StateStore.open(path, limits=LIMITS)
-    with pytest.raises(DamagedData, match="a row of its table 'meta' is not what"):
+    with pytest.raises(DamagedData, match="a row in table 'meta' does not match its checksum"):
         await store.sweep(ALL_TIMELINES, limit=1)
     await store.close()
 
@@ -126,7 +128,7 @@ async def test_what_is_written_into_such_a_file_has_sums(tmp_path: Path) -> None
     await store.close()
     flip(path, b"went on")
     store = await StateStore.open(path, limits=LIMITS)
-    with pytest.raises(DamagedData, match="'timeline' is not what"):
+    with pytest.raises(DamagedData, match="'timeline' does not match its checksum"):
         await store.timeline("e1", limit=9)
     await store.close()
 

@@ -27,7 +27,7 @@ def is_alive(pid: int) -> bool:
 
 
 class Line:
-    """The node's end of the line to its supervisor."""
+    """The node's end of the control socket to its supervisor."""
 
     def __init__(self) -> None:
         self._file = socket.socket(fileno=int(os.environ["MOLECULE_CONTROL_FD"])).makefile("rw")
@@ -80,9 +80,9 @@ def node(folder: Path) -> int:
             tell(folder, f"node heard {Line().hear()}")
             return int(code)
         case ["wait"]:
-            # Blocked, it waits for us if it comes first.
+            # Block the signal, so that it stays pending if it arrives early.
             signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
-            # A pipe, when the test wants to know: it goes on once somebody reads.
+            # If the test made this file a pipe, the write blocks until the test reads it.
             (folder / "waits").write_text("now", encoding="utf-8")
             signal.sigwait({signal.SIGTERM})
             return 0
@@ -107,7 +107,7 @@ def main() -> int:
         case "report":
             return report(folder)
         case "gateway" if (folder / "gateway.txt").exists():
-            # One line for each life; the last one stays.
+            # The file has one line per incarnation, and the last line repeats.
             code, *others = (folder / "gateway.txt").read_text(encoding="utf-8").splitlines()
             if others:
                 (folder / "gateway.txt").write_text("\n".join(others), encoding="utf-8")

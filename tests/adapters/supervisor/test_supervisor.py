@@ -254,5 +254,5 @@ def test_folder_of_the_socket_that_is_a_link_is_refused(
     folder = socket_folder(str(tmp_path / "data"))
     folder.rmdir()
     folder.symlink_to(tmp_path)
-    with pytest.raises(PermissionError, match="belongs to somebody else"):
+    with pytest.raises(PermissionError, match="belongs to another user"):
         socket_folder(str(tmp_path / "data"))

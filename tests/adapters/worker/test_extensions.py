@@ -33,5 +33,5 @@ async def test_a_worker_names_the_extension_that_it_cannot_load(tmp_path: Path) 
     _, said = await worker.communicate()
     told = orjson.loads(said.splitlines()[0])
     assert (told["msg"], told["level"]) == ("components_refused", "error")
-    assert "the extension crm (crm_of_ours) cannot be loaded" in told["reason"]
+    assert "cannot load the extension crm (crm_of_ours)" in told["reason"]
     assert "a_library_that_nobody_has" in told["reason"]

@@ -1,4 +1,4 @@
-"""Whole nodes in virtual time: the product's own shells on simulated loops, links, disks, clocks.
+"""Run whole nodes, with their real code, on simulated event loops, links, disks and clocks.
 
-`python -m tests.simulation.whole.run --help` tells how a seed is replayed.
+`./dev simulate --help` explains how to replay a seed with `--whole`.
 """

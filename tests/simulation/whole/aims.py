@@ -1,6 +1,6 @@
-"""Runs that are bent towards one promise: the conditions under which it was once broken.
+"""Scenarios for `--toward`, each favouring the conditions that once violated a guarantee.
 
-What must stay true: nothing here makes a fault that a whole run could not have by itself.
+Invariant: a scenario injects only faults that a random run could also produce.
 """
 
 from collections.abc import Mapping
@@ -13,7 +13,7 @@ from tests.simulation.whole.faults import WholeKind
 
 @dataclass(frozen=True, slots=True)
 class Aim:
-    """What takes the place of drawn options."""
+    """The options that replace the random ones in a scenario."""
 
     options: Mapping[str, Any]
     whole: Mapping[str, Any]
@@ -27,27 +27,27 @@ _DEATHS: Mapping[str, Any] = {
 }
 _SLOW: Mapping[str, Any] = {"clients": 4, "pause_s": 0.3, "slow": 0.5, "small_every_s": 0.0}
 AIMS: Mapping[str, Aim] = {
-    # A `once` request that waited for the slow request of another path.
+    # A `once` request waits for the slow request of another branch.
     "paths": Aim(
         {**_DEATHS, "fault_every_s": 1.5, "faults": 20}, {**_SLOW, "processes": ("paths",)}
     ),
-    # The time of the cluster runs faster than that of a request that is under way.
+    # Cluster time runs faster than the clock of a request in flight.
     "clocks": Aim(
         {**_DEATHS, "kinds": (WholeKind.KILL_WORKER, WholeKind.CLOCKS_SET)},
         {**_SLOW, "processes": ("patient",)},
     ),
-    # Those that hold a key are cancelled and replaced while they send.
+    # Executions that hold a concurrency key are cancelled and replaced while they send.
     "keys": Aim(_DEATHS, {**_SLOW, "processes": ("newest", "lanes")}),
-    # Nodes are emptied all the time, whatever else happens.
+    # Nodes are drained continuously, in addition to the other faults.
     "drains": Aim({}, {"drains": True}),
-    # The same, with processes that have options.
+    # Nodes are drained continuously, and the processes use execution options.
     "options": Aim({}, {"drains": True, "clients": 4, "processes": tuple(processes.OPTIONAL)}),
-    # Machines come and go, one is always on its way; what is submitted is stored as documents.
+    # Machines keep joining and leaving, and inputs are large enough to be stored as documents.
     "members": Aim(
         {"spares": 2, "changes_every_s": 0.3, "snapshot_every_s": 1.0},
         {"clients": 4, "input_bytes": 600, "inline_bytes_max": 300},
     ),
-    # A node that is alive and gets nowhere: nothing but the watchdog helps its executions.
+    # A node is alive but makes no progress, so only the watchdog can move its executions.
     "stuck": Aim(
         {"kinds": (WholeKind.STUCK,), "fault_every_s": 4.0, "faults": 6},
         {
@@ -59,6 +59,6 @@ AIMS: Mapping[str, Aim] = {
             "slow": 0.0,
         },
     ),
-    # Rounds of one execution run on several nodes.
+    # The iterations of one execution run on several nodes.
     "parts": Aim({}, {"drains": True, "clients": 4, "processes": (processes.SPREAD,)}),
 }

@@ -1,6 +1,6 @@
-"""The conditions under which guards are needed: faults, links, disks, clocks and work.
+"""The faults, links, disks, clocks and workloads under which each safety check matters.
 
-What takes the place of drawn options, for `museum.py`.
+The mutation tests use these in place of random options.
 """
 
 from collections.abc import Mapping
@@ -24,7 +24,7 @@ LATE: Mapping[str, Any] = {
     "checks_calm": False,
 }
 STEADY = NetworkProfile(latency_s=0.0005, jitter_s=0.0005, dead_after_s=30.0)
-"""Connections outlast a cut, with all that was said on them."""
+"""A network whose connections survive a partition and then deliver everything sent meanwhile."""
 WORDS: Mapping[str, Any] = {
     **LATE,
     "kinds": (WholeKind.LATE_WORDS,),
@@ -63,7 +63,7 @@ CROOKED: Mapping[str, Any] = {
     "drift": 0.045,
     "drifts": (-1.0, 1.0),
 }
-"""Leaders and silent nodes whose clocks differ, just within the margin of a lease."""
+"""The clocks of leaders and silent nodes drift apart, just within the lease margin."""
 GROWS: Mapping[str, Any] = {
     "voters": 1,
     "spares": 3,
@@ -76,7 +76,7 @@ GROWS: Mapping[str, Any] = {
     "sync_max_s": 0.1,
     "checks_calm": False,
 }
-"""One node that others join: it alone has what was stored, and disks are slow to take it."""
+"""Other nodes join a single node that alone has the documents, and their disks are slow."""
 WORKERS: Mapping[str, Any] = {
     "kinds": (WholeKind.KILL_WORKER,),
     "fault_every_s": 1.0,
@@ -85,12 +85,12 @@ WORKERS: Mapping[str, Any] = {
 }
 FEW: Mapping[str, Any] = {"clients": 1, "pause_s": 1.0, "slow": 0.0}
 UNHURRIED: Mapping[str, Any] = {"clients": 2, "pause_s": 1.5}
-"""So little that what is cancelled has mostly begun."""
+"""A load so light that most executions have started by the time they are cancelled."""
 LARGE: Mapping[str, Any] = {"input_bytes": 600, "inline_bytes_max": 300}
 BUSY: Mapping[str, Any] = {"clients": 6, "pause_s": 0.2, "slow": 1.0}
 
 CROWD: Mapping[str, Any] = {"clients": 3, "pause_s": 0.2}
-"""Enough that what is moved is not over when the late word comes; more shows it no sooner."""
+"""Enough load that a moved execution is still running when the stale command arrives."""
 
 
 def busy(*names: str, **more: Any) -> Mapping[str, Any]:

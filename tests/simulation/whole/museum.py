@@ -1,8 +1,8 @@
-"""The guards of the execution contract, each of which can be taken away in the simulator alone.
+"""Mutation tests: the safety checks of the execution contract, and how to disable each.
 
-A guard is taken away from outside, by putting something else in its place for one run; the product
-has no switch for it. What must stay true: with a guard off some promise of `promises.py` breaks,
-and never a check of the guard itself.
+A check is disabled for one run by patching it, because the product has no switch for it. Invariant:
+disabling a check makes the independent contract checker report a violation. An assertion inside the
+product does not count.
 """
 
 import contextlib
@@ -56,24 +56,24 @@ Off = Callable[[], AbstractContextManager[Any]]
 
 @dataclass(frozen=True, slots=True)
 class Guard:
-    """One guard, what takes it away, and the conditions under which it is needed."""
+    """A safety check, the patch that disables it, and the conditions under which it matters."""
 
     name: str
     promise: str
-    """What breaks without it, in words."""
+    """The guarantee that is violated without the check."""
     off: Off
     options: Mapping[str, Any] = field(default_factory=dict)
     whole: Mapping[str, Any] = field(default_factory=dict)
     raft_guards: Mapping[str, bool] = field(default_factory=dict)
-    """What takes it away where consensus has it."""
+    """The Raft switches that disable the check, if it is part of Raft."""
     whole_off: Mapping[str, Any] = field(default_factory=dict)
-    """The same, where the simulated machine has it."""
+    """The options that disable the check, if it is part of the simulated machine."""
     beside: Off = contextlib.nullcontext
-    """A condition that no option makes."""
+    """A patch that creates a condition for which there is no option."""
 
 
 def _put(*places: tuple[object, str, Any]) -> Off:
-    """Something else in these places."""
+    """Return a context manager factory that replaces these attributes."""
 
     @contextlib.contextmanager
     def replaced() -> Iterator[None]:
@@ -87,7 +87,7 @@ def _put(*places: tuple[object, str, Any]) -> Off:
 
 
 def _carry_out(kind: str, value: Any) -> Off:
-    """Something else for this kind of command."""
+    """Return a context manager factory that replaces the handler of one kind of command."""
     row = dataclasses.replace(commands.COMMANDS[kind], handler=value)
     return lambda: patch.dict(cast("dict[str, Any]", commands.COMMANDS), {kind: row})
 
@@ -101,7 +101,7 @@ def _always(*_: object, **__: object) -> bool:
 
 
 def _half_are_lost(send: Callable[..., None]) -> Callable[..., None]:
-    """A proxy before the target calls every other request lost while it is on its way."""
+    """Simulate a proxy that reports half of the requests as lost while they are still in flight."""
 
     def through_proxy(self: Target, *request: Any) -> None:
         self.mood.twice = 0.5
@@ -134,7 +134,7 @@ def _never_spent(execution: Any, death: Any, *, budget: int) -> bool:
 
 
 def _cancel_nothing(state: Any, command: Any, changes: Any) -> Any:
-    """What is assigned goes on."""
+    """Acknowledge a cancellation, but let an assigned execution continue."""
     execution = state.executions.get(command.execution)
     if execution is not None and execution.state.value == "ASSIGNED":
         return Applied()
@@ -145,7 +145,7 @@ _CANCEL = execution_commands.cancel_execution
 
 
 def _nobody_was_heard(self: Any, state: Any, *, now_ms: int) -> None:
-    """What this leader never heard has been silent since ever."""
+    """Skip the grace period: treat nodes that this leader never heard from as long silent."""
     _NOTICE(self, state, now_ms=now_ms - _EVER_MS)
 
 
@@ -154,7 +154,7 @@ _EVER_MS = 1_000_000_000
 
 
 def _lost_early(state: Any, heard: Any, *, now_ms: int, timing: Any) -> Any:
-    """A lease after the last heartbeat, by the clock of the leader alone."""
+    """Declare nodes lost one lease after their last heartbeat, with no margin for clock drift."""
     return _LOST(state, heard, now_ms=now_ms + timing.lease_margin_ms, timing=timing)
 
 
@@ -167,7 +167,7 @@ async def _asks_nobody(*, at_once: bool = True) -> int:
 
 
 async def _answer_at_once(self: Any, rounds: Any) -> None:
-    """Who led a moment ago leads; whoever claims to lead still has to ask."""
+    """Answer heartbeats without confirming leadership. The initial claim still confirms it."""
     asks, self._barrier = self._barrier, _asks_nobody
     try:
         await _ANSWER_BEATS(self, rounds)
@@ -179,12 +179,12 @@ _ANSWER_BEATS = LeaderService._answer_heartbeats
 
 
 def _stubborn() -> Timing:
-    """Who hears from nobody goes on for a while: the barrier does not count on the opposite."""
+    """Delay the step-down of an isolated leader, on which the barrier must not depend."""
     return Timing(step_down=4.0)
 
 
 def _heard_now(self: Any, message: Any, *, now_us: int) -> Any:
-    """A lease begins when it arrives."""
+    """Start a lease when the reply arrives instead of when the heartbeat was sent."""
     number = message.heartbeat.number
     if number in self._sent:
         self._sent[number] = now_us
@@ -195,7 +195,7 @@ _HEARD_LEADER = AgentCore.handle_leader_message
 
 
 async def _put_here(self: Any, content: bytes, **_: Any) -> Any:
-    """On the disk of this voter alone."""
+    """Store a document on this voter only."""
     return await self._documents.put(content)
 
 
@@ -205,7 +205,7 @@ def _nothing_is_needed(self: Any, digest: str) -> bool:
 
 
 async def _promote_at_once(self: Any, node: str) -> None:
-    """Whoever keeps pace with the log votes, whatever it lacks."""
+    """Promote a learner whose log is up to date, even if it is missing documents."""
     with contextlib.suppress(MoleculeError):
         await self._group.promote(node)
 
@@ -215,36 +215,36 @@ GUARDS: Mapping[str, Guard] = {
     for guard in (
         Guard(
             "checkpoint_token",
-            "a checkpoint of an old owner is refused",
+            "a checkpoint from a previous owner is rejected",
             _put((fencing, "may_checkpoint", _always)),
             WORDS,
             busy("treks", clients=3, pause_s=0.5, slow=0.0),
         ),
         Guard(
             "intent_token",
-            "an intent of an old owner is refused",
+            "an intent from a previous owner is rejected",
             _put((fencing, "may_intend", _always)),
             WORDS,
-            # With little to do: an intent counts only where the next holder is as far.
+            # Keep the load light: a stale intent applies only if the new owner is at the same step.
             busy("treks", clients=1, pause_s=1.0, slow=0.0),
         ),
         Guard(
             "confirm_token",
-            "a confirmation of an old owner is refused",
+            "a confirmation from a previous owner is rejected",
             _put((fencing, "may_confirm", _always)),
             LATE,
             busy("journey", **CROWD),
         ),
         Guard(
             "end_token",
-            "the end that an old owner says is refused",
+            "a completion from a previous owner is rejected",
             _put((fencing, "may_end", _always)),
             WORDS,
             busy("doubts", clients=8, slow=0.5),
         ),
         Guard(
             "kernel_timer",
-            "a paused process wakes up dead",
+            "a paused worker is killed when its lease expires",
             contextlib.nullcontext,
             FREEZES,
             busy("journey", leaving_s=0.5),
@@ -252,28 +252,28 @@ GUARDS: Mapping[str, Guard] = {
         ),
         Guard(
             "intent_before_once",
-            "before a once effect its intent is committed",
+            "the intent of a once effect is committed before it is sent",
             _put((AssignmentClient, "_intents", _no_intents)),
             CRASHES,
             busy("orders", "doubts", "many"),
         ),
         Guard(
             "deadline_before_verify",
-            "verify waits until no late request can be under way",
-            _put((transitions, "doubt_ends_ms", _doubts_end_at_once)),
+            "verify waits until no late request can be in flight",
+            _put((transitions, "in_flight_until_ms", _doubts_end_at_once)),
             SLOW,
             busy("orders", "lanes"),
         ),
         Guard(
             "waits_cover_real_time",
             "verify waits long enough while the cluster's time catches up",
-            _put((clock_slew, "covering_ms", _as_long)),
+            _put((clock_slew, "with_slew_margin_ms", _as_long)),
             WORKERS,
             busy("patient", wall_set_s=60.0),
         ),
         Guard(
             "sync_before_acknowledgement",
-            "what is acknowledged is on the disks of a majority",
+            "acknowledged data is durable on a majority",
             contextlib.nullcontext,
             POWER,
             busy("orders", "doubts"),
@@ -282,20 +282,20 @@ GUARDS: Mapping[str, Guard] = {
         Guard(
             "dedup",
             "the same key is the same execution",
-            _put((submission_commands, "_first_answer", _no_first_answer)),
+            _put((submission_commands, "_outcome_for_known_key", _no_first_answer)),
             CRASHES,
             busy("orders"),
         ),
         Guard(
             "crash_budget",
             "poison work is quarantined",
-            _put((failover, "_is_budget_spent", _never_spent)),
+            _put((failover, "_record_crash", _never_spent)),
             {"kinds": (WholeKind.KILL_WORKER,), "fault_every_s": 1.0, "faults": 5},
             busy("poison", "orders"),
         ),
         Guard(
             "cancel",
-            "what is cancelled ends as cancelled",
+            "a cancelled execution ends as cancelled",
             _carry_out("cancel_execution", _cancel_nothing),
             CRASHES,
             busy("waits", "orders"),
@@ -309,72 +309,72 @@ GUARDS: Mapping[str, Guard] = {
         ),
         Guard(
             "key_of_the_ended",
-            "the key of what was cancelled waits for its last holder",
-            _put((stragglers, "begin", _ignore)),
+            "the key of a cancelled execution is held until its last owner stops",
+            _put((stragglers, "register", _ignore)),
             {"kinds": (WholeKind.TARGET_SLOW,), "fault_every_s": 4.0, "faults": 10},
             busy("lanes", **UNHURRIED),
         ),
         Guard(
             "given_up",
-            "nothing overtakes a request that a person gave up",
-            _put((effect_commands, "_too_early_to_go_on", _ignore)),
+            "no request overtakes one that an operator abandoned",
+            _put((effect_commands, "_check_safe_to_resume", _ignore)),
             {**WORKERS, "kinds": (WholeKind.CALL_BREAKS,)},
             busy("batch", slow=0.0, **UNHURRIED),
             beside=_put((Target, "send", _half_are_lost(Target.send))),
         ),
         Guard(
             "grace",
-            "no lease outlives the verdict",
-            _put((liveness.Liveness, "notice", _nobody_was_heard)),
+            "no lease outlives the loss of its node",
+            _put((liveness.Liveness, "track_nodes", _nobody_was_heard)),
             CRASHES,
             busy("journey"),
         ),
         Guard(
             "lease_margin",
-            "no lease outlives the verdict, whatever clocks do within their bounds",
-            _put((liveness, "lost", _lost_early)),
+            "no lease outlives the loss of its node, for any clock drift within the limit",
+            _put((liveness, "find_lost_nodes", _lost_early)),
             CROOKED,
             busy("journey", **FEW, scheduled=False),
         ),
         Guard(
             "lease_from_sending",
-            "a lease lasts from the question on, not from the answer",
-            _put((AgentCore, "heard_leader", _heard_now)),
+            "a lease starts when the heartbeat is sent, not when it is answered",
+            _put((AgentCore, "handle_leader_message", _heard_now)),
             {**WORDS, "kinds": (WholeKind.LATE_ANSWERS,)},
             busy("journey", **FEW),
         ),
         Guard(
             "majority_round",
-            "who renews leases leads",
-            _put((LeaderService, "_answer_beats", _answer_at_once)),
+            "only the current leader renews leases",
+            _put((LeaderService, "_answer_heartbeats", _answer_at_once)),
             CUTS,
             busy("journey"),
             beside=_put((member, "Timing", _stubborn)),
         ),
         Guard(
             "document_majority",
-            "what the log names is on the disks of a majority",
+            "referenced documents are durable on a majority",
             _put((PayloadStore, "put", _put_here)),
             CRASHES,
             busy("orders", **LARGE),
         ),
         Guard(
             "document_before_vote",
-            "who votes has every live document",
+            "every voter has every live document",
             _put((MembershipManager, "_promote_if_complete", _promote_at_once)),
             GROWS,
             busy("treks", slow=0.0, changes=("join",), changes_from_s=4.0, **LARGE),
         ),
         Guard(
             "document_token",
-            "a document of an old owner is refused, by its node and by each voter",
+            "a document from a previous owner is rejected by its node and by every voter",
             _put((fencing, "may_write", _always), (AgentCore, "holds", _always)),
             LATE,
             busy("journey", **CROWD, **LARGE),
         ),
         Guard(
             "document_pin",
-            "what the log names is not collected",
+            "referenced documents are not garbage collected",
             _put((ReferencedDocuments, "is_referenced", _nothing_is_needed)),
             CRASHES,
             busy("waits", "doubts", documents_kept_s=5.0, **LARGE),

@@ -1,11 +1,11 @@
-"""What a whole run has beside the options of consensus; which seed has which is `setups.py`."""
+"""The options that a whole-node run has in addition to those of a Raft run."""
 
 from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)
 class WholeOptions:
-    """What a whole run has beside the options of consensus."""
+    """The workload and environment of a whole-node run."""
 
     processes: tuple[str, ...]
     clients: int = 3
@@ -14,23 +14,23 @@ class WholeOptions:
     inline_bytes_max: int = 16_384
     wall_off_s: float = 0.0
     wall_set_s: float = 0.0
-    """So far forward all wall clocks are set in the beginning: then the cluster is behind them."""
+    """How far all wall clocks jump forward at the start, which leaves cluster time behind them."""
     slow: float = 0.0
-    """So many of the requests take the target some time, also when it is well."""
+    """The share of requests that a healthy target system answers slowly."""
     leaving_s: float = 0.0
-    """Up to so long after the check the first byte leaves: what the kernel holds back."""
+    """The longest delay between the lease check and the first byte leaving the kernel."""
     enforces_leases: bool = True
     documents_kept_s: float = 30.0
-    """How long a disk keeps documents that nothing refers to; the product: an hour."""
+    """How long unreferenced documents stay on disk. A real node keeps them for an hour."""
     scheduled: bool = False
-    """A schedule submits, too."""
+    """Whether a schedule trigger also submits executions."""
     small_every_s: float = 0.0
-    """Between the faults of the options small ones strike, one after so long; 0: none."""
+    """The interval of the small faults injected between the planned ones, or 0 for none."""
     drains: bool = False
-    """Somebody empties one node after another, all the time."""
+    """Whether an operator keeps draining one node after another."""
     watched: bool = False
-    """The leader looks for nodes that are alive and get nowhere."""
+    """Whether the leader checks for nodes that are alive but make no progress."""
     changes_from_s: float = 0.0
-    """Members come and go from then on."""
+    """The time at which membership changes start."""
     changes: tuple[str, ...] = ("join", "join", "leave", "replace")
-    """What is done with members, as often as it stands here."""
+    """The membership changes to choose from. Repeating one makes it more likely."""

@@ -1,7 +1,7 @@
-"""The execution contract, seen from outside: what was committed, what left, what arrived.
+"""Check the execution contract from outside: commits, requests sent and effects received.
 
-Knows the product's words, and none of its decisions. What must stay true: each check is made by
-what the world saw, in true time.
+The checker reads the commands of the log but shares no decision logic with the product. Invariant:
+every check uses what the simulated world observed, in true time.
 """
 
 from collections.abc import Callable, Iterable
@@ -24,48 +24,48 @@ from tests.simulation.whole.target import Sent
 
 _RECOUNT_EVERY = 40
 _TRIES_MAX = 40
-"""Three deaths of a worker of its own are allowed, and whatever faults add to them."""
+"""Allows for the three crashes of the crash budget, plus attempts lost to injected faults."""
 _WORDS = ("record_checkpoint", "record_intents", "confirm_effects", "end_attempt")
 _MOVES = (*reason_codes.OWNER_LOST, "drained")
 Missed = Callable[[str, str], None]
 
 
 class Machines(Protocol):
-    """What is true outside of every process."""
+    """The ground truth about the machines, which no single process knows."""
 
     def leased(self, node: str) -> str:
-        """A worker of this node that the kernel lets run on, or nothing."""
+        """Return a worker of this node whose kernel lease is still valid, or an empty string."""
 
     def is_alive_beyond_doubt(self, node: str) -> bool:
-        """Nothing was wrong with it, nor with anybody, for a whole lease."""
+        """Return whether the node and all others were free of faults for a whole lease."""
 
     def holders(self, digest: str) -> int:
-        """Voters whose disk keeps this document whatever happens."""
+        """Return the number of voters that store this document durably."""
 
     def holders_needed(self, *, is_new: bool) -> int:
-        """So many of them must keep one that is first named, or one that was named before."""
+        """Return the number of replicas required for a new or an already referenced document."""
 
 
 @dataclass(slots=True)
 class Known:
-    """One execution as the log tells it."""
+    """One execution as the log describes it."""
 
     process: str
     key: str
     lane: str
     state: ExecutionState
     place: int = 0
-    """In its lane, by acceptance."""
+    """The position among the executions of its concurrency key, in order of acceptance."""
     tokens: list[int] = field(default_factory=list)
-    """Of its assignments, in order."""
+    """The fencing tokens of its assignments, in order."""
     begun: int = 0
-    """The greatest token that a worker was told to run."""
+    """The highest fencing token with which a worker was ordered to run it."""
     tries: int = 0
-    """Assignments since it was parked or accepted."""
+    """The number of assignments since it was accepted or last parked."""
 
 
 class Promises:
-    """One per run. `missed` records the first broken promise."""
+    """The contract checker of one run. It reports each violation to `missed`."""
 
     def __init__(
         self,
@@ -85,19 +85,19 @@ class Promises:
         self._by_key: dict[str, str] = {}
         self._acknowledged: dict[str, str] = {}
         self._held: dict[str, int] = {}
-        """The token of each execution that is assigned."""
+        """The fencing token of each assigned execution."""
         self._lanes: dict[str, list[str]] = {}
         self._reached: dict[str, int] = {}
-        """By lane: the place of the last execution of which an effect has left."""
+        """For each concurrency key, the position of the last execution that sent a request."""
         self._bodies: dict[str, bytes] = {}
         self.firings = Firings(missed, latest_ms, drift)
         self.late_words: dict[str, int] = {}
-        """By kind: how many were refused for their token."""
+        """The number of commands rejected for a stale fencing token, by kind."""
         self.failed: dict[str, str] = {}
         self.moved = 0
-        """How often an execution was taken from a holder that was lost, or whose node drained."""
+        """How often an execution was moved because its owner was lost or drained."""
         self.parts: dict[str, str] = {}
-        """By the effect that began it."""
+        """The child executions, by the key of the effect that started them."""
         self.effects = 0
 
     # The log.
@@ -110,7 +110,7 @@ class Promises:
         said: tuple[Outcome, ...],
         state: ClusterState,
     ) -> None:
-        """An entry was applied for the first time anywhere."""
+        """Check an entry when the first node applies it."""
         if index <= self._seen:
             return
         self._seen = index
@@ -135,7 +135,7 @@ class Promises:
             if transition.source is ExecutionState.ASSIGNED:
                 self.moved += transition.facts.get("reason") in _MOVES
             if transition.target is ExecutionState.ASSIGNED:
-                # None where the same entry also took it away again.
+                # There is no token if the same entry also ended the assignment.
                 for token in self.executions[transition.execution].tokens[-1:]:
                     given.add((transition.execution, token))
         for command, outcome in zip(commands, said, strict=True):
@@ -152,7 +152,8 @@ class Promises:
             if (word.execution, word.token) not in given:
                 self._missed(
                     "only the current token commits",
-                    f"{kind} of {word.execution} under {word.token} counted, which nobody held",
+                    f"{kind} of {word.execution} was applied with token {word.token}, "
+                    "which no owner held",
                 )
         for row in result.changes.history:
             if row.view.get("error_code") == "table_conflict":
@@ -164,19 +165,19 @@ class Promises:
             self.recount(state)
 
     def _says_it_stopped(self, kind: str, word: Any) -> bool:
-        """The last holder of what others ended says that it is at work no more; nothing moves."""
+        """Return whether a command only reports that a straggler's worker has stopped."""
         known = self.executions.get(word.execution)
         return (
             kind == "end_attempt"
             and word.state == ExecutionState.PENDING
             and known is not None
             and known.state in TERMINAL
-            # One that was assigned and ended by the same entry had a token that nobody saw.
+            # An execution assigned and finished in one entry had a token that was never observed.
             and word.token >= max(known.tokens, default=0)
         )
 
     def recount(self, state: ClusterState) -> None:
-        """Every index and counter of a state equals what its tables say."""
+        """Check that every index and counter of the state matches its tables."""
         broken = state_checks.violations(state)
         if broken:
             self._missed("the state is consistent with itself", "; ".join(broken[:3]))
@@ -189,17 +190,18 @@ class Promises:
             holders = self._machines.holders(digest)
             if holders < needed:
                 self._missed(
-                    "what the log names is on the disks of a majority",
-                    f"{digest[:12]} is on {holders} disks of voters, {needed} are needed",
+                    "referenced documents are durable on a majority",
+                    f"{digest[:12]} is stored on {holders} voters, but {needed} are required",
                 )
 
     def _expired(self, node: str) -> None:
         if self._machines.is_alive_beyond_doubt(node):
-            self._missed("nobody is called lost while all is well", f"{node} is")
+            self._missed("no healthy node is declared lost", f"{node} was declared lost")
         worker = self._machines.leased(node)
         if worker:
             self._missed(
-                "no lease outlives the verdict", f"{node} is lost, and its {worker} may still run"
+                "no lease outlives the loss of its node",
+                f"{node} was declared lost, but its {worker} may still be running",
             )
 
     def _submitted(self, word: c.SubmitExecution, outcome: Applied) -> None:
@@ -222,13 +224,13 @@ class Promises:
                 known.place = len(lane)
 
     def _begun(self, word: c.BeginPart, name: str) -> None:
-        """A part, which queues for no key."""
+        """Record a child execution, which has no concurrency key."""
         process = self.executions[word.execution].process
         self.executions.setdefault(name, Known(process, name, "", ExecutionState.PENDING))
         self.parts[word.effect_key] = name
 
     def runs(self, effect_key: str) -> str:
-        """The execution, or its part, that has this effect."""
+        """Return the execution or child execution that owns this effect."""
         execution, *steps, document = effect_key.split("/")
         return self.parts.get(f"{execution}/{steps[0]}/{document}", execution)
 
@@ -241,10 +243,12 @@ class Promises:
     ) -> None:
         known = self.executions.get(name)
         if known is None:
-            self._missed("nothing appears that nobody submitted", f"{name} is {target}")
+            self._missed("every execution was submitted", f"{name} is {target}")
             return
         if source is not None and known.state is not source:
-            self._missed("states follow each other", f"{name} left {source} and was {known.state}")
+            self._missed(
+                "state transitions are consecutive", f"{name} left {source} and was {known.state}"
+            )
         if source is not None and known.state in TERMINAL:
             self._missed("a terminal state is never left", f"{name} went to {target}")
         known.state = target
@@ -257,7 +261,7 @@ class Promises:
                 self._held[name] = known.tokens[-1]
             known.tries += 1
             if known.process == processes.POISON and known.tries > _TRIES_MAX:
-                self._missed("poison work is quarantined", f"{name} had {known.tries} tries")
+                self._missed("poison work is quarantined", f"{name} had {known.tries} attempts")
             self._in_order(name, known)
         elif target is ExecutionState.COMPLETED:
             self._all_steps(name, known)
@@ -276,7 +280,7 @@ class Promises:
             if self.executions[earlier].state not in TERMINAL:
                 self._missed(
                     "order per key",
-                    f"{name} of {known.lane} began while {earlier} is "
+                    f"{name} of {known.lane} started while {earlier} is "
                     f"{self.executions[earlier].state}",
                 )
 
@@ -290,56 +294,59 @@ class Promises:
                 if not self._arrived(key):
                     self._missed("completed means all steps", f"{key} never arrived")
 
-    # What clients are told.
+    # Responses to clients.
 
     def acknowledged(self, key: str, execution: str) -> None:
-        """A client was told that its submission is accepted."""
+        """Check a submission that was reported to a client as accepted."""
         first = self._acknowledged.setdefault(key, execution)
         if first != execution:
             self._missed(
-                "the same key is the same execution", f"{key}: told {first} and {execution}"
+                "the same key is the same execution",
+                f"{key} was acknowledged as {first} and as {execution}",
             )
         if execution not in self.executions:
             self._missed("acknowledged means committed", f"{execution} is in no log")
 
     def cancelled(self, execution: str) -> None:
-        """A client was told that this is cancelled."""
+        """Check an execution that was reported to a client as cancelled."""
         known = self.executions.get(execution)
         if known is None or known.state is not ExecutionState.CANCELLED:
             state = known.state if known is not None else "in no log"
-            self._missed("what is cancelled stays so", f"{execution} is {state}")
+            self._missed("cancellation is final", f"{execution} is {state}")
 
     def put(self, voter: str, execution: str, token: int, current: int) -> None:
-        """A voter took a document of this holder, and knows of another token."""
+        """Check that a voter did not accept a document with a stale fencing token."""
         if token < current:
             self._missed(
                 "only the current token commits",
-                f"{voter} took a document of {execution} under {token}, and knows of {current}",
+                f"{voter} accepted a document of {execution} with token {token}, but "
+                f"knows token {current}",
             )
 
-    # What leaves workers and arrives outside.
+    # Requests from workers to the target system.
 
     def told(self, execution: str, token: int) -> None:
-        """A worker was told to run this."""
+        """Record that a worker was ordered to run an execution."""
         known = self.executions.get(execution)
         if known is not None:
             known.begun = max(known.begun, token)
 
     def leaves(self, execution: str, token: int, sent: Sent) -> None:
-        """A request leaves a worker that runs this token."""
+        """Check a request as a worker with this fencing token sends it."""
         known = self.executions.get(execution)
         if known is None:
-            self._missed("nothing appears that nobody submitted", f"{sent.key} leaves")
+            self._missed("every execution was submitted", f"{sent.key} was sent")
         elif known.begun > token:
             self._missed(
                 "one owner at a time",
-                f"{sent.key} leaves {sent.process} under {token} while {known.begun} runs",
+                f"{sent.process} sent {sent.key} with token {token} while token "
+                f"{known.begun} is running",
             )
         else:
             self._one_after_the_other(part_ids.parent_of(execution) or execution, sent, "leaves")
 
     def _one_after_the_other(self, execution: str, sent: Sent, what: str) -> None:
-        """In true time: nothing of an execution follows what a later one of its lane has sent."""
+        """Check that no request follows one from a later execution with the same concurrency key."""
         known = self.executions.get(execution)
         if known is None or not known.lane:
             return
@@ -347,26 +354,26 @@ class Promises:
         reached = self._reached[known.lane] = max(known.place, self._reached.get(known.lane, 0))
         if known.place < reached:
             self._missed(
-                "one after the other per key",
+                "effects of a key do not interleave",
                 f"{sent.key} {what} after {lane[reached - 1]} of {known.lane} has sent",
             )
 
     def arrived(self, sent: Sent, count: int) -> None:
-        """An effect took place, for the `count`-th time."""
+        """Check an effect that has reached the target for the `count`-th time."""
         self.effects += 1
         if sent.effect is Effect.ONCE and count > 1:
-            self._missed("once is never repeated", f"{sent.key} arrived {count} times")
+            self._missed("a once effect is never repeated", f"{sent.key} arrived {count} times")
         if sent.effect is Effect.ONCE:
-            # An idempotent one of a worker that died may come late: nobody is told of it before.
+            # An idempotent request from a dead worker may arrive late, which the contract allows.
             self._one_after_the_other(sent.key.split("/", 1)[0], sent, "arrives")
         first = self._bodies.setdefault(sent.key, sent.body)
         if first != sent.body:
             self._missed("a repeat sends the same bytes", f"{sent.key} was {first!r} before")
 
-    # The end.
+    # The end of a run.
 
     def open(self) -> list[str]:
-        """Executions that are not at their end."""
+        """Describe the executions that have not finished."""
         return [
             f"{name} is {known.state}"
             for name, known in self.executions.items()

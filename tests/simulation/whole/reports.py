@@ -1,7 +1,7 @@
-"""What a supervisor tells the cluster of the end of its node process; see `serve`.
+"""Simulate the supervisor's report that its node process has died.
 
-What must stay true: it is said to one voter after another until one took it, by a machine that is
-awake.
+Invariant: the supervisor tries one voter after another until one accepts the report, and only while
+its machine is not frozen.
 """
 
 from typing import Protocol
@@ -18,7 +18,7 @@ _TRIES = 100
 
 
 class Scene(Protocol):
-    """The parts of a whole world that a report needs."""
+    """The parts of the simulated world that a death report needs."""
 
     queue: EventQueue
     network: Network
@@ -27,7 +27,7 @@ class Scene(Protocol):
 
 
 def report(scene: Scene, name: str, life: str) -> None:
-    """This life of the node process of a machine has ended."""
+    """Report that this incarnation of a machine's node process has ended."""
     others = [voter for voter in scene.hosts if voter != name]
     _say(scene, name, life, [*others, name], 0)
 

@@ -1,6 +1,6 @@
-"""Which whole runs there are: options of a seed, and one run of it.
+"""Derive the options of a whole-node run from its seed, and run it.
 
-What must stay true: a setup and a seed together name one run.
+Invariant: a setup and a seed together identify exactly one run.
 """
 
 import contextlib
@@ -35,15 +35,15 @@ from tests.simulation.world import Report
 _ELECTION_S = 0.6
 _SAFETY_MAX_S = 40.0
 _DENSER_FROM = 2_400
-"""More faults than these make the small ones of a run follow closer, and the run no longer."""
+"""Above this number of faults, small faults become more frequent and the run gets no longer."""
 _SCHEDULED = 0.5
-"""So many of the runs have a schedule."""
+"""The share of runs that have a schedule trigger."""
 _CHANGED = 0.25
-"""In so many of the runs members come and go."""
+"""The share of runs that have membership changes."""
 
 
 def draw(seed: int, voters: int, faults: int) -> tuple[Options, WholeOptions]:
-    """The options of a seed."""
+    """Return the random options of a seed."""
     rng = random.Random(f"whole options {seed}")
     kinds: Any = tuple(kind for kind in KINDS if rng.random() < 0.4) or KINDS[:1]
     every_s = rng.choice((0.2, 0.4, 0.1, 1.0))
@@ -51,7 +51,7 @@ def draw(seed: int, voters: int, faults: int) -> tuple[Options, WholeOptions]:
     sync_max_s = rng.choice((0.001, 0.002, 0.02))
     options = Options(
         voters=voters,
-        # Planned are the large ones; the small ones between them make up the rest.
+        # This counts only the large faults. Small faults between them make up the rest.
         faults=math.ceil(min(faults / (1 + every_s / small_every_s), _SAFETY_MAX_S / every_s)),
         kinds=kinds,
         fault_every_s=every_s,
@@ -65,7 +65,7 @@ def draw(seed: int, voters: int, faults: int) -> tuple[Options, WholeOptions]:
         sync_max_s=sync_max_s,
         drift=rng.choice((0.0, 0.01, 0.03)),
         survivals=tuple(s for s in DRAWN if rng.random() < 0.6) or (Survival.PREFIX,),
-        # A process that starts replays what came since; the product writes its state as often.
+        # A restarted process replays the log since the last snapshot. Real nodes flush as often.
         snapshot_every_s=rng.choice((0.3, 1.0, 3.0)),
         troubles_minority=rng.random() < 0.3,
     )
@@ -82,7 +82,7 @@ def draw(seed: int, voters: int, faults: int) -> tuple[Options, WholeOptions]:
         leaving_s=rng.choice((0.0, 0.02)),
         slow=rng.choice((0.0, 0.0, 0.3)),
         wall_off_s=rng.choice((0.0, 0.0, 0.5, -0.5)),
-        # Drawn apart, so that seeds that were recorded before remain what they were.
+        # A separate RNG keeps recorded seeds valid.
         scheduled=random.Random(f"whole schedule {seed}").random() < _SCHEDULED,
         small_every_s=small_every_s,
     )
@@ -90,7 +90,7 @@ def draw(seed: int, voters: int, faults: int) -> tuple[Options, WholeOptions]:
 
 
 def with_changes(seed: int, options: Options, whole: WholeOptions) -> tuple[Options, WholeOptions]:
-    """The same options, in some runs with machines that come and go."""
+    """Return the options with membership changes enabled for a share of the seeds."""
     rng = random.Random(f"whole members {seed}")
     if rng.random() >= _CHANGED:
         return options, whole
@@ -99,26 +99,26 @@ def with_changes(seed: int, options: Options, whole: WholeOptions) -> tuple[Opti
         spares=rng.choice((1, 2)),
         changes_every_s=rng.choice((0.3, 1.0, 3.0)),
     )
-    # Large ones are stored as documents: that is what a newcomer may lack.
+    # Large inputs are stored as documents, which a joining node may be missing.
     is_large = rng.random() < 0.5
     return changed, replace(whole, **(LARGE if is_large else {}))
 
 
 @dataclass(frozen=True, slots=True)
 class WholeSetup:
-    """One kind of whole run."""
+    """A kind of whole-node run."""
 
     voters: int = 3
     faults: int = 120
     guard_off: str = ""
-    """The name of a guard of the museum."""
+    """The name of the safety check that a mutation test disables."""
     toward: str = ""
-    """The name of an aim."""
+    """The name of the scenario to favour, from `AIMS`."""
     is_control: bool = False
-    """The conditions of `guard_off`, with the guard in its place."""
+    """Whether to use the conditions of `guard_off` but keep the safety check enabled."""
 
     def command(self, seed: int) -> str:
-        """The command that replays a seed of this setup."""
+        """Return the command that replays a seed of this setup."""
         words = ["./dev simulate --whole", f"--seed {seed}"]
         words += [f"--voters {self.voters}", f"--faults {self.faults}"]
         if self.guard_off:
@@ -130,13 +130,13 @@ class WholeSetup:
         return " ".join(words)
 
     def run(self, seed: int, faults: tuple[Fault, ...] | None = None) -> Report:
-        """Run a seed, or what is left of its faults."""
+        """Run a seed, optionally with a subset of its faults."""
         return run(seed, self, faults)[0]
 
 
 @contextlib.contextmanager
 def _quiet() -> Iterator[None]:
-    """What simulated processes log, and leave behind when they are killed, is told to nobody."""
+    """Silence the logs of simulated processes, and the warnings caused by killing them."""
     hook, configured = sys.unraisablehook, structlog.get_config()
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.CRITICAL))
     sys.unraisablehook = lambda _: None
@@ -156,7 +156,7 @@ def run(
     *,
     look: Callable[[WholeWorld], Any] = lambda _: None,
 ) -> tuple[Report, Any]:
-    """One run, and what `look` makes of its world at the end."""
+    """Run a seed. Return its report and the result of calling `look` on the final world."""
     options, whole = draw(seed, setup.voters, setup.faults)
     if setup.toward:
         aim = AIMS[setup.toward]

@@ -192,4 +192,4 @@ def test_a_verdict_of_death_while_all_is_well_is_noticed(monkeypatch: pytest.Mon
 
     report = WholeSetup(faults=0).run(1, ())
 
-    assert "nobody is called lost while all is well" in str(report.violation)
+    assert "no healthy node is declared lost" in str(report.violation)

@@ -136,7 +136,9 @@ def test_a_newer_folder_is_refused_with_both_versions(tmp_path: Path) -> None:
     identity = json.loads((tmp_path / "identity.json").read_text())
     (tmp_path / "identity.json").write_text(json.dumps(identity | {"format": 9}))
 
-    with pytest.raises(DamagedData, match="format 9, this version reads up to 1"):
+    with pytest.raises(
+        DamagedData, match="format 9, but this version of Molecule reads only formats up to 1"
+    ):
         opened(tmp_path)
 
 
@@ -176,7 +178,7 @@ def test_a_current_that_names_nothing_is_refused(tmp_path: Path) -> None:
     formed(tmp_path)
     (tmp_path / "CURRENT").write_text("7\n")
 
-    with pytest.raises(DamagedData, match="names generation 7"):
+    with pytest.raises(DamagedData, match="refers to generation 7"):
         opened(tmp_path)
 
 
@@ -366,7 +368,7 @@ def test_a_full_disk_is_named_and_leaves_a_folder_that_the_next_start_prepares(
 
     with monkeypatch.context() as broken:
         broken.setattr(DiskFiles, "allocate", full)
-        with pytest.raises(StorageFull, match=f"the disk of {tmp_path} is full; free some"):
+        with pytest.raises(StorageFull, match=f"the disk that holds {tmp_path} is full. Free some"):
             opened(tmp_path)
 
     opened(tmp_path).close()

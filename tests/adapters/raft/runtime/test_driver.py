@@ -182,7 +182,7 @@ async def test_a_state_machine_that_raises_stops_the_node(
     await leader.driver.propose(b"x")
     await until(lambda: follower.fatal)
 
-    assert "could not be applied" in follower.fatal[0]
+    assert "cannot apply log entry" in follower.fatal[0]
 
 
 async def test_a_sync_that_fails_stops_the_node_and_not_the_cluster(
@@ -198,7 +198,7 @@ async def test_a_sync_that_fails_stops_the_node_and_not_the_cluster(
         await leader.driver.propose(b"x")
     network.cut(leader.name)
 
-    assert "could not be synced" in leader.fatal[0]
+    assert "cannot sync the journal" in leader.fatal[0]
     rest = "".join(name for name in "abc" if name != leader.name)
     new = await network.leader(among=rest)
     await new.driver.propose(b"y")

@@ -32,7 +32,7 @@ async def test_a_sender_that_hangs_keeps_nobody_from_the_snapshot_of_the_next_le
         yield b"state"
 
     async with asyncio.timeout(20):
-        with pytest.raises(Unavailable, match="nothing more came"):
+        with pytest.raises(Unavailable, match="the snapshot transfer stalled"):
             await behind.driver.receive_snapshot("b", SnapshotMark(99, 9), hanging())
         assert await behind.driver.receive_snapshot("c", SnapshotMark(100, 9), whole())
 
@@ -61,7 +61,7 @@ async def test_a_sender_that_is_silent_gives_way_soon_to_another_who_offers(
         first = asyncio.ensure_future(behind.receive_snapshot("b", SnapshotMark(99, 9), cut_off()))
         await is_silent.wait()
         assert not await behind.receive_snapshot("c", SnapshotMark(100, 9), whole())
-        with pytest.raises(Unavailable, match="nothing more came"):
+        with pytest.raises(Unavailable, match="the snapshot transfer stalled"):
             await first
         assert await behind.receive_snapshot("c", SnapshotMark(100, 9), whole())
 

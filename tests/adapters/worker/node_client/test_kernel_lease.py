@@ -163,7 +163,7 @@ def test_a_lease_that_is_over_ends_the_process_instead_of_being_renewed() -> Non
 
 def test_a_system_without_such_a_timer_is_refused_with_the_reason() -> None:
     with child(REFUSED) as process:
-        assert "a worker needs a timer on CLOCK_BOOTTIME" in line(process)
+        assert "a worker needs a CLOCK_BOOTTIME timer" in line(process)
 
 
 def test_a_lease_that_is_already_over_kills_instead_of_disarming() -> None:

@@ -56,7 +56,7 @@ async def test_a_part_that_arrives_damaged_ends_the_execution() -> None:
     node.store[next(iter(node.store))] = b"n\n1\n"
     ended = await found.run()
     assert (ended.state, found.target.keys()) == ("FAILED", [])
-    assert "arrived damaged" in ended.error
+    assert "does not match its digest" in ended.error
 
 
 async def test_an_attempt_that_is_stopped_leaves_no_thread_waiting() -> None:

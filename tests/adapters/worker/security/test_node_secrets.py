@@ -66,7 +66,7 @@ def test_files_of_the_node_are_refused_under_every_name(tmp_path: Path, name: st
     (tmp_path / "link").symlink_to(tmp_path / name)
     os.link(tmp_path / name, tmp_path / "twin")
     for each in (name, "link", "twin" if not name.startswith("data/C") else name):
-        with pytest.raises(InvalidConfig, match="is one of the node itself"):
+        with pytest.raises(InvalidConfig, match="belongs to the node itself"):
             secrets.value(f"file:{tmp_path / each}")
 
 
@@ -77,7 +77,7 @@ def test_variables_of_the_node_are_refused(tmp_path: Path, monkeypatch: pytest.M
     assert secrets.value("env:CRM") == "word"
     own = ("env:SEAL", "env:BACKUP", "env:MOLECULE_LOCAL_SECRET", "file:/proc/self/environ")
     for reference in own:
-        with pytest.raises(InvalidConfig, match="is one of the node itself"):
+        with pytest.raises(InvalidConfig, match="belongs to the node itself"):
             secrets.value(reference)
 
 
@@ -97,7 +97,7 @@ def test_a_node_may_say_where_credentials_come_from(
         f"file:{other / 'crm'}",
         f"file:{allowed}/../{other.name}/crm",
     ):
-        with pytest.raises(InvalidConfig, match="is not among `credentials_from`"):
+        with pytest.raises(InvalidConfig, match="is not allowed by `credentials_from`"):
             secrets.value(reference)
 
 
