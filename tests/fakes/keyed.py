@@ -50,7 +50,7 @@ class KeyedExecution(Execution):
         assert Digest(reference.digest) in self.replica.state.documents
         return self.replica.stored[reference.digest]
 
-    def shown(self, text: str) -> str:
+    def sanitize(self, text: str) -> str:
         """Return the text unchanged, because there are no secrets to redact."""
         return text
 

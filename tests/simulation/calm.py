@@ -112,7 +112,7 @@ class CalmPhases:
         return self._stage.now_s - self._steady_from_s
 
     def _members_settle(self) -> bool:
-        """Wait for membership changes to finish, then shut down the machines that are not members."""
+        """Wait for membership changes to finish, then shut down all non-members."""
         stage = self._stage
         operator = stage.operator
         operator.is_finishing = True

@@ -102,7 +102,7 @@ class Checker:
         life.spoken_term = max(life.spoken_term, term)
 
     def damaged(self, member: str) -> None:
-        """Release a member from its earlier votes and acknowledgements, because its disk lost data."""
+        """Forget a member's votes and acknowledgements, because its disk lost data."""
         life = self._lives[member]
         life.promised = life.spoken_term = 0
         for vote in [vote for vote in self._votes if vote[0] == member]:
@@ -154,7 +154,7 @@ class Checker:
             )
 
     def applied(self, index: int, entry: Entry, outcome: Outcome) -> None:
-        """Check that every member applies the same entries in the same order with the same result."""
+        """Check that all members apply the same entries, in order, with the same result."""
         member, data = entry.member, entry.data
         life = self._lives[member]
         if index <= life.applied:

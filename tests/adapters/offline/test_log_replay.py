@@ -110,7 +110,8 @@ async def test_any_instant_between_can_be_chosen(
 
 
 @pytest.mark.parametrize(
-    ("after_ms", "words"), [(HOUR_MS + 1, "leads to 2023-11-14T23:13:20.000Z"), (-1, "later")]
+    ("after_ms", "words"),
+    [(HOUR_MS + 1, "reaches only 2023-11-14T23:13:20.000Z"), (-1, "which is after --until")],
 )
 async def test_an_instant_that_is_not_known_is_refused_and_leaves_nothing(
     tmp_path: Path, after_ms: int, words: str

@@ -132,7 +132,7 @@ async def test_a_cluster_that_lives_is_not_overruled_by_its_backup(tmp_path: Pat
         port = server.sockets[0].getsockname()[1]
         peers = (Peer(id="n1", rpc="127.0.0.1:1"), Peer(id="n2", rpc=f"127.0.0.1:{port}"))
         given = config(tmp_path / "n1").model_copy(update={"peers": peers})
-        with pytest.raises(Conflict, match="n2 answers"):
+        with pytest.raises(Conflict, match="n2 is reachable"):
             await restore.restore(file, [KEY], given, sandbox=False, now_ms=NOW_MS)
     assert not (tmp_path / "n1").exists()
 

@@ -105,7 +105,7 @@ async def test_a_lost_voter_that_answers_is_not_lost(tmp_path: Path) -> None:
         known = config(data)
         peers = tuple(peer.model_copy(update={"rpc": f"127.0.0.1:{port}"}) for peer in known.peers)
         given = known.model_copy(update={"peers": peers})
-        with pytest.raises(Conflict, match="n2 answers"):
+        with pytest.raises(Conflict, match="n2 is reachable"):
             await survivor_recovery.recover(given, ["n2", "n3"], now_ms=NOW_MS)
 
 

@@ -34,12 +34,12 @@ def test_a_certificate_of_the_gateway_is_no_node(tmp_path: Path) -> None:
     made = certificate_signing.sign(
         CA, wanted.request_pem, cluster="local", node="n4", role=identity.GATEWAY, addresses=[]
     )
-    with pytest.raises(InvalidConfig, match="it names spiffe://local/gateway/n4"):
+    with pytest.raises(InvalidConfig, match="it identifies spiffe://local/gateway/n4"):
         loaded(tmp_path, KeyPair(made, wanted.key_pem))
 
 
 def test_what_is_no_request_is_refused() -> None:
-    with pytest.raises(InvalidInput, match="no PEM"):
+    with pytest.raises(InvalidInput, match="not a valid PEM"):
         certificate_signing.sign(CA, b"hello", cluster="local", node="n4", addresses=[])
 
 

@@ -87,7 +87,8 @@ def test_file_without_pem_is_named(tmp_path: Path, name: str) -> None:
     files = written(tmp_path, node_pair("n1"))
     path: Path = getattr(files, name)
     path.write_bytes(b"not a certificate")
-    assert f"{path} cannot be used: it holds no PEM" in refusal(files)
+    expected = "an unencrypted PEM private key" if name == "key" else "a PEM certificate"
+    assert f"{path} cannot be used: it does not contain {expected}" in refusal(files)
 
 
 def test_key_of_another_certificate_is_refused(tmp_path: Path) -> None:
@@ -103,17 +104,19 @@ def test_certificate_of_another_authority_is_refused(tmp_path: Path) -> None:
 
 def test_certificate_of_another_cluster_is_refused(tmp_path: Path) -> None:
     pair = certificates.issue_node(authority(), cluster="trains", node="n1")
-    assert "is of cluster 'trains', this one is 'flights'" in refusal(written(tmp_path, pair))
+    assert "issued for cluster 'trains', but this cluster is 'flights'" in refusal(
+        written(tmp_path, pair)
+    )
 
 
 def test_certificate_of_another_node_is_refused(tmp_path: Path) -> None:
-    assert "needed is spiffe://flights/node/n1" in refusal(written(tmp_path, node_pair("n2")))
+    assert "but spiffe://flights/node/n1 is required" in refusal(written(tmp_path, node_pair("n2")))
 
 
 def test_certificate_of_a_gateway_is_no_nodes(tmp_path: Path) -> None:
     pair = certificates.issue_gateway(authority(), cluster=CLUSTER, name="n1", addresses=())
     files = written(tmp_path, pair)
-    assert "needed is spiffe://flights/node/n1" in refusal(files)
+    assert "but spiffe://flights/node/n1 is required" in refusal(files)
     assert load(files, role="gateway").identity.role == "gateway"
 
 

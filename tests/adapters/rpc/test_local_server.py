@@ -95,7 +95,7 @@ async def test_folder_of_another_user_is_refused(tmp_path: Path) -> None:
 
 
 async def test_path_too_long_for_a_socket_is_refused_with_the_bound(tmp_path: Path) -> None:
-    with pytest.raises(InvalidConfig, match="107 bytes"):
+    with pytest.raises(InvalidConfig, match="107-byte limit"):
         async with listening(tmp_path / ("x" * 108) / "node.sock"):
             pass
 

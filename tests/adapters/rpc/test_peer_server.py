@@ -119,7 +119,7 @@ async def test_member_that_the_node_does_not_admit_is_refused_with_the_reason() 
         error = await refused(credentials("n2"), server)
         assert await said_by(credentials("n3"), server)
     assert (error.code(), echo.calls) == (grpc.StatusCode.PERMISSION_DENIED, 1)
-    assert error.details() == "spiffe://flights/node/n2 was refused: removed"
+    assert error.details() == "spiffe://flights/node/n2 was rejected: removed"
 
 
 def test_certificates_of_the_last_callers_are_remembered_and_not_of_all_there_ever_were() -> None:
@@ -180,7 +180,7 @@ async def test_probe_notices_a_server_that_speaks_no_tls() -> None:
     server = await asyncio.start_server(lambda _, writer: writer.close(), "127.0.0.1", 0)
     async with server:
         port = server.sockets[0].getsockname()[1]
-        with pytest.raises(InvalidConfig, match=r"does not speak TLS 1\.3"):
+        with pytest.raises(InvalidConfig, match=r"does not support TLS 1\.3"):
             await probe("127.0.0.1", port)
 
 

@@ -42,7 +42,7 @@ async def test_missing_file_is_refused(tmp_path: Path) -> None:
 
 
 async def test_missing_folder_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(DamagedData, match="cannot be used: No such file"):
+    with pytest.raises(DamagedData, match="cannot use .*: No such file"):
         await StateStore.open(tmp_path / "nowhere" / "state.db", limits=LIMITS)
 
 
@@ -131,7 +131,7 @@ async def test_lost_table_is_refused(tmp_path: Path) -> None:
     path = await a_filled_store(tmp_path / "state.db")
     with closing(sqlite3.connect(path)) as connection:
         connection.execute("DROP TABLE payloads")
-    assert "lacks tables ['payloads']" in await refusal(path)
+    assert "is missing the tables ['payloads']" in await refusal(path)
 
 
 async def test_create_never_overwrites(tmp_path: Path) -> None:

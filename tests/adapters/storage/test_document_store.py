@@ -116,7 +116,7 @@ async def test_wrong_digest_and_names_that_are_none_are_refused(store: DocumentS
     with pytest.raises(InvalidInput, match="digest mismatch"):
         await store.put_with_digest(digest_of(b"other"), SMALL)
     for name in ("../../etc/passwd", "", "A" * 64, "a" * 63, "a" * 64 + "\n"):
-        with pytest.raises(InvalidInput, match="not a sha256"):
+        with pytest.raises(InvalidInput, match="not a SHA-256 digest"):
             await store.get(name)
 
 
@@ -299,7 +299,7 @@ async def test_read_only_folder_is_refused(tmp_path: Path) -> None:
     ):
         pytest.skip("needs root and a file system with immutable files (chattr +i)")
     try:
-        assert "cannot be used" in await refusal(folder)
+        assert "cannot use" in await refusal(folder)
     finally:
         subprocess.run(["chattr", "-i", folder], check=True)
 

@@ -92,7 +92,7 @@ async def test_a_damaged_document_is_not_handed_out_when_the_disk_takes_no_word_
     await store.put(LARGE)
     file_of(tmp_path, LARGE).write_bytes(b"X")
     with monkeypatch.context() as patch:
-        patch.setattr(store._disk, "set_aside", full)
+        patch.setattr(store._disk, "quarantine", full)
         assert await store.get(digest_of(LARGE)) is None
     assert await store.get(digest_of(LARGE)) is None
     assert store.damaged_total == 1

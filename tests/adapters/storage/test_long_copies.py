@@ -44,7 +44,7 @@ async def test_a_copy_that_hangs_does_not_fill_a_scarce_disk(
         assert journal.stat().st_size > 5 * LARGE
         await store.shrink(pages=1, keep_percent=0)
         assert journal.stat().st_size < LARGE
-        with pytest.raises(Unavailable, match="given up"):
+        with pytest.raises(Unavailable, match="was aborted"):
             await anext(chunks)
 
 
@@ -76,5 +76,5 @@ async def test_a_copy_that_is_given_up_as_it_begins_a_table_says_so(store: State
             await reader.abort()
             await going_on
 
-    with pytest.raises(Unavailable, match="given up"):
+    with pytest.raises(Unavailable, match="was aborted"):
         await read()

@@ -346,7 +346,7 @@ class Promises:
             self._one_after_the_other(part_ids.parent_of(execution) or execution, sent, "leaves")
 
     def _one_after_the_other(self, execution: str, sent: Sent, what: str) -> None:
-        """Check that no request follows one from a later execution with the same concurrency key."""
+        """Check that no request follows one of a later execution with the same key."""
         known = self.executions.get(execution)
         if known is None or not known.lane:
             return

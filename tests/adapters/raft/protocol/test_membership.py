@@ -101,7 +101,7 @@ async def test_a_voter_that_was_emptied_but_not_removed_is_not_let_in(tmp_path: 
         await site["n3"].stop(empties=True)
         await site["n3"].start()
         await until(lambda: site["n3"].driver.join_wait_reason)
-        assert "another data folder" in (site["n3"].driver.join_wait_reason or "")
+        assert "a different data directory ID" in (site["n3"].driver.join_wait_reason or "")
         leader = await site.leader()
         with pytest.raises(MemberExists):
             await leader.driver.add_learner(site["n3"].member)

@@ -93,8 +93,11 @@ def test_a_start_that_was_broken_off_is_finished(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("settings", "message"),
     [
-        ({"cluster": "other"}, "belongs to cluster 'test', but this node is configured as cluster"),
-        ({"node": "b"}, "belongs to node 'a', but this node is configured as node 'b'"),
+        (
+            {"cluster": "other"},
+            "belongs to cluster 'test', but this node is configured with cluster",
+        ),
+        ({"node": "b"}, "belongs to node 'a', but this node is configured with node 'b'"),
         ({"voters": ("a", "b", "d")}, "belongs to voters a, b, c, but"),
     ],
 )
@@ -154,7 +157,7 @@ def test_a_damaged_identity_is_refused(tmp_path: Path, content: str) -> None:
 def test_a_folder_with_strange_files_is_refused(tmp_path: Path) -> None:
     (tmp_path / "photos").mkdir()
 
-    with pytest.raises(DamagedData, match=r"holds photos\. It is not started empty"):
+    with pytest.raises(DamagedData, match=r"is not empty: it contains photos\."):
         opened(tmp_path)
 
 
@@ -162,7 +165,7 @@ def test_a_folder_that_lost_its_identity_is_refused(tmp_path: Path) -> None:
     formed(tmp_path)
     (tmp_path / "identity.json").unlink()
 
-    with pytest.raises(DamagedData, match=r"Put identity.json back"):
+    with pytest.raises(DamagedData, match=r"Restore identity.json from a backup"):
         opened(tmp_path)
 
 
@@ -187,7 +190,7 @@ def test_a_damaged_current_is_refused(tmp_path: Path, content: str) -> None:
     formed(tmp_path)
     (tmp_path / "CURRENT").write_text(content)
 
-    with pytest.raises(DamagedData, match="CURRENT is damaged"):
+    with pytest.raises(DamagedData, match="CURRENT is corrupt"):
         opened(tmp_path)
 
 
@@ -197,7 +200,7 @@ def test_a_file_that_cannot_be_read_is_refused_by_name(tmp_path: Path, name: str
     (tmp_path / name).unlink()
     (tmp_path / name).mkdir()
 
-    with pytest.raises(DamagedData, match=f"{name} cannot be used: Is a directory"):
+    with pytest.raises(DamagedData, match=f"cannot use .*{name}: Is a directory"):
         opened(tmp_path)
 
 
@@ -208,7 +211,7 @@ def test_a_segment_that_cannot_be_read_is_refused_by_name(tmp_path: Path) -> Non
     segment.unlink()
     segment.mkdir()
 
-    with pytest.raises(DamagedData, match=f"{segment.name} cannot be used"):
+    with pytest.raises(DamagedData, match=f"cannot use .*{segment.name}"):
         folder.open_journal(RaftLimits())
     folder.close()
 
