@@ -1,6 +1,6 @@
 """Fault-injection test harness: runs real processes, records a history and checks it.
 
-Start with `records.py`, which defines the history, and then `checker.py`, which runs every check in
-`checks/`. Reading and checking a history is pure and imports only `molecule.model` from the
-product. Fault injectors and workloads write the history, and the result depends on nothing else.
+The history format, the checker and the report are those of `molecule.chaos`. Start with
+`checker.py`, which adds the checks in `checks/`. Checking is pure: fault injectors and workloads
+write the history, and the result depends on nothing else.
 """

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import Final
 
-from chaos.history import History, InjectedFault
-from chaos.records import TimelineRow
+from molecule.chaos.history.model import History, InjectedFault
+from molecule.chaos.history.records import TimelineRow
 
 _RELEASE_ROWS: Final = frozenset(("waiting", "in_doubt", "held", "cancel", "released", "resolved"))
 """Between two assignments, these rows mean that the owner released the execution or that another

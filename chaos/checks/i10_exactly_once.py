@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from itertools import chain
 
 from chaos.checks.i5_key_ordering import ExecutionSpan, spans_by_key
-from chaos.checks.violation import Violation, sorted_lines
-from chaos.external_records import Held
-from chaos.history import History
-from chaos.records import Ending
+from molecule.chaos.checks.result import Violation, sorted_lines
+from molecule.chaos.history.external_records import Held
+from molecule.chaos.history.model import History
+from molecule.chaos.history.records import Ending
 from molecule.model.runtime.execution_states import ExecutionState
 
 
@@ -70,7 +70,7 @@ def _check_messages(history: History) -> Iterator[Violation]:
         if operation.is_ok and ask.idempotency_key not in present:
             lines[ask.idempotency_key].update(operation.lines)
     for key, evidence_lines in lines.items():
-        yield _violation("a message never became an execution", key, key=key, lines=evidence_lines)
+        yield _violation("a message started no execution", key, key=key, lines=evidence_lines)
 
 
 def _check_missing(destination: _Destination) -> Iterator[Violation]:
@@ -78,7 +78,12 @@ def _check_missing(destination: _Destination) -> Iterator[Violation]:
     for key, ending in destination.endings.items():
         if ending.state is ExecutionState.COMPLETED and key not in present:
             detail = f"{destination.name} has no effect of {ending.execution}"
-            yield _violation("completed without its effect", detail, key=key, lines={ending.line})
+            yield _violation(
+                "an execution completed without its stored effect",
+                detail,
+                key=key,
+                lines={ending.line},
+            )
 
 
 def _check_duplicates(destination: _Destination) -> Iterator[Violation]:
@@ -88,7 +93,7 @@ def _check_duplicates(destination: _Destination) -> Iterator[Violation]:
     for key, evidence_lines in lines.items():
         if len(evidence_lines) > 1:
             detail = f"{destination.name} has {len(evidence_lines)} effects of {key}"
-            yield _violation("an effect is there twice", detail, key=key, lines=evidence_lines)
+            yield _violation("an effect is stored twice", detail, key=key, lines=evidence_lines)
 
 
 def _check_unexpected(destination: _Destination) -> Iterator[Violation]:
@@ -96,7 +101,10 @@ def _check_unexpected(destination: _Destination) -> Iterator[Violation]:
         if effect.idempotency_key not in destination.endings:
             detail = f"{destination.name} has an effect of the unknown key {effect.idempotency_key}"
             yield _violation(
-                "an effect of nobody", detail, key=effect.idempotency_key, lines={effect.line}
+                "a stored effect belongs to no execution",
+                detail,
+                key=effect.idempotency_key,
+                lines={effect.line},
             )
 
 
@@ -117,7 +125,7 @@ def _check_order(destination: _Destination) -> Iterator[Violation]:
                 first = turn, effect
             elif turn.is_completed and turn.accepted < first[0].accepted:
                 yield _violation(
-                    "effects stand in another order",
+                    "effects are stored out of order",
                     f"{destination.name}: {effect.idempotency_key} is stored after "
                     f"{first[1].idempotency_key}, which was accepted later",
                     key=effect.idempotency_key,

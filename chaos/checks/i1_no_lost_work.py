@@ -1,22 +1,24 @@
-"""I1: all acknowledged work reaches exactly one terminal state, and no other work exists.
+"""I1: the cluster did the work that was requested, and no other work exists.
 
-In addition, every unsuccessful execution has a reason, an idempotency key always maps to the same
-execution, and the conservation counters add up. Client submissions and scheduled firings are
-checked alike. I2 checks whether the steps ran.
-
-Invariant: a submission with an `unknown` outcome may or may not exist; only a rejected one must not
-exist. No idempotency key expires during a run.
+These checks need the full listing of executions, their timelines or the recording target.
+`molecule.chaos.checks.acknowledged_work` has the rest of I1, and I2 checks whether the steps ran.
 """
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from itertools import chain
 
-from chaos.checks.violation import Violation, sorted_lines
-from chaos.external_records import Due
-from chaos.history import History
-from chaos.records import Books, Cancel, EffectSeen, Ending, Phase, Timeline, TimelineRow
-from molecule.model.errors import KeyConflict
+from molecule.chaos.checks.acknowledged_work import i1_violation
+from molecule.chaos.checks.result import Violation
+from molecule.chaos.history.external_records import Due
+from molecule.chaos.history.model import History
+from molecule.chaos.history.records import (
+    Cancel,
+    EffectSeen,
+    Ending,
+    Timeline,
+    TimelineRow,
+)
 from molecule.model.runtime.execution_states import ACTIVE, PARKED, TERMINAL, ExecutionState
 
 _TRANSITIONS = frozenset(
@@ -26,56 +28,20 @@ _TRANSITIONS = frozenset(
 
 
 def violations(history: History) -> tuple[Violation, ...]:
-    """Return all violations of I1."""
+    """Return the violations of I1 that only the harness can observe."""
     return tuple(
         chain(
-            _check_lost(history),
             _check_matches_request(history),
             _check_results(history),
             _check_unrequested(history),
             _check_cancellations(history),
             _check_failures(history),
-            _check_idempotency(history),
-            _check_terminal_states(history),
+            _check_reasons(history),
+            _check_timelines(history),
             _check_schedules(history),
             _check_conservation(history),
         )
     )
-
-
-def _violation(rule: str, detail: str, *, ids: tuple[str, ...], lines: set[int]) -> Violation:
-    return Violation("I1", rule, detail, ids, sorted_lines(lines))
-
-
-def acknowledged(history: History) -> dict[str, tuple[str, set[int]]]:
-    """Return the key and the history lines of each execution acknowledged to a client."""
-    by_execution: dict[str, tuple[str, set[int]]] = {}
-    for submit, operation in history.submissions:
-        if operation.is_ok:
-            entry = by_execution.setdefault(
-                operation.answered.execution, (submit.idempotency_key, set())
-            )
-            entry[1].update(operation.lines)
-    return by_execution
-
-
-def _check_lost(history: History) -> Iterator[Violation]:
-    """Check that every node that was read at the end knows every acknowledged execution.
-
-    A node that reported its counters counts as read, even if it listed no executions.
-    """
-    nodes = {ending.node for reports in history.endings.values() for ending in reports}
-    nodes |= _final_counters(history).keys()
-    for execution, (key, lines) in acknowledged(history).items():
-        missing = nodes - {ending.node for ending in history.endings.get(execution, ())}
-        if missing or not nodes:
-            where = ", ".join(sorted(missing)) or "any node"
-            yield _violation(
-                "an acknowledged submission is lost",
-                f"{execution} is not known to {where}",
-                ids=(execution, key),
-                lines=lines,
-            )
 
 
 def _check_matches_request(history: History) -> Iterator[Violation]:
@@ -95,8 +61,8 @@ def _check_matches_request(history: History) -> Iterator[Violation]:
             requested = (submit.process, submit.order_key, submit.idempotency_key)
             actual = (ending.process, ending.order_key, ending.idempotency_key)
             if actual != requested:
-                yield _violation(
-                    "another execution than was asked for",
+                yield i1_violation(
+                    "an execution does not match its request",
                     f"{ending.execution} is {', '.join(map(repr, actual))} on "
                     f"{ending.node}, but {', '.join(map(repr, requested))} was requested",
                     ids=(ending.execution, submit.idempotency_key),
@@ -111,8 +77,8 @@ def _check_results(history: History) -> Iterator[Violation]:
         result_digest = operation.answered.digest
         if process is not None and process.gives_back and result_digest not in {"", submit.digest}:
             execution = operation.answered.execution
-            yield _violation(
-                "a caller was given the result of something else",
+            yield i1_violation(
+                "a caller received the wrong result",
                 f"{execution} of key {submit.idempotency_key}",
                 ids=(execution, submit.idempotency_key),
                 lines=set(operation.lines),
@@ -120,30 +86,25 @@ def _check_results(history: History) -> Iterator[Violation]:
 
 
 def _check_unrequested(history: History) -> Iterator[Violation]:
-    """Check that every execution and effect comes from a request that was not rejected."""
-    may_exist: dict[str, bool] = {}
-    lines: dict[str, set[int]] = defaultdict(set)
-    for submit, operation in history.execution_requests:
-        key = submit.idempotency_key
-        may_exist[key] = may_exist.get(key, False) or operation.may_have_happened
-        lines[key].update(operation.lines)
+    """Check that every execution and effect comes from a request."""
+    requested = {ask.idempotency_key for ask, _ in history.execution_requests}
     for execution, reports in history.endings.items():
         key = reports[0].idempotency_key
-        if reports[0].schedule or may_exist.get(key):
-            continue
-        rule = "a refused submission is there" if key in may_exist else "nobody submitted it"
-        evidence_lines = {ending.line for ending in reports} | lines[key]
-        yield _violation(
-            rule, f"{execution} of key {key}", ids=(execution, key), lines=evidence_lines
-        )
-    known_executions = history.endings.keys() | acknowledged(history).keys()
+        if not reports[0].schedule and key not in requested:
+            yield i1_violation(
+                "an execution was never submitted",
+                f"{execution} of key {key}",
+                ids=(execution, key),
+                lines={ending.line for ending in reports},
+            )
+    known_executions = history.endings.keys() | history.acknowledged_executions
     orphaned: dict[str, set[int]] = defaultdict(set)
     for effect in history.each(EffectSeen):
         if effect.origin not in known_executions:
             orphaned[effect.origin].add(effect.line)
     for origin, evidence_lines in orphaned.items():
-        yield _violation(
-            "an effect of an execution that is not there",
+        yield i1_violation(
+            "an effect belongs to an unknown execution",
             f"the target received an effect of {origin}",
             ids=(origin,),
             lines=evidence_lines,
@@ -164,8 +125,8 @@ def _check_cancellations(history: History) -> Iterator[Violation]:
             if one.state is not ExecutionState.CANCELLED
         }
         if operation.is_ok and others:
-            yield _violation(
-                "an acknowledged cancel was forgotten",
+            yield i1_violation(
+                "an acknowledged cancellation was lost",
                 execution,
                 ids=(execution,),
                 lines={*operation.lines, *others},
@@ -175,7 +136,12 @@ def _check_cancellations(history: History) -> Iterator[Violation]:
         lines = {one.line for one in reports if one.state is ExecutionState.CANCELLED}
         replaced = process is not None and process.may_be_replaced
         if lines and execution not in requested and not replaced:
-            yield _violation("nobody cancelled it", execution, ids=(execution,), lines=lines)
+            yield i1_violation(
+                "an execution was cancelled without a request",
+                execution,
+                ids=(execution,),
+                lines=lines,
+            )
 
 
 def _check_failures(history: History) -> Iterator[Violation]:
@@ -184,92 +150,27 @@ def _check_failures(history: History) -> Iterator[Violation]:
         process = history.header.processes.get(reports[0].process)
         lines = {one.line for one in reports if one.state is ExecutionState.FAILED}
         if lines and process is not None and not process.may_fail:
-            yield _violation(
-                "it failed, and nothing of its kind may",
+            yield i1_violation(
+                "an execution failed unexpectedly",
                 f"{execution} of {reports[0].process}: {reports[0].reason}",
                 ids=(execution,),
                 lines=lines,
             )
 
 
-def _check_idempotency(history: History) -> Iterator[Violation]:
-    """Check that each idempotency key maps to one request body and one execution."""
-    executions: dict[str, dict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
-    bodies: dict[str, dict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
-    for submit, operation in history.submissions:
-        if operation.is_ok:
-            key = submit.idempotency_key
-            executions[key][operation.answered.execution].update(operation.lines)
-            bodies[key][submit.digest].update(operation.lines)
-    yield from _more_than_one("the answer to a key changed", executions)
-    yield from _more_than_one("a key was accepted with another body", bodies)
-    existing: dict[str, dict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
-    for execution, reports in history.endings.items():
-        for ending in reports:
-            if ending.idempotency_key:
-                existing[ending.idempotency_key][execution].add(ending.line)
-    yield from _more_than_one("a key has more than one execution", existing)
-    yield from _check_key_conflicts(history)
-
-
-def _check_key_conflicts(history: History) -> Iterator[Violation]:
-    """Check that resending the same body with the same key is never a key conflict."""
-    digests: dict[str, set[str]] = defaultdict(set)
-    for submit, _ in history.submissions:
-        digests[submit.idempotency_key].add(submit.digest)
-    for submit, operation in history.submissions:
-        key = submit.idempotency_key
-        if operation.answered.code == KeyConflict.code and len(digests[key]) == 1:
-            lines = set(operation.lines)
-            yield _violation("a key was refused to its own body", key, ids=(key,), lines=lines)
-
-
-def _more_than_one(rule: str, by_key: dict[str, dict[str, set[int]]]) -> Iterator[Violation]:
-    for key, values in by_key.items():
-        if len(values) > 1:
-            named = sorted(values)
-            yield _violation(
-                rule,
-                f"{key}: {', '.join(named)}",
-                ids=(key, *named),
-                lines=set().union(*values.values()),
-            )
-
-
-def _check_terminal_states(history: History) -> Iterator[Violation]:
-    """Check that all reports agree on one terminal state and that nothing follows it."""
-    reported_states: dict[str, dict[ExecutionState, set[int]]] = defaultdict(
-        lambda: defaultdict(set)
-    )
-    for execution, state, operation in history.reported_terminal_states:
-        reported_states[execution][state].update(operation.lines)
-    for execution, endings in history.endings.items():
-        for ending in endings:
-            if ending.state in TERMINAL:
-                reported_states[execution][ending.state].add(ending.line)
-            yield from _check_final_state(history, ending)
+def _check_timelines(history: History) -> Iterator[Violation]:
+    """Check that each timeline is complete and has no transition after its end."""
     for execution, timeline in history.timelines.items():
-        ended = _first_row_index(timeline.rows, "ended")
         yield from _check_timeline_complete(history, timeline)
-        for index, row in enumerate(timeline.rows):
-            if row.kind == "ended":
-                state = ExecutionState(str(row.facts.get("state", "")))
-                reported_states[execution][state].add(timeline.line)
-            if ended is not None and index > ended and row.kind in _TRANSITIONS:
-                yield _violation(
-                    "it went on after its end",
+        ended = _first_row_index(timeline.rows, "ended")
+        for row in () if ended is None else timeline.rows[ended + 1 :]:
+            if row.kind in _TRANSITIONS:
+                yield i1_violation(
+                    "an execution continued after it finished",
                     f"{execution}: {row.kind} at {row.index}",
                     ids=(execution,),
                     lines={timeline.line},
                 )
-    for execution, states in reported_states.items():
-        if len(states) > 1:
-            yield _violation(
-                "two terminal states",
-                f"{execution}: {', '.join(sorted(states))}",
-                ids=(execution,),
-                lines=set().union(*states.values()),
-            )
 
 
 def _check_timeline_complete(history: History, timeline: Timeline) -> Iterator[Violation]:
@@ -278,30 +179,27 @@ def _check_timeline_complete(history: History, timeline: Timeline) -> Iterator[V
     kinds = {row.kind for row in timeline.rows}
     wanted = {"accepted", "ended"} if reports and reports[0].state in TERMINAL else {"accepted"}
     if missing := sorted(wanted - kinds):
-        yield _violation(
-            "its timeline is not whole",
+        yield i1_violation(
+            "a timeline is incomplete",
             f"{timeline.execution}: missing rows: {' and '.join(missing)}",
             ids=(timeline.execution,),
             lines={timeline.line},
         )
 
 
-def _check_final_state(history: History, ending: Ending) -> Iterator[Violation]:
-    parked = ending.state in PARKED and history.header.parked_may_remain
-    if ending.state not in TERMINAL and not parked:
-        yield _violation(
-            "no terminal state",
-            f"{ending.execution} is {ending.state} on {ending.node} at the end",
-            ids=(ending.execution,),
-            lines={ending.line},
+def _check_reasons(history: History) -> Iterator[Violation]:
+    """Check that every execution that failed, was cancelled or is parked has a reason."""
+    for ending in history.each(Ending):
+        needs_reason = ending.state in TERMINAL or (
+            ending.state in PARKED and history.header.parked_may_remain
         )
-    elif ending.state is not ExecutionState.COMPLETED and not ending.reason:
-        yield _violation(
-            "an end without a reason",
-            f"{ending.execution} is {ending.state}",
-            ids=(ending.execution,),
-            lines={ending.line},
-        )
+        if needs_reason and ending.state is not ExecutionState.COMPLETED and not ending.reason:
+            yield i1_violation(
+                "an unsuccessful execution has no reason",
+                f"{ending.execution} is {ending.state}",
+                ids=(ending.execution,),
+                lines={ending.line},
+            )
 
 
 def _first_row_index(rows: tuple[TimelineRow, ...], kind: str) -> int | None:
@@ -326,8 +224,8 @@ def _check_schedules(history: History) -> Iterator[Violation]:
     } | owed.keys()
     for (schedule, at_ms), line in owed.items():
         if (schedule, at_ms) not in fired:
-            yield _violation(
-                "a nominal time never fired",
+            yield i1_violation(
+                "a scheduled time never fired",
                 f"{schedule} at {at_ms}",
                 ids=(schedule,),
                 lines={line},
@@ -336,32 +234,17 @@ def _check_schedules(history: History) -> Iterator[Violation]:
         named = sorted(executions)
         lines = set().union(*executions.values())
         for rule, broken in (
-            ("a nominal time fired twice", len(named) > 1),
-            ("it fired at no nominal time", (schedule, at_ms) not in allowed),
+            ("a scheduled time fired twice", len(named) > 1),
+            ("a schedule fired at an unscheduled time", (schedule, at_ms) not in allowed),
         ):
             if broken:
                 detail = f"{schedule} at {at_ms}: {', '.join(named)}"
-                yield _violation(rule, detail, ids=(schedule, *named), lines=lines)
+                yield i1_violation(rule, detail, ids=(schedule, *named), lines=lines)
 
 
 def _check_conservation(history: History) -> Iterator[Violation]:
-    """Check that the conservation counters add up, and match the executions at the end."""
-    for counters in history.each(Books):
-        accounted = (
-            counters.completed
-            + counters.failed
-            + counters.cancelled
-            + counters.active
-            + counters.parked
-        )
-        if counters.accepted != accounted:
-            yield _violation(
-                "the books do not balance",
-                f"{counters.node}: {counters.accepted} accepted, {accounted} accounted for",
-                ids=(counters.node,),
-                lines={counters.line},
-            )
-    for node, counters in _final_counters(history).items():
+    """Check that the final conservation counters match the executions that each node listed."""
+    for node, counters in history.final_counters.items():
         states = Counter(
             ending.state
             for reports in history.endings.values()
@@ -377,8 +260,8 @@ def _check_conservation(history: History) -> Iterator[Violation]:
         }
         differing = [name for name, number in counted.items() if getattr(counters, name) != number]
         if differing:
-            yield _violation(
-                "the books differ from what is there",
+            yield i1_violation(
+                "the conservation counters do not match the executions",
                 f"{node}: "
                 + ", ".join(
                     f"{name} {getattr(counters, name)}, not {counted[name]}" for name in differing
@@ -386,13 +269,3 @@ def _check_conservation(history: History) -> Iterator[Violation]:
                 ids=(node,),
                 lines={counters.line},
             )
-
-
-def _final_counters(history: History) -> dict[str, Books]:
-    """Return the counters that each node reported in the final phase."""
-    final = history.phase(Phase.FINAL)
-    return {
-        counters.node: counters
-        for counters in history.each(Books)
-        if final is not None and counters.line > final.line
-    }

@@ -10,10 +10,10 @@ from collections import defaultdict
 from collections.abc import Iterator
 from itertools import pairwise
 
-from chaos.checks.violation import Violation, sorted_lines
-from chaos.history import History
-from chaos.history_header import DeclaredProcess
-from chaos.records import EffectSeen, Ending, Timeline
+from molecule.chaos.checks.result import Violation, sorted_lines
+from molecule.chaos.history.header import DeclaredProcess
+from molecule.chaos.history.model import History
+from molecule.chaos.history.records import EffectSeen, Ending, Timeline
 from molecule.model.runtime.execution_states import ExecutionState
 
 
@@ -71,7 +71,7 @@ def _check_completed(
         if not effect_lines.get((ending.origin, step.step)):
             yield Violation(
                 "I2",
-                "completed without a step",
+                "an execution completed without running a step",
                 f"{ending.execution}: the target never received {step.step}",
                 (ending.execution, step.step),
                 sorted_lines(lines),
@@ -83,7 +83,7 @@ def _check_completed(
         if step.step not in committed:
             yield Violation(
                 "I2",
-                "completed, and a step is not in the timeline",
+                "a step is missing from a completed timeline",
                 f"{ending.execution}: {step.step}",
                 (ending.execution, step.step),
                 sorted_lines(lines | {timeline.line}),
@@ -100,7 +100,7 @@ def _check_step_order(
         if later.at_us < earlier.at_us:
             yield Violation(
                 "I2",
-                "steps came in another order",
+                "steps ran out of order",
                 f"{ending.execution}: {later.step} before {earlier.step}",
                 (ending.execution, later.step),
                 sorted_lines((earlier.line, later.line)),
@@ -132,7 +132,7 @@ def _check_committed(
         if times > 1 and not declared.may_restart:
             yield Violation(
                 "I2",
-                "a committed step was done again",
+                "a committed step ran again",
                 f"{ending.execution}: {step.step} is recorded {times} times",
                 (ending.execution, step.step),
                 sorted_lines(effects | {timeline.line}),

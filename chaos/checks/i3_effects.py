@@ -12,10 +12,10 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator
 from itertools import pairwise
 
-from chaos.checks.violation import Violation, sorted_lines
-from chaos.history import History
-from chaos.history_header import DeclaredStep
-from chaos.records import EffectSeen
+from molecule.chaos.checks.result import Violation, sorted_lines
+from molecule.chaos.history.header import DeclaredStep
+from molecule.chaos.history.model import History
+from molecule.chaos.history.records import EffectSeen
 from molecule.model.effect import Effect
 
 
@@ -48,7 +48,9 @@ def violations(history: History) -> tuple[Violation, ...]:
         elif process in history.header.processes:
             results.append(
                 _violation(
-                    "a step that nobody declared", f"{origin}: {name} of {process}", arrived=arrived
+                    "an effect came from an undeclared step",
+                    f"{origin}: {name} of {process}",
+                    arrived=arrived,
                 )
             )
         results += _check_same_bytes(origin, arrived)
@@ -64,7 +66,7 @@ def _check_shared_keys(history: History) -> Iterator[Violation]:
         steps = sorted({effect.step for effect in effects})
         if len(steps) > 1:
             yield _violation(
-                "two effects came under one key", f"{key}: {', '.join(steps)}", arrived=effects
+                "two effects shared one key", f"{key}: {', '.join(steps)}", arrived=effects
             )
 
 
@@ -84,7 +86,7 @@ def _check_documents(history: History) -> Iterator[Violation]:
         submitted.add(by_key.get(endings[0].idempotency_key, "") if endings else "")
         if any(submitted) and effect.about not in {"", *submitted}:
             yield _violation(
-                "an effect with the document of another",
+                "an effect carried another execution's document",
                 f"{effect.effect_key}: {effect.about}, but {max(submitted)} was submitted",
                 arrived=[effect],
             )
@@ -116,7 +118,7 @@ def _check_repeats(
     )
     if unexplained >= max(1, owners):
         yield _violation(
-            "repeated without a reason",
+            "an effect was repeated without a cause",
             f"{arrived[0].effect_key}: repeated {unexplained} times without a fault, with "
             f"{owners} owners",
             arrived=arrived,
@@ -129,7 +131,7 @@ def _check_step(
     keys = sorted({effect.effect_key for effect in arrived})
     if len(keys) > 1:
         yield _violation(
-            "one effect came under two keys", f"{origin}: {', '.join(keys)}", arrived=arrived
+            "one effect used two keys", f"{origin}: {', '.join(keys)}", arrived=arrived
         )
     if step.effect is Effect.ONCE and len(arrived) > allowed:
         yield _violation(
@@ -152,7 +154,9 @@ def _check_same_bytes(origin: str, arrived: list[EffectSeen]) -> Iterator[Violat
         digests[effect.effect_key].add(effect.digest)
     for key, various in digests.items():
         if len(various) > 1:
-            yield _violation("a repeat brought other bytes", f"{origin}: {key}", arrived=arrived)
+            yield _violation(
+                "a repeated effect had a different body", f"{origin}: {key}", arrived=arrived
+            )
 
 
 def _violation(rule: str, detail: str, *, arrived: list[EffectSeen]) -> Violation:

@@ -12,9 +12,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import chain
 
-from chaos.checks.violation import Violation, sorted_lines
-from chaos.history import History
-from chaos.records import EffectSeen, Timeline, Word
+from molecule.chaos.checks.result import Violation, sorted_lines
+from molecule.chaos.history.model import History
+from molecule.chaos.history.records import EffectSeen, Timeline, Word
 
 _ENDS_TOKEN = frozenset({"pending", "waiting", "in_doubt", "quarantined", "held", "ended"})
 _OWNER_ROWS = frozenset({"step", "checkpoint", "intent", "answered"})
@@ -67,12 +67,16 @@ def _check_timeline(timeline: Timeline) -> Iterator[Violation]:
         elif row.kind == "assigned":
             if is_held:
                 yield _violation(
-                    "assigned while somebody had it", timeline, f"{row.token} at {row.index}"
+                    "an execution was assigned while it had an owner",
+                    timeline,
+                    f"{row.token} at {row.index}",
                 )
             is_held = True
             if row.token <= token:
                 yield _violation(
-                    "a token did not grow", timeline, f"{row.token} after {token} at {row.index}"
+                    "a fencing token did not increase",
+                    timeline,
+                    f"{row.token} after {token} at {row.index}",
                 )
             if row.attempt != attempt + 1:
                 yield _violation(
@@ -83,7 +87,7 @@ def _check_timeline(timeline: Timeline) -> Iterator[Violation]:
             token, attempt = row.token, row.attempt
         elif row.kind in _OWNER_ROWS and row.token != token:
             yield _violation(
-                "an old token committed",
+                "a stale fencing token committed",
                 timeline,
                 f"{row.kind} of token {row.token} at {row.index}, where {token} was current",
             )
@@ -104,7 +108,7 @@ def _check_unique_tokens(history: History) -> Iterator[Violation]:
             if first is not timeline:
                 yield Violation(
                     "I4",
-                    "a token was given twice",
+                    "a fencing token was issued twice",
                     f"{held.token} to {first.execution} and to {timeline.execution}",
                     (first.execution, timeline.execution),
                     sorted_lines((first.line, timeline.line)),
@@ -128,7 +132,7 @@ def _check_worker_commands(history: History) -> Iterator[Violation]:
             named = ", ".join(str(token) for token in sorted(current)) or "none"
             yield Violation(
                 "I4",
-                "an old token committed",
+                "a stale fencing token committed",
                 f"{command.execution}: {command.word} of token {command.token} at {command.index}, "
                 f"where {named} was current",
                 (command.execution,),
@@ -152,7 +156,7 @@ def _check_late_effects(history: History) -> Iterator[Violation]:
             late_ms = (effect.at_us - finish[0]) // 1000
             yield Violation(
                 "I4",
-                "an effect after the end",
+                "an effect arrived after its execution finished",
                 f"{effect.origin}: {effect.step} arrived {late_ms} ms after the execution "
                 "was reported as finished",
                 (effect.origin, effect.effect_key),
@@ -181,13 +185,15 @@ def _check_former_owners(timeline: Timeline, arrived: list[EffectSeen]) -> Itera
     for index, effect in enumerate(arrived):
         if effect.node not in last:
             yield _late_effect_violation(
-                "an effect of a node that never had it", timeline, effect, effect
+                "an effect came from a node that was never the owner", timeline, effect, effect
             )
             continue
         for before in arrived[:index]:
             is_later_owner = first.get(before.node, -1) > last[effect.node]
             if is_later_owner and effect.at_us - before.at_us > _SAME_TIME_US:
-                yield _late_effect_violation("a former owner went on", timeline, before, effect)
+                yield _late_effect_violation(
+                    "a former owner kept running", timeline, before, effect
+                )
                 break
 
 

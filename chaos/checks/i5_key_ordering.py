@@ -12,9 +12,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import chain, groupby, pairwise
 
-from chaos.checks.violation import Violation, sorted_lines
-from chaos.history import History
-from chaos.records import EffectOver, EffectSeen, Timeline
+from molecule.chaos.checks.result import Violation, sorted_lines
+from molecule.chaos.history.model import History
+from molecule.chaos.history.records import EffectOver, EffectSeen, Timeline
 from molecule.model.runtime import reason_codes
 from molecule.model.runtime.execution_states import ExecutionState
 
@@ -89,7 +89,9 @@ def _check_overlaps(key: str, spans: list[ExecutionSpan]) -> Iterator[Violation]
         if last is not None and span.started < last.ended:
             overtook = span.started < last.started and last.accepted < span.accepted
             yield _violation(
-                "a later one overtook" if overtook else "two ran at the same time",
+                "a later execution overtook an earlier one"
+                if overtook
+                else "two executions of one key ran concurrently",
                 f"{key}: {span.execution} started at {span.started}, but {last.execution} "
                 f"ran from {last.started} to {last.ended}",
                 pair=(last, span),
@@ -124,7 +126,7 @@ def _check_arrival_order(
         first = min(after, key=lambda effect: effect.at_us)
         if first.at_us < last.at_us and earlier.accepted < later.accepted:
             yield _violation(
-                "effects came out of order",
+                "effects arrived out of order",
                 f"{key}: {first.step} of {later.execution} before {last.step} of "
                 f"{earlier.execution}",
                 pair=(earlier, later),
@@ -160,7 +162,7 @@ def _check_target_overlap(
         end_us = last.at_us if is_taken else ends.get(last.arrival, last.at_us)
         if end_us > first.at_us and earlier.accepted < next_one.accepted:
             yield _violation(
-                "it went on beside the next one",
+                "an execution kept running after the next one started",
                 f"{key}: {last.step} of {earlier.execution} finished "
                 f"{(end_us - first.at_us) // 1000} ms after {first.step} of "
                 f"{next_one.execution} had arrived",
@@ -229,7 +231,7 @@ def _check_acceptance_order(
                 and acknowledgement[0] < latest[0]
             ):
                 yield _violation(
-                    "accepted in another order than acknowledged",
+                    "acceptance order differs from acknowledgement order",
                     f"{key}: {span.execution} was acknowledged before "
                     f"{latest[2].execution} was requested",
                     pair=(latest[2], span),

@@ -12,9 +12,18 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import chain, pairwise
 
-from chaos.checks.violation import Violation, sorted_lines
-from chaos.history import History
-from chaos.records import Applied, Cut, Led, Promised, Restarted, Timeline, Voted, Wiped
+from molecule.chaos.checks.result import Violation, sorted_lines
+from molecule.chaos.history.model import History
+from molecule.chaos.history.records import (
+    Applied,
+    Cut,
+    Led,
+    Promised,
+    Restarted,
+    Timeline,
+    Voted,
+    Wiped,
+)
 
 
 def violations(history: History) -> tuple[Violation, ...]:
@@ -48,7 +57,7 @@ def _check_leaders(history: History) -> Iterator[Violation]:
         if first_in_epoch.node == led.node and first_in_epoch.term != led.term:
             yield Violation(
                 "I6",
-                "an epoch was given twice",
+                "an epoch was issued twice",
                 f"{led.epoch} to {led.node} in term {first_in_epoch.term} and in term {led.term}",
                 (led.node,),
                 sorted_lines((first_in_epoch.line, led.line)),
@@ -58,7 +67,7 @@ def _check_leaders(history: History) -> Iterator[Violation]:
         if later.term < earlier.term:
             yield Violation(
                 "I6",
-                "an epoch of an older term",
+                "a newer epoch has an older term",
                 f"epoch {later.epoch} in term {later.term}, epoch {earlier.epoch} in term "
                 f"{earlier.term}",
                 (earlier.node, later.node),
@@ -152,14 +161,14 @@ def _check_durability(history: History) -> Iterator[Violation]:
                 if index <= disk.applied:
                     detail = f"{node} truncated its log from {index} but had applied {disk.applied}"
                     yield _disk_violation(
-                        "an applied entry was cut", node, detail, disk, record.line
+                        "an applied entry was truncated", node, detail, disk, record.line
                     )
             case Restarted(node=node, index=index):
                 disk = disks[node]
                 if index < disk.required_index():
                     detail = f"{node} had acknowledged {disk.required_index()} but restarted with {index}"
                     yield _disk_violation(
-                        "durable is less than promised", node, detail, disk, record.line
+                        "an acknowledged log entry was not durable", node, detail, disk, record.line
                     )
             case _:
                 pass

@@ -12,10 +12,10 @@ from functools import lru_cache
 
 from pydantic import JsonValue
 
-from chaos.checks.violation import Violation, sorted_lines
-from chaos.history import History, Operation
 from chaos.linearizability import NEVER, Call, SearchOutcome, SearchResult, check_register
-from chaos.records import Read, Swap, Write
+from molecule.chaos.checks.result import Violation, sorted_lines
+from molecule.chaos.history.model import History, Operation
+from molecule.chaos.history.records import Read, Swap, Write
 
 RegisterCalls = list[tuple[Operation, Call]]
 

@@ -13,9 +13,9 @@ from itertools import accumulate
 from math import inf
 from typing import Final
 
-from chaos.checks.violation import Violation
-from chaos.external_records import Lost
-from chaos.history import History, InjectedFault
+from molecule.chaos.checks.result import Violation
+from molecule.chaos.history.external_records import Lost
+from molecule.chaos.history.model import History, InjectedFault
 
 _LEASE_EXPIRED: Final = "lease_expired"
 _REVOKING_ROWS: Final = frozenset(("pending", "waiting", "in_doubt", "held", "ended"))
@@ -51,7 +51,9 @@ def violations(history: History) -> Iterator[Violation]:
     """Yield false losses, unless the machine is so small that a node could starve."""
     if history.header.bounds.goals_times is not None:
         for loss in false_losses(history):
-            yield Violation("I8", "a false verdict of death", str(loss), (loss.node,), (loss.line,))
+            yield Violation(
+                "I8", "a healthy node was declared lost", str(loss), (loss.node,), (loss.line,)
+            )
 
 
 def declared_losses(history: History) -> list[NodeLoss]:

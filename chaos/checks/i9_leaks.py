@@ -10,9 +10,9 @@ as compared only if work was accepted between its two measurements.
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from chaos.checks.violation import Violation, sorted_lines
-from chaos.history import History
-from chaos.records import Measured, Searched, Stored
+from molecule.chaos.checks.result import Violation, sorted_lines
+from molecule.chaos.history.model import History
+from molecule.chaos.history.records import Measured, Searched, Stored
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,7 +101,9 @@ def _check_growth(history: History) -> Iterator[Violation]:
 
 def _growth_violation(what: str, node: str, message: str, *, lines: tuple[int, ...]) -> Violation:
     detail = f"{node} {message}"
-    return Violation("I9", f"{what} did not come back", detail, (node,), sorted_lines(lines))
+    return Violation(
+        "I9", f"{what} did not return to the baseline", detail, (node,), sorted_lines(lines)
+    )
 
 
 def _check_canary(history: History) -> Iterator[Violation]:
@@ -109,7 +111,7 @@ def _check_canary(history: History) -> Iterator[Violation]:
         if searched.found:
             yield Violation(
                 "I9",
-                "the canary secret got out",
+                "the canary secret leaked",
                 f"{searched.artefact}: {', '.join(searched.found)}",
                 (searched.artefact,),
                 (searched.line,),

@@ -7,10 +7,11 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from chaos.checker import check_history
-from chaos.history import BrokenHistory, History
 from chaos.report import report_data
 from chaos.report.html_report import render_page
 from chaos.runner.main import exit_code, print_result
+from molecule.chaos.history.files import FILE, read_history
+from molecule.chaos.history.validation import BrokenHistory
 
 
 def main(argv: Sequence[str]) -> int:
@@ -24,10 +25,9 @@ def main(argv: Sequence[str]) -> int:
     parser.add_argument("--html", type=Path, help="write the HTML report to this file")
     parser.add_argument("--json", type=Path, help="write the JSON report to this file")
     args = parser.parse_args(argv)
-    path = args.history / "history.jsonl" if args.history.is_dir() else args.history
+    path = args.history / FILE if args.history.is_dir() else args.history
     try:
-        with path.open(encoding="utf-8", errors="replace") as file:
-            history = History.read(file)
+        history = read_history(path)
     except OSError as error:
         sys.stderr.write(
             f"chaos report: {path}: {error.strerror}\n"
@@ -35,9 +35,12 @@ def main(argv: Sequence[str]) -> int:
         )
         return 2
     except BrokenHistory as error:
+        sys.stderr.write(f"chaos report: {path}: {error}\n")
+        return 2
+    if not history.header.is_from_harness:
         sys.stderr.write(
-            f"chaos report: {path}: {error}\n"
-            "  next: if `molecule chaos run` wrote it, use `molecule chaos report`\n"
+            f"chaos report: {path}: `molecule chaos run` recorded this history\n"
+            "  next: use `molecule chaos report`\n"
         )
         return 2
     result = check_history(history)

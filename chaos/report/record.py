@@ -18,7 +18,7 @@ from chaos.report.report_data import COSTS, GOALS
 
 ROOT: Final = Path(__file__).parents[2]
 RECORD: Final = ROOT / "docs" / "reference" / "reliability.json"
-_RUN_FIELDS: Final = ("passed", "seed", "commit", "voters", "workload", "lasted_ms", "counts")
+_RUN_FIELDS: Final = ("passed", "seed", "commit", "workload", "lasted_ms", "counts")
 # One row per recovery target of the contract: label, measured time, and an example fault and
 # victim. A row pools all faults that have the same target as its example.
 _TARGETS: Final = (
@@ -77,7 +77,7 @@ def _add_runs(
     kinds = record.get("kinds", []) if keep_stored else []
     fresh = []
     for report in reports:
-        run = {name: report[name] for name in _RUN_FIELDS}
+        run = {name: report[name] for name in _RUN_FIELDS} | {"voters": len(report["voters"])}
         if not any(run.items() <= stored.items() for stored in runs):
             runs = [*runs, {**run, **_optional_checks(report)}]
             fresh.append(report)
@@ -113,7 +113,7 @@ def _kinds(reports: Iterable[Mapping[str, Any]]) -> list[dict[str, Any]]:
             "kind": fault["kind"],
             "aim": fault["aim"],
             "count": 1,
-            "on_voters": {str(report["voters"]): 1},
+            "on_voters": {str(len(report["voters"])): 1},
             "in_pairs": int(not fault["is_alone"]),
             **{
                 name: [fault[name]] if fault[name] is not None and fault["is_alone"] else []
@@ -122,7 +122,7 @@ def _kinds(reports: Iterable[Mapping[str, Any]]) -> list[dict[str, Any]]:
         }
         for report in reports
         for fault in report["faults"]
-        if fault["is_confirmed"]
+        if fault["confirmed"]
     )
 
 

@@ -8,8 +8,9 @@ from typing import Any
 
 import httpx2
 
-from chaos.records import Answered, Cancel, Outcome, Read, Submit, Swap, Write
-from chaos.runner.history_recorder import HistoryRecorder
+from chaos.runner.requests import record_request
+from molecule.chaos.history.recorder import HistoryRecorder
+from molecule.chaos.history.records import Answered, Cancel, Outcome, Read, Submit, Swap, Write
 from molecule.model.runtime.execution_states import ExecutionState
 
 ENVIRONMENT = "chaos"
@@ -48,7 +49,8 @@ class Client:
             about=str(value["name"]),
         )
         url = f"{self.rng.choice(self.urls)}/api/v1/executions"
-        return await self.recorder.record_request(
+        return await record_request(
+            self.recorder,
             self.name,
             ask,
             lambda: self.http.post(
@@ -64,7 +66,8 @@ class Client:
     async def cancel(self, execution: str) -> Answered:
         """Send one cancellation to a random node."""
         url = f"{self.rng.choice(self.urls)}/api/v1/executions/{execution}/cancel"
-        return await self.recorder.record_request(
+        return await record_request(
+            self.recorder,
             self.name,
             Cancel(execution=execution),
             lambda: self.http.post(url, json={}),
@@ -73,7 +76,8 @@ class Client:
 
     async def read(self, name: str) -> Answered:
         """Read the current value of a register."""
-        return await self.recorder.record_request(
+        return await record_request(
+            self.recorder,
             self.name,
             Read(register_name=name),
             lambda: self._get_fresh_row(name),
@@ -89,7 +93,8 @@ class Client:
 
     async def write(self, name: str, value: Any) -> Answered:
         """Set a register."""
-        return await self.recorder.record_request(
+        return await record_request(
+            self.recorder,
             self.name,
             Write(register_name=name, value=value),
             lambda: self.http.put(self._row_url(name), json={"value": value}),
@@ -99,7 +104,8 @@ class Client:
     async def swap(self, name: str, expected: Any, value: Any) -> Answered:
         """Compare and swap a register. An `expected` of None means that no row exists."""
         condition = {"if": "absent"} if expected is None else {"if": "equals", "equals": expected}
-        return await self.recorder.record_request(
+        return await record_request(
+            self.recorder,
             self.name,
             Swap(register_name=name, expected=expected, value=value),
             lambda: self._put_conditional(name, {"value": value, **condition}),

@@ -7,11 +7,11 @@ index that any node saved. A saved index is known to be committed.
 from collections.abc import Iterator
 from pathlib import Path
 
-from chaos import records as r
-from chaos.external_records import Lost
 from chaos.runner import log_replay
 from chaos.runner.cluster_under_test import ClusterUnderTest
-from chaos.runner.history_recorder import HistoryRecorder
+from molecule.chaos.history import records as r
+from molecule.chaos.history.external_records import Lost
+from molecule.chaos.history.recorder import HistoryRecorder
 from molecule.cli.local import serve
 from molecule.cluster.apply import StateMachine
 from molecule.node.wiring.startup import OpenedData, open_data

@@ -13,9 +13,9 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Any, Final, TypeVar
 
-from chaos import records as r
 from chaos.runner.cluster_under_test import ClusterUnderTest
-from chaos.runner.history_recorder import HistoryRecorder
+from molecule.chaos.history import records as r
+from molecule.chaos.history.recorder import HistoryRecorder
 from molecule.cli.client.polling import PollTimeout, poll_until
 from molecule.model.runtime.execution_states import ExecutionState
 

@@ -23,20 +23,24 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
-from chaos.checker import CheckResult, check_history, kinds_never_injected
+from chaos.checker import check_history
 from chaos.checks import i8_false_node_loss
+from chaos.checks.coverage import count_events
 from chaos.checks.i8_recovery import missed_goals
 from chaos.checks.i9_leaks import leak_coverage
 from chaos.faults.registry import KINDS, SUPPORTED_BY_LAST_RELEASE, unavailable_reason
-from chaos.history import History
-from chaos.records import Word
 from chaos.report import record, report_data
 from chaos.report.html_report import render_page
 from chaos.runner import killed_run_cleanup, last_release
 from chaos.runner.cluster_under_test import Requirement
-from chaos.runner.history_recorder import write_history
 from chaos.runner.run import Run, RunOptions, fresh_seed
 from chaos.workloads import registry as workloads
+from molecule.chaos.checks.coverage import kinds_never_injected
+from molecule.chaos.checks.recovery import recoveries
+from molecule.chaos.checks.result import CheckResult
+from molecule.chaos.history.files import write_history
+from molecule.chaos.history.model import History
+from molecule.chaos.history.records import Word
 from molecule.demo.interrupts import InterruptHandler
 
 VIOLATED: Final = 1
@@ -332,7 +336,7 @@ def print_result(history: History, result: CheckResult) -> None:
     for violation in result.violations:
         _print_line(f"violation: {violation}")
     for gap in result.coverage_gaps:
-        _print_line(str(gap))
+        _print_line(f"inconclusive: {gap}")
     for text in result.trouble:
         _print_line(f"run error: {text}")
     for _, message in missed_goals(history, 2):
@@ -349,14 +353,14 @@ def print_result(history: History, result: CheckResult) -> None:
     )
     if kinds := kinds_never_injected(history):
         _print_line(f"never injected: {', '.join(kinds)}")
-    times = sorted(one.after_ms for one in result.recoveries if one.after_ms is not None)
+    times = sorted(one.after_ms for one in recoveries(history) if one.after_ms is not None)
     if times:
         _print_line(
             "time to accept submissions after a fault ended: median "
             f"{times[len(times) // 2]} ms, largest {times[-1]} ms, {len(times)} faults"
         )
     _print_line(str(leak_coverage(history)))
-    _print_line(", ".join(f"{name} {count}" for name, count in result.counts.items()))
+    _print_line(", ".join(f"{name} {count}" for name, count in count_events(history).items()))
     _print_line(f"{'passed' if result.has_passed else 'FAILED'}: seed {history.header.seed}")
 
 

@@ -21,9 +21,9 @@ from weakref import WeakKeyDictionary
 
 from aiohttp import web
 
-from chaos.records import EffectOver, EffectSeen
-from chaos.runner.history_recorder import HistoryRecorder
 from chaos.runner.socket_owners import Address
+from molecule.chaos.history.recorder import HistoryRecorder
+from molecule.chaos.history.records import EffectOver, EffectSeen
 from molecule.cli.local.cluster_folder import HOST
 
 NAME = "target"

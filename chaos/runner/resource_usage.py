@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from chaos import records as r
 from chaos.runner.cluster_under_test import ClusterUnderTest
-from chaos.runner.history_recorder import HistoryRecorder
+from molecule.chaos.history import records as r
+from molecule.chaos.history.recorder import HistoryRecorder
 
 _PAGE_BYTES: Final = os.sysconf("SC_PAGE_SIZE")
 _POLL_S: Final = 5.0

@@ -17,15 +17,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from chaos import records as r
-from chaos.external_records import Trouble
 from chaos.faults import membership, upgrades
 from chaos.faults.base import Fault, NotConfirmed, VictimRole, may_overlap, select_victims
 from chaos.faults.registry import KINDS
 from chaos.git_commit import current_commit
-from chaos.history import History
-from chaos.history_header import Bounds, DeclaredProcess, Demands, Header
-from chaos.records import Outcome, Phase
 from chaos.runner import disk_inspection, final_reads, resource_usage, servers, socket_owners
 from chaos.runner.client import ENVIRONMENT
 from chaos.runner.cluster_under_test import (
@@ -36,7 +31,6 @@ from chaos.runner.cluster_under_test import (
     open_cluster,
 )
 from chaos.runner.fault_plan import FaultPlan, PlannedFault
-from chaos.runner.history_recorder import HistoryRecorder
 from chaos.runner.recording_target import RecordingTarget
 from chaos.workloads import ticks
 from chaos.workloads.base import (
@@ -48,6 +42,13 @@ from chaos.workloads.base import (
     repository_files,
 )
 from chaos.workloads.registry import MEMBERS, create_workloads, servers_of
+from molecule import __version__
+from molecule.chaos.history import records as r
+from molecule.chaos.history.external_records import Trouble
+from molecule.chaos.history.header import Bounds, DeclaredProcess, Demands, Header
+from molecule.chaos.history.model import History
+from molecule.chaos.history.recorder import HistoryRecorder
+from molecule.chaos.history.records import Outcome, Phase
 
 _LEASE_AND_MARGIN_MS: Final = 2_750
 _RECOVERY_MS_MAX: Final = 4_000
@@ -135,7 +136,8 @@ class Run:
             await target.stop()
         for what in self.trouble:
             self.recorder.add(Trouble, what=what)
-        return self.recorder.finish()
+        self.recorder.close()
+        return self.recorder.history()
 
     def _write_header(self, workloads: Sequence[Workload]) -> None:
         demands: Counter[str] = Counter()
@@ -149,6 +151,7 @@ class Run:
         self.recorder.add(
             Header,
             seed=self.options.seed,
+            software=__version__,
             commit=current_commit(),
             workload=",".join([one.name for one in workloads] + [MEMBERS] * changes),
             nodes=tuple(f"n{number}" for number in range(1, self.options.voters + 1)),
@@ -322,16 +325,18 @@ class Run:
             fault=number,
             fault_kind=fault.kind,
             nodes=nodes,
+            aim=str(planned.aim),
             unseats=fault.unseats,
             delays_words=planned.kind.delays_words,
         )
         try:
             await fault.begin(cluster)
-            evidence = {**await fault.confirm(cluster), "aim": str(planned.aim)}
+            evidence = await fault.confirm(cluster)
             self.recorder.add(r.FaultConfirmed, fault=number, evidence=evidence)
             self.confirmed += counts
         except NotConfirmed as reason:
             self.report(f"   {number} not confirmed: {reason}")
+            self.recorder.add(r.FaultUnconfirmed, fault=number, why=str(reason))
             self.plan.mark_unconfirmed(planned)
         finally:
             await self._heal(cluster, fault, number)

@@ -15,13 +15,13 @@ from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any, Final, Protocol, runtime_checkable
 
-from chaos.history_header import DeclaredProcess, DeclaredStep
-from chaos.records import Answered
 from chaos.runner import servers as real
 from chaos.runner.client import ENVIRONMENT, Client, succeeded
 from chaos.runner.cluster_under_test import ClusterUnderTest
-from chaos.runner.history_recorder import HistoryRecorder
 from chaos.runner.servers import Server
+from molecule.chaos.history.header import DeclaredProcess, DeclaredStep
+from molecule.chaos.history.recorder import HistoryRecorder
+from molecule.chaos.history.records import Answered
 from molecule.model.effect import Effect
 
 STEP_TIMEOUT_S: Final = 5

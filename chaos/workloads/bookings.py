@@ -8,12 +8,12 @@ import asyncio
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.external_records import Held
-from chaos.history_header import DeclaredProcess
 from chaos.runner.cluster_under_test import ClusterUnderTest
-from chaos.runner.history_recorder import HistoryRecorder
 from chaos.runner.servers import DATABASE
 from chaos.workloads.base import IN_LANES, WorkloadContext, exactly_once_step, process_header
+from molecule.chaos.history.external_records import Held
+from molecule.chaos.history.header import DeclaredProcess
+from molecule.chaos.history.recorder import HistoryRecorder
 
 _LANES: Final = 4
 _PAUSE_S: Final = (0.1, 0.8)

@@ -6,10 +6,10 @@ from typing import Final
 
 import httpx2
 
-from chaos.external_records import Deployed
-from chaos.history_header import DeclaredProcess
 from chaos.runner.client import ENVIRONMENT
 from chaos.workloads.base import Workload, WorkloadContext, repository_files
+from molecule.chaos.history.external_records import Deployed
+from molecule.chaos.history.header import DeclaredProcess
 
 _PAUSE_S: Final = (5.0, 15.0)
 _FIRST_PAUSE_S: Final = (5.0, 8.0)

@@ -8,7 +8,6 @@ import textwrap
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.history_header import DeclaredProcess
 from chaos.workloads.base import (
     EFFECT_TIMEOUT_MAX_S,
     WorkloadContext,
@@ -17,6 +16,7 @@ from chaos.workloads.base import (
     process_header,
     run_clients,
 )
+from molecule.chaos.history.header import DeclaredProcess
 
 _CLIENTS: Final = 2
 _PAUSE_S: Final = (2.0, 5.0)

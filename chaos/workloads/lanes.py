@@ -4,8 +4,8 @@ import asyncio
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.history_header import DeclaredProcess
 from chaos.workloads.base import IN_LANES, WorkloadContext, declare_once, once_step, process_header
+from molecule.chaos.history.header import DeclaredProcess
 
 _KEYS: Final = 3
 _PAUSE_S: Final = (0.2, 1.2)

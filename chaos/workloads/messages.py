@@ -8,13 +8,14 @@ from typing import Any, Final
 
 import httpx2
 
-from chaos.external_records import Held, Publish
-from chaos.history_header import DeclaredProcess
 from chaos.runner.client import ENVIRONMENT, Client, succeeded
 from chaos.runner.cluster_under_test import ClusterUnderTest
-from chaos.runner.history_recorder import HistoryRecorder
+from chaos.runner.requests import record_request
 from chaos.runner.servers import BROKER
 from chaos.workloads.base import IN_LANES, WorkloadContext, exactly_once_step, process_header
+from molecule.chaos.history.external_records import Held, Publish
+from molecule.chaos.history.header import DeclaredProcess
+from molecule.chaos.history.recorder import HistoryRecorder
 from molecule.cli.client.polling import PollTimeout, poll_until
 
 _PROCESS: Final = "messages"
@@ -98,7 +99,7 @@ async def _publish(context: WorkloadContext, client: Client, name: str, lane: st
         return httpx2.Response(200, json={})
 
     ask = Publish(process=_PROCESS, idempotency_key=key_of(name), order_key=lane)
-    return succeeded(await context.recorder.record_request(client.name, ask, send, lambda _: {}))
+    return succeeded(await record_request(context.recorder, client.name, ask, send, lambda _: {}))
 
 
 async def _all_consumed(cluster: ClusterUnderTest) -> bool | None:

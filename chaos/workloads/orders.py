@@ -3,7 +3,6 @@
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.history_header import DeclaredProcess
 from chaos.runner.client import succeeded
 from chaos.workloads.base import (
     WorkloadContext,
@@ -14,6 +13,7 @@ from chaos.workloads.base import (
     process_header,
     run_clients,
 )
+from molecule.chaos.history.header import DeclaredProcess
 
 _CLIENTS: Final = 4
 _PAUSE_S: Final = (0.1, 0.7)

@@ -8,9 +8,9 @@ import asyncio
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.history_header import DeclaredProcess
 from chaos.runner.client import Client
 from chaos.workloads.base import WorkloadContext, process_header
+from molecule.chaos.history.header import DeclaredProcess
 
 _EVERY_S: Final = 0.2
 _TIMEOUT_S: Final = 1.0

@@ -5,9 +5,9 @@ import itertools
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.history_header import DeclaredProcess
 from chaos.runner.client import succeeded
 from chaos.workloads.base import WorkloadContext, run_clients
+from molecule.chaos.history.header import DeclaredProcess
 
 _CLIENTS: Final = 3
 _NAMES: Final = 2

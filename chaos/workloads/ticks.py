@@ -3,17 +3,17 @@
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.external_records import Due
-from chaos.history_header import DeclaredProcess
 from chaos.runner.client import ENVIRONMENT
 from chaos.runner.cluster_under_test import ClusterUnderTest
-from chaos.runner.history_recorder import HistoryRecorder
 from chaos.workloads.base import (
     WorkloadContext,
     declare_idempotent,
     idempotent_step,
     process_header,
 )
+from molecule.chaos.history.external_records import Due
+from molecule.chaos.history.header import DeclaredProcess
+from molecule.chaos.history.recorder import HistoryRecorder
 from molecule.cli.client.polling import PollTimeout, poll_until
 
 PROCESS = "ticks"

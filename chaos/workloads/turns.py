@@ -3,8 +3,6 @@
 from collections.abc import Mapping
 from typing import Final
 
-from chaos.history_header import DeclaredProcess
-from chaos.records import Answered
 from chaos.runner.client import Client, succeeded
 from chaos.workloads.base import (
     WorkloadContext,
@@ -13,6 +11,8 @@ from chaos.workloads.base import (
     process_header,
     run_clients,
 )
+from molecule.chaos.history.header import DeclaredProcess
+from molecule.chaos.history.records import Answered
 
 _KEYS: Final = 3
 _STEPS: Final = tuple(f"slow_turn{number}" for number in range(1, 6))

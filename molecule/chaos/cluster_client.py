@@ -12,8 +12,8 @@ from typing import Any, Final
 
 import httpx2
 
-from molecule.chaos.history import HistoryRecorder
-from molecule.chaos.records import Answered, Invoked, Outcome
+from molecule.chaos.history.recorder import HistoryRecorder
+from molecule.chaos.history.records import Answered, Outcome, Submit
 from molecule.cli.client.context import Context
 from molecule.model.runtime.execution_states import ExecutionState
 
@@ -140,8 +140,6 @@ async def submit(
     key: str,
 ) -> Answered:
     """Send one submission to `url`, and record the request and its outcome."""
-    operation = recorder.next_operation()
-    recorder.add(Invoked, operation=operation, client=client, url=url, idempotency_key=key)
 
     async def send() -> httpx2.Response:
         return await cluster.http.post(
@@ -151,13 +149,8 @@ async def submit(
             timeout=_SUBMIT_TIMEOUT_S,
         )
 
-    facts: dict[str, Any] = {"outcome": Outcome.UNKNOWN, "code": "abandoned"}
-    try:
-        facts = await send_for_outcome(send)
-    finally:
-        # Record the outcome on cancellation too: a request without a response is unknown.
-        answered = recorder.add(Answered, operation=operation, **facts)
-    return answered
+    ask = Submit(process=work.process, idempotency_key=key)
+    return await recorder.record_operation(client, ask, lambda: send_for_outcome(send), url=url)
 
 
 async def send_for_outcome(send: Callable[[], Awaitable[httpx2.Response]]) -> dict[str, Any]:

@@ -12,8 +12,16 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import Any, Final
 
 from molecule.chaos.cluster_client import ClusterClient, ExecutionStatus
-from molecule.chaos.history import History, HistoryRecorder
-from molecule.chaos.records import CONSERVATION_TERMS, Books, Ending, KeyRead, NodeSeen, Probed
+from molecule.chaos.history.recorder import HistoryRecorder
+from molecule.chaos.history.records import (
+    CONSERVATION_TERMS,
+    Books,
+    Ending,
+    KeyRead,
+    NodeSeen,
+    NotFound,
+    Probed,
+)
 from molecule.model.runtime.execution_states import ACTIVE
 
 ENDED_WITHIN_S: Final = 120.0
@@ -34,13 +42,13 @@ async def read_all(
     """Record readiness, node status, execution states, key lookups and counters."""
     for url in cluster.urls:
         answered = await becomes_ready(cluster, url, within_s=_PROBE_WITHIN_S)
-        recorder.add(Probed, url=url, answered=answered)
+        recorder.add(Probed, node=url, answered=answered)
     await _record_nodes(cluster, recorder, nodes)
-    history = History(recorder.records)
-    executions = sorted(set().union(*history.acknowledged.values()))
-    keys = dict.fromkeys(one.invoked.idempotency_key for one in history.operations)
+    history = recorder.history()
+    executions = sorted(history.acknowledged_executions)
+    keys = dict.fromkeys(submit.idempotency_key for submit, _ in history.submissions)
     # Query only nodes that are ready: a partitioned node still responds, but with stale data.
-    answering = tuple(probe.url for probe in history.each(Probed) if probe.answered)
+    answering = tuple(probe.node for probe in history.each(Probed) if probe.answered)
     deadline_s = time.monotonic() + ended_within_s
     for url in answering:
         await _record_endings(cluster, recorder, url, executions, deadline_s=deadline_s)
@@ -49,7 +57,7 @@ async def read_all(
     for url in answering:
         counters = await _conservation_counters(cluster, url)
         if counters is not None:
-            recorder.add(Books, url=url, **counters)
+            recorder.add(Books, node=url, **counters)
 
 
 async def becomes_ready(cluster: ClusterClient, url: str, *, within_s: float) -> bool:
@@ -95,9 +103,11 @@ async def _record_endings(
         status = None if is_silent else await _poll_final_state(cluster, url, execution, deadline_s)
         if status is None:
             is_silent = True
+        elif status.state is None:
+            recorder.add(NotFound, node=url, execution=execution)
         else:
             recorder.add(
-                Ending, url=url, execution=execution, state=status.state, reason=status.reason
+                Ending, node=url, execution=execution, state=status.state, reason=status.reason
             )
 
     await _await_all(ending(execution) for execution in executions)

@@ -16,10 +16,9 @@ from molecule.chaos import fault_selection, final_reads
 from molecule.chaos.cluster_client import ClusterClient, Submission, WorkloadClients
 from molecule.chaos.fault_selection import InjectionMethods, Membership, PlannedFault
 from molecule.chaos.faults import Fault, Kind, NotConfirmed, NotHealed
-from molecule.chaos.history import HistoryRecorder
-from molecule.chaos.hook_faults import HookFault
-from molecule.chaos.process_faults import Freeze, Kill, KillWorker
-from molecule.chaos.records import (
+from molecule.chaos.history.external_records import Trouble
+from molecule.chaos.history.recorder import HistoryRecorder
+from molecule.chaos.history.records import (
     Answered,
     FaultBegan,
     FaultConfirmed,
@@ -29,8 +28,9 @@ from molecule.chaos.records import (
     Outcome,
     Phase,
     PhaseBegan,
-    Trouble,
 )
+from molecule.chaos.hook_faults import HookFault
+from molecule.chaos.process_faults import Freeze, Kill, KillWorker
 from molecule.chaos.unhealed_faults import FaultFile, UnhealedFault
 from molecule.cli.local.local_cluster import LocalCluster
 

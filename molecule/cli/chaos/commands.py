@@ -8,12 +8,14 @@ from typing import Annotated, Any, Final
 from cyclopts import App, Parameter
 
 from molecule.chaos import fault_selection
+from molecule.chaos.checks.checker import check_history
 from molecule.chaos.cluster_client import Submission
 from molecule.chaos.fault_selection import Membership
 from molecule.chaos.faults import DESCRIPTIONS
-from molecule.chaos.history import FILE, BrokenHistory, History
-from molecule.chaos.html_report import render_page
-from molecule.chaos.report_data import build_report_data
+from molecule.chaos.history.files import FILE, read_history
+from molecule.chaos.history.validation import BrokenHistory
+from molecule.chaos.report.html_report import render_page
+from molecule.chaos.report.report_data import build_report_data
 from molecule.chaos.run import RunOptions
 from molecule.cli.chaos import preflight, runner
 from molecule.cli.chaos.runner import ChaosTarget
@@ -239,7 +241,7 @@ def _workload(process: str, environment: str, input_json: str) -> Submission:
 
 def _load_results(folder: Path) -> dict[str, Any]:
     try:
-        return build_report_data(History.read(folder / FILE))
+        history = read_history(folder / FILE)
     except OSError as error:
         raise preflight.usage_failure(
             f"no chaos run history found in {folder}",
@@ -252,6 +254,7 @@ def _load_results(folder: Path) -> dict[str, Any]:
             why=str(error),
             hint="pass the folder that `molecule chaos run` printed, with its files unmodified",
         ) from None
+    return build_report_data(history, check_history(history))
 
 
 def _show(results: dict[str, Any], shared: CommonOptions) -> int:

@@ -13,7 +13,7 @@ from molecule.chaos import fault_selection, hooks
 from molecule.chaos.cluster_client import Submission
 from molecule.chaos.fault_selection import FaultAvailability, InjectionMethods, Membership
 from molecule.chaos.faults import Kind
-from molecule.chaos.history import FILE
+from molecule.chaos.history.files import FILE
 from molecule.chaos.hooks import Hooks, InvalidHooks
 from molecule.cli.client.context import Context
 from molecule.cli.client.failures import ExitCode, Failure

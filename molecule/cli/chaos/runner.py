@@ -15,8 +15,9 @@ from molecule.chaos import cluster_client, unhealed_faults
 from molecule.chaos.cluster_client import ClusterClient
 from molecule.chaos.fault_selection import InjectionMethods, Membership
 from molecule.chaos.faults import NotHealed
-from molecule.chaos.history import FILE, HistoryRecorder
-from molecule.chaos.records import Header
+from molecule.chaos.history.files import FILE
+from molecule.chaos.history.header import Header
+from molecule.chaos.history.recorder import HistoryRecorder
 from molecule.chaos.run import Run, RunOptions
 from molecule.chaos.unhealed_faults import Busy, FaultFile, UnhealedFault
 from molecule.cli.client import output
@@ -125,8 +126,10 @@ def _unwritable(folder: Path, *errors: BaseException) -> Failure:
 
 
 def _record_header(recording: HistoryRecorder, order: RunOptions, target: ChaosTarget) -> None:
+    kinds = tuple(kind.value for kind in order.kinds)
     recording.add(
         Header,
+        writer="command",
         seed=order.seed,
         software=__version__,
         cluster=target.cluster,
@@ -135,7 +138,8 @@ def _record_header(recording: HistoryRecorder, order: RunOptions, target: ChaosT
         process=order.work.process,
         environment=order.work.environment,
         minutes=order.minutes,
-        faults=tuple(kind.value for kind in order.kinds),
+        kinds=kinds,
+        kinds_demanded=kinds,
     )
 
 

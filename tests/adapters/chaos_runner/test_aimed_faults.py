@@ -17,8 +17,8 @@ from chaos.faults.during_snapshots import held_call
 from chaos.faults.freeze_in_once import FreezeInOnce
 from chaos.faults.target_system import TargetRespondsTooLate
 from chaos.runner.cluster_under_test import ClusterUnderTest
-from chaos.runner.history_recorder import HistoryRecorder
 from chaos.runner.recording_target import RecordingTarget
+from molecule.chaos.history.recorder import HistoryRecorder
 
 SOON_S = 0.2
 CALLER = """import sys, urllib.request

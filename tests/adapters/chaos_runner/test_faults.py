@@ -14,9 +14,9 @@ from chaos.faults.partitions import OneWayPartition, Partition
 from chaos.faults.target_system import TargetMisbehaves
 from chaos.faults.traffic_shaping import ConnectionResets, LossyLinks, SlowLinks
 from chaos.runner.cluster_under_test import ClusterUnderTest
-from chaos.runner.history_recorder import HistoryRecorder
 from chaos.runner.network_proxy import Links
 from chaos.runner.recording_target import RecordingTarget, TargetBehaviour
+from molecule.chaos.history.recorder import HistoryRecorder
 from molecule.cli.local.cluster_folder import HOST
 from molecule.cli.local.local_cluster import LocalCluster
 

@@ -11,7 +11,6 @@ from typing import Any, cast
 import httpx2
 import pytest
 
-from chaos import records as r
 from chaos.checker import check_history
 from chaos.faults import membership
 from chaos.faults.base import FaultKind, NotConfirmed, VictimRole
@@ -19,6 +18,7 @@ from chaos.runner import disk_inspection, fault_plan, resource_usage, run
 from chaos.runner.cluster_under_test import ClusterUnderTest
 from chaos.runner.recording_target import RecordingTarget
 from chaos.runner.run import Run, RunOptions
+from molecule.chaos.history import records as r
 from molecule.cli.local.process_sessions import SessionMember
 
 LED = '{"msg": "leadership_gained", "term": 1, "epoch": 1}\n'

@@ -8,9 +8,9 @@ import httpx2
 import pytest
 from aiohttp import web
 
-from chaos.history_header import Bounds, Header
-from chaos.records import Answered, Outcome, Submit
-from chaos.runner.history_recorder import HistoryRecorder
+from molecule.chaos.history.header import Bounds, Header
+from molecule.chaos.history.recorder import HistoryRecorder
+from molecule.chaos.history.records import Answered, Outcome, Submit
 from molecule.cli.local.cluster_folder import HOST, free_ports
 
 ASK = Submit(process="p", idempotency_key="k", digest="d")

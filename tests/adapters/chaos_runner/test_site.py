@@ -8,9 +8,9 @@ import pytest
 
 from chaos.runner import volumes
 from chaos.runner.cluster_under_test import ClusterUnderTest, open_cluster
-from chaos.runner.history_recorder import HistoryRecorder
 from chaos.runner.network_proxy import Links
 from chaos.runner.recording_target import RecordingTarget
+from molecule.chaos.history.recorder import HistoryRecorder
 from molecule.cli.client.polling import PollTimeout
 from molecule.cli.local import cluster_folder
 from molecule.cli.local.cluster_folder import Layout

@@ -8,10 +8,10 @@ from types import SimpleNamespace
 import httpx2
 import pytest
 
-from chaos.records import EffectSeen
-from chaos.runner.history_recorder import HistoryRecorder
 from chaos.runner.recording_target import RecordingTarget, TargetBehaviour
 from chaos.runner.socket_owners import Address
+from molecule.chaos.history.recorder import HistoryRecorder
+from molecule.chaos.history.records import EffectSeen
 
 
 @pytest.fixture

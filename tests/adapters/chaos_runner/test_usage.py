@@ -6,10 +6,10 @@ from typing import cast
 
 import pytest
 
-from chaos import records as r
 from chaos.runner import resource_usage
 from chaos.runner.cluster_under_test import ClusterUnderTest
-from chaos.runner.history_recorder import HistoryRecorder
+from molecule.chaos.history import records as r
+from molecule.chaos.history.recorder import HistoryRecorder
 from molecule.cli.local.process_sessions import SessionMember
 
 _WAITING = "import signal; signal.pause()"

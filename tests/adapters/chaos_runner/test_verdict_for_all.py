@@ -6,11 +6,11 @@ from typing import Any, cast
 import pytest
 
 from chaos import checker
-from chaos.records import Books, Closed, Ending, Probed, Timeline
 from chaos.runner import final_reads, run
 from chaos.runner.cluster_under_test import ClusterUnderTest
-from chaos.runner.history_recorder import HistoryRecorder
 from chaos.runner.run import Run, RunOptions
+from molecule.chaos.history.recorder import HistoryRecorder
+from molecule.chaos.history.records import Books, Closed, Ending, Probed, Timeline
 
 LAW = {
     "accepted": 1,

@@ -1,252 +1,112 @@
-"""The report of a run: what it computes is what the history says, and the page stands alone."""
+"""The report of a run: its figures, and a page that needs nothing from elsewhere."""
 
-import itertools
 import json
-from html.parser import HTMLParser
-from pathlib import Path
+import re
+from typing import Any
 
-import pytest
-
-from chaos.checker import check_history
-from chaos.git_commit import abbreviate
-from chaos.history import History
-from chaos.records import Probed, Searched
-from chaos.report import record, report_data
-from chaos.report.__main__ import main
-from chaos.report.html_report import render_page
-from chaos.report.record import joined
-from chaos.runner.history_recorder import write_history
-from tests.unit.chaos.edits import Edit
-from tests.unit.chaos.good_runs import good
-from tests.unit.chaos.mutants_of_keeping import MUTANTS
+from molecule.chaos.checks.checker import check_history
+from molecule.chaos.history import records as r
+from molecule.chaos.history.model import History
+from molecule.chaos.history.records import Outcome
+from molecule.chaos.report.html_report import render_page
+from molecule.chaos.report.report_data import build_report_data, distribution
+from tests.unit.chaos.histories import Story, also, begin, changed, finish, strike, submission
 
 
-class Reader(HTMLParser):
-    """Counts tags that are open, and remembers what would be fetched."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.open: list[str] = []
-        self.fetched: list[str] = []
-        self.rows = 0
-
-    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
-        if tag not in ("meta", "rect", "line", "circle"):
-            self.open.append(tag)
-        self.rows += tag == "tr"
-        self.fetched += [str(value) for name, value in attrs if name in ("src", "href")]
-
-    def handle_endtag(self, tag: str) -> None:
-        if self.open and self.open[-1] == tag:
-            self.open.pop()
+def report_of(history: History) -> dict[str, Any]:
+    return build_report_data(history, check_history(history))
 
 
-def told(history: History) -> dict[str, object]:
-    return report_data.build_report_data(history, check_history(history))
+def test_the_figures_tell_what_happened() -> None:
+    told = report_of(changed(lambda record: record))
 
-
-def test_figures_of_a_good_run_pass_and_are_json() -> None:
-    found = told(good(3))
-
-    assert found["passed"] is True
-    assert json.loads(json.dumps(found)) == found
-
-
-def test_an_outage_is_the_longest_silence_between_a_fault_and_what_follows_it() -> None:
-    history = good(3)
-    accepted = sorted(one.answered.at_us // 1000 for _, one in history.submissions if one.is_ok)
-    faults = told(history)["faults"]
-
-    assert isinstance(faults, list)
-    begins = [fault["began_ms"] for fault in faults]
-    for fault in faults:
-        began, ended = fault["began_ms"], fault["began_ms"] + fault["lasted_ms"]
-        until = min([ended + 3_000, *(other for other in begins if other > began)])
-        before = max(at for at in accepted if at < began)
-        looked = [before, *(at for at in accepted if began <= at <= until), until]
-        silences = [later - earlier for earlier, later in itertools.pairwise(looked)]
-        assert fault["outage_ms"] == max(silences)
-        assert fault["is_confirmed"]
-
-
-def test_a_new_leader_is_told_where_the_old_one_was_the_victim() -> None:
-    faults = told(good(3))["faults"]
-
-    assert isinstance(faults, list)
-    assert [fault["new_leader_ms"] for fault in faults] == [10, 10, None, None]
-
-
-def test_the_cost_of_faults_that_struck_together_is_nobodys() -> None:
-    found = told(good(3))
-    faults, kinds = found["faults"], found["kinds"]
-
-    assert isinstance(faults, list)
-    assert isinstance(kinds, list)
-    assert [fault["is_alone"] for fault in faults] == [True, True, False, False]
-    costs = {kind["kind"]: kind["outage_ms"] for kind in kinds}
-    assert costs["freeze"] is None
-    assert costs["kill"]["all"] == [faults[0]["outage_ms"]]
-
-
-def test_each_kind_stands_beside_its_goals_and_whether_it_missed_them(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(report_data, "outages_ms", lambda _: {1: 400, 2: 400})
-    found = report_data.build_report_data(good(3), check_history(good(3)))
-    goals = {kind["kind"]: kind["goals"] for kind in found["kinds"]}
-    text = render_page(found)
-
-    assert goals["kill"]["outage_ms"] == {"median": 300, "largest": 1_000, "is_missed": True}
-    assert goals["isolate"]["outage_ms"] == {"median": None, "largest": 2_000, "is_missed": False}
-    assert goals["freeze"] == {"moved_ms": {"median": None, "largest": 4_000, "is_missed": None}}
-    assert goals["slow_disk"] == {}
-    for cell in ("300 / 1,000 ms: missed", "2,000 ms: met", "4,000 ms: not measured"):
-        assert f">{cell}<" in text
-
-
-def test_each_kind_that_struck_alone_has_a_histogram(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(report_data, "outages_ms", lambda _: {1: 400, 2: 2_500})
-    found = report_data.build_report_data(good(3), check_history(good(3)))
-    outages = {kind["kind"]: kind["outage_ms"] for kind in found["kinds"]}
-
-    assert found["bins_from_ms"][outages["kill"]["histogram"].index(1)] == 300
-    assert 'aria-label="1 from 2,000 ms"' in render_page(found)
-
-
-@pytest.mark.parametrize("kind", ["deaf", "mute", "halves"])
-def test_who_is_cut_off_in_any_way_has_the_goals_of_who_is_isolated(kind: str) -> None:
-    for goal_of in report_data.GOALS.values():
-        for aim in ("leader", "busy follower"):
-            assert goal_of(kind, aim) == goal_of("isolate", aim)
-
-
-def test_the_page_is_whole_and_fetches_nothing() -> None:
-    found = told(good(3))
-    reader = Reader()
-    reader.feed(render_page(found))
-
-    assert reader.open == []
-    assert reader.fetched == []
-    assert reader.rows > len(good(3).faults)
-
-
-def test_what_broke_stands_on_the_page() -> None:
-    edit = Edit(good(3))
-    named = MUTANTS["execution_lost_everywhere"].plant(edit)
-    found = told(edit.sign())
-    text = render_page(found)
-
-    assert found["passed"] is False
-    assert '<span class="failed">' in text
-    assert named in text
-
-
-def test_words_of_a_run_are_text_and_no_markup() -> None:
-    found = {**told(good(3)), "trouble": ["<script>alert(1)</script>"]}
-
-    assert "<script>" not in render_page(found)
-
-
-def test_a_tree_that_was_changed_is_not_told_as_its_commit() -> None:
-    assert abbreviate("d944731e35f658da7df8fecb4dcb7887a19f36a2") == "d944731e35f6"
-    assert (
-        abbreviate("d944731e35f658da7df8fecb4dcb7887a19f36a2-dirty") == "d944731e35f6 and changes"
-    )
-    assert abbreviate("") == "unknown"
-
-
-def test_runs_that_are_added_count_beside_those_before() -> None:
-    costs: dict[str, list[int]] = {"new_leader_ms": [], "moved_ms": [], "placed_ms": []}
-    before = {"kind": "kill", "aim": "leader", "count": 2, "outage_ms": [300], **costs}
-    more = {"kind": "kill", "aim": "leader", "count": 3, "outage_ms": [100, 400], **costs}
-    other = {"kind": "deaf", "aim": "leader", "count": 1, "outage_ms": [], **costs}
-    untold = {"on_voters": {}, "in_pairs": 0}
-
-    assert joined([before, more, other]) == [
-        {**other, **untold},
-        {**before, **untold, "count": 5, "outage_ms": [100, 300, 400]},
+    assert told["verdict"] == "kept"
+    assert told["acknowledged"] == 11
+    assert told["answers"] == {"ok": 11, "refused": 0, "unknown": 1}
+    assert told["ended"] == {"COMPLETED": 11}
+    assert sum(told["accepted_per_s"]) == 11
+    assert told["faults"] == [
+        {
+            "fault": 1,
+            "kind": "kill",
+            "aim": "leader",
+            "nodes": ["n1"],
+            "means": "processes",
+            "began_ms": 1400,
+            "ended_ms": 1800,
+            "confirmed": True,
+            "evidence": {"processes_left": 0},
+            "why_not": "",
+            "healed": True,
+            "outage_ms": 800,
+        }
     ]
+    assert json.loads(json.dumps(told)) == told
 
 
-def test_a_run_that_is_recorded_again_counts_once(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(record, "ROOT", tmp_path)
-    monkeypatch.setattr(record, "RECORD", tmp_path / "reliability.json")
-    report = tmp_path / "report.json"
-    report.write_text(json.dumps(told(good(3))), encoding="utf-8")
-
-    record.main(["--add", "--runs", str(report)])
-    once = record.RECORD.read_text(encoding="utf-8")
-    record.main(["--add", "--runs", str(report), str(report)])
-
-    assert len(json.loads(once)["runs"]) == 1
-    assert record.RECORD.read_text(encoding="utf-8") == once
+def test_a_bin_begins_with_its_number_and_the_last_has_no_end() -> None:
+    assert distribution([None]) is None
+    assert distribution([100, 99, None, 199, 60_000]) == {
+        "median": 150,
+        "largest": 60_000,
+        "all": [99, 100, 199, 60_000],
+        "histogram": [1, 2, 0, 0, 0, 0, 0, 0, 0, 1],
+    }
 
 
-def test_a_history_that_is_judged_again_is_told_as_after_its_run(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    history = good(3)
-    write_history(history, tmp_path / "history.jsonl")
+def test_recovery_is_told_and_drawn_by_kind_and_victim() -> None:
+    told = report_of(changed(lambda record: record))
 
-    assert main([str(tmp_path)]) == 0
-
-    told = capsys.readouterr().out.splitlines()
-    assert told[-1] == "passed: seed 3"
-    assert f"submissions {check_history(history).counts['submissions']}, " in told[-2]
+    assert told["recovery"] == [{"kind": "kill", "aim": "leader", "outage_ms": distribution([800])}]
+    assert "<figcaption>kill: leader" in render_page(told)
+    assert 'aria-label="1 from 500 ms"' in render_page(told)
 
 
-@pytest.mark.parametrize(("gone", "code"), [(Searched, 3), (Probed, 1)])
-def test_a_history_that_is_judged_again_ends_as_its_run(
-    tmp_path: Path, gone: type[Searched | Probed], code: int
-) -> None:
-    edit = Edit(good(3))
-    edit.drop(gone)
-    write_history(edit.sign(), tmp_path / "history.jsonl")
+def test_the_page_names_verdict_seed_version_and_faults() -> None:
+    drawn = render_page(report_of(changed(lambda record: record)))
 
-    assert main([str(tmp_path)]) == code
+    for text in (">kept<", "seed 7", "Molecule 0.1", "cluster staging", "<td>kill</td>", "800 ms"):
+        assert text in drawn
+    assert "1 of 1" in drawn
 
 
-def test_what_is_no_text_is_no_history(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    path = tmp_path / "history.jsonl"
-    path.write_bytes(b"\x1f\x8b\xff\n")
+def test_the_page_needs_nothing_from_elsewhere() -> None:
+    drawn = render_page(report_of(changed(lambda record: record)))
 
-    assert main([str(path)]) == 2
-    assert f"chaos report: {path}: line 1: " in capsys.readouterr().err
+    assert not re.search(r"https?://|<script|<link|<img|url\(|@import", drawn)
 
 
-def test_where_there_is_no_history_it_says_what_to_name(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    assert main([str(tmp_path)]) == 2
+def test_what_is_broken_and_what_lacks_stands_on_the_page() -> None:
+    history = also(
+        (r.FaultUnconfirmed, {"fault": 1, "why": "<b>awake</b>"}),
+        (r.Books, {"node": "<i>", **dict.fromkeys(r.CONSERVATION_TERMS, 0), "accepted": 1}),
+    )
+    drawn = render_page(report_of(history))
 
-    told = capsys.readouterr().err
-    assert f"{tmp_path / 'history.jsonl'}: No such file" in told
-    assert "name the folder that a run was given with --out" in told
-
-
-@pytest.mark.parametrize("option", ["--html", "--json"])
-def test_a_report_that_cannot_be_written_is_no_failed_run(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str], option: str
-) -> None:
-    write_history(good(3), tmp_path / "history.jsonl")
-
-    assert main([str(tmp_path), option, str(tmp_path / "nowhere" / "report")]) == 2
-    assert "the report cannot be written" in capsys.readouterr().err
+    assert "not confirmed: &lt;b&gt;awake&lt;/b&gt;" in drawn
+    assert "&lt;i&gt; accepted 1" in drawn
+    assert "<b>" not in drawn
+    assert "<i>" not in drawn
 
 
-@pytest.mark.parametrize(
-    "option", ["--simulations", "--crash-points", "--mutation-tests", "--runs"]
-)
-@pytest.mark.parametrize(("name", "why"), [("gone", "No such file"), ("text", "it is not JSON")])
-def test_what_cannot_be_read_is_not_recorded(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str], option: str, name: str, why: str
-) -> None:
-    (tmp_path / "text").write_text("passed\n", encoding="utf-8")
+def test_a_history_of_a_killed_run_is_drawn() -> None:
+    story = Story()
+    begin(story)
+    story.add(r.FaultBegan, fault=1, fault_kind="kill", aim="x", nodes=("n1",), means="hook")
+    story.add(r.Invoked, operation=99, client="c", url="u", ask=submission("late"))
+    told = report_of(History.from_records(story.records))
 
-    with pytest.raises(SystemExit) as refused:
-        record.main([option, str(tmp_path / name)])
+    assert told["verdict"] == "proves nothing"
+    assert told["faults"][0]["ended_ms"] is None
+    assert told["answers"]["unknown"] == 1
+    assert "proves nothing" in render_page(told)
 
-    assert refused.value.code == 2
-    assert f"{tmp_path / name}: {why}" in capsys.readouterr().err
+
+def test_unknown_answers_are_drawn_where_they_came() -> None:
+    story = Story()
+    begin(story)
+    strike(story)
+    story.submit("k99", Outcome.UNKNOWN)
+    finish(story)
+
+    assert sum(report_of(story.close())["unknown_per_s"]) == 2

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from molecule.chaos import unhealed_faults
-from molecule.chaos.history import FILE, to_line
+from molecule.chaos.history.files import FILE, to_line
 from molecule.cli.chaos import preflight
 from molecule.cli.client import context as contexts
 from molecule.cli.local import cluster_folder
@@ -15,8 +15,8 @@ from molecule.cli.local.cluster_folder import Layout
 from molecule.cli.local.local_cluster import LocalCluster
 from molecule.cli.local.process_sessions import ProcessIdentity
 from tests.fakes.door import FakeDoor
+from tests.unit.chaos.histories import Story, good
 from tests.unit.cli.conftest import Shell
-from tests.unit.staging.histories import Story, good
 
 NODES = [{"id": f"n{number}", "up": True, "incarnation": 1} for number in (1, 2, 3)]
 STATUS = {

@@ -1,0 +1,144 @@
+"""Define the header of a history: the run's parameters and its minimum coverage.
+
+The runner writes the header before the first request, so the checkers know what to expect
+independently of what happened.
+
+Invariant: a run can raise the required coverage but never lower it to zero.
+"""
+
+from typing import Final, Literal
+
+from pydantic import Field
+
+from molecule.chaos.history.record_base import Record, Value
+from molecule.model.effect import Effect
+
+FORMAT: Final = 3
+"""Version of the history format. `old_formats.py` converts versions 1 and 2."""
+
+HARNESS_FIELDS: Final = frozenset(
+    ("commit", "workload", "processes", "bounds", "demands", "names_senders", "parked_may_remain")
+)
+"""The header fields that only the project's harness sets."""
+
+
+class DeclaredStep(Value):
+    """A step that calls the recording target once in every completed execution.
+
+    Its name is unique within its process, including nested steps.
+    """
+
+    step: str
+    effect: Effect
+    takes_key: bool = False
+    """The target applies each effect key only once."""
+
+
+class DeclaredProcess(Value):
+    """The behaviour of a workload's process that the checkers rely on."""
+
+    steps: tuple[DeclaredStep, ...] = ()
+    """The steps that call the target, in execution order."""
+    may_be_replaced: bool = False
+    """`overlap: replace`: a later submission may cancel an execution."""
+    ordered: bool = False
+    """Executions with the same concurrency key run serially (`limit` 1, `on_park: block`)."""
+    may_restart: bool = False
+    """`failover: restart`: committed steps may run again."""
+    holds: tuple[str, ...] = ()
+    """Tables or streams on real servers that each store one effect per completed execution."""
+    gives_back: bool = False
+    """The process returns its input document as its result."""
+    may_fail: bool = False
+    """Executions may end as FAILED. Otherwise they must complete or be cancelled."""
+
+
+class Demands(Value):
+    """The minimum counts that make a run conclusive. The first six are never 0."""
+
+    submissions: int = Field(default=100, ge=1)
+    """Acknowledged submissions."""
+    completed: int = Field(default=100, ge=1)
+    effects: int = Field(default=100, ge=1)
+    faults: int = Field(default=1, ge=1)
+    """Confirmed faults that overlapped with work."""
+    unknown_answers: int = Field(default=1, ge=1)
+    moved_executions: int = Field(default=1, ge=1)
+    late_words: int = Field(default=0, ge=0)
+    """Rejected stale commands from former owners, for runs in which such owners resume."""
+    register_reads: int = Field(default=0, ge=0)
+    register_writes: int = Field(default=0, ge=0)
+    """Register writes that were acknowledged as having changed the value."""
+    ordered_executions: int = Field(default=0, ge=0)
+    """Executions that followed another with the same concurrency key and may have waited for it."""
+    firings: int = Field(default=0, ge=0)
+    cancelled: int = Field(default=0, ge=0)
+    messages: int = Field(default=0, ge=0)
+    """Messages that a broker acknowledged."""
+    held: int = Field(default=0, ge=0)
+    """Effects stored on real servers at the end of the run."""
+    deployments: int = Field(default=0, ge=0)
+    """Deployments that were accepted under load."""
+
+
+class Bounds(Value):
+    """The tolerances that the checkers apply to the cluster under test."""
+
+    late_effect_ms: int = Field(ge=0)
+    """How long a former owner's request may still arrive after it lost the execution: the lease,
+    the margin and the longest step timeout.
+    """
+    recovery_ms_max: int | None = None
+    """The limit from the end of a fault to the next accepted submission; None for no limit."""
+    goals_times: int | None = None
+    """The factor by which an outage may exceed its goal in the execution contract. None on a
+    machine too small for all nodes: outages are then unlimited, and false node losses are only
+    reported.
+    """
+    timed_out_ms: int | None = None
+    """The delay after which a repeat counts as a timeout on an overloaded machine and needs no
+    fault.
+    """
+    memory_growth_bytes_max: int = 128 * 2**20
+    descriptors_growth_max: int = 32
+    tasks_growth_max: int = 16
+    disk_growth_bytes_max: int = 2**30
+
+
+class Header(Record):
+    """The first record: the parameters of the run, its nodes and its minimum coverage."""
+
+    kind: Literal["header"] = "header"
+    format: Literal[3] = FORMAT
+    writer: Literal["command", "harness"] = "harness"
+    """`command` is `molecule chaos run`, which sees only the public API and writes each record as
+    it happens. `harness` is the project's own harness, which owns the cluster, lists all its
+    executions and writes the file after the run.
+    """
+    seed: int
+    software: str = ""
+    """The version of Molecule that recorded the run."""
+    nodes: tuple[str, ...] = Field(min_length=1)
+    voters: tuple[str, ...] = ()
+    cluster: str = ""
+    process: str = ""
+    environment: str = ""
+    minutes: float = 0.0
+    commit: str = ""
+    workload: str = ""
+    processes: dict[str, DeclaredProcess] = Field(default_factory=dict)
+    bounds: Bounds = Bounds(late_effect_ms=0)
+    demands: Demands = Demands()
+    kinds: tuple[str, ...] = ()
+    """The fault kinds to inject, as far as time allows."""
+    kinds_demanded: tuple[str, ...] = ()
+    """The fault kinds that were requested by name. Each must be injected at least once."""
+    names_senders: bool = True
+    """Whether the kernel can identify the worker that sent an effect on this machine."""
+    parked_may_remain: bool = False
+    """In-doubt and quarantined executions may remain, because the run does not resolve them."""
+
+    @property
+    def is_from_harness(self) -> bool:
+        """Whether the project's harness recorded the run, rather than `molecule chaos run`."""
+        return self.writer == "harness"

@@ -1,0 +1,1 @@
+"""The statistics of a chaos run and their HTML page."""
