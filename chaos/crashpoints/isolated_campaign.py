@@ -1,4 +1,7 @@
-"""Check one script and print the result as JSON: `python -m chaos.crashpoints.isolated_campaign SCRIPT`."""
+"""Check one script and print the result as JSON.
+
+Usage: `python -m chaos.crashpoints.isolated_campaign SCRIPT`.
+"""
 
 import json
 import sys

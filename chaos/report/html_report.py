@@ -32,7 +32,8 @@ def render_page(report: dict[str, Any]) -> str:
 
 def _remarks(report: dict[str, Any]) -> Iterator[str]:
     """Yield notes on what was and was not checked, regardless of the result."""
-    yield f"commit {abbreviate(report['commit'])} · {report['workload']} · Python {report['python']}"
+    commit = abbreviate(report["commit"])
+    yield f"commit {commit} · {report['workload']} · Python {report['python']}"
     yield report["leaks"]["summary"]
     losses = report["deaths"]
     yield f"nodes declared lost: {losses['verdicts']}, falsely: {len(losses['false'])}"

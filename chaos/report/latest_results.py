@@ -59,7 +59,8 @@ def table(record: Mapping[str, Any]) -> list[str]:
         if previous is None or _timestamp(commits, result) >= _timestamp(commits, previous):
             latest[result.method] = result
     rows = [
-        f"| {result.method} | {abbreviate(result.commit)} | {_date(commits, result)[:10] or 'unknown'} "
+        f"| {result.method} | {abbreviate(result.commit)} "
+ f"| {_date(commits, result)[:10] or 'unknown'} "
         f"| {commits.get(result.commit, {}).get('version') or 'unknown'} | {result.summary} |"
         for result in latest.values()
     ]

@@ -144,7 +144,7 @@ async def test_one_way_that_is_silent_both_ways_is_not_confirmed(site: ClusterUn
     await fault.begin(site)
     writer.write(b"b")
 
-    with pytest.raises(NotConfirmed, match="nothing came the other way"):
+    with pytest.raises(NotConfirmed, match="no traffic passed in the opposite direction"):
         await fault.confirm(site)
 
     await fault.end(site)

@@ -32,5 +32,5 @@ def test_a_disk_that_forgot_nothing_confirms_nothing(
 
     power_loss.cut_power(volume)
 
-    with pytest.raises(NotConfirmed, match="still there"):
+    with pytest.raises(NotConfirmed, match="survived the power loss"):
         power_loss.lost_bytes(volume)

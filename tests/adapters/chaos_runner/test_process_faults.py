@@ -134,7 +134,7 @@ async def test_an_end_of_nobody_is_none(node: _Node, fault: Kill | Stop) -> None
     await node.stop("n1")
     await fault.begin(node.as_site)
 
-    with pytest.raises(NotConfirmed, match="no process was there: n1"):
+    with pytest.raises(NotConfirmed, match="no process was running on n1"):
         await fault.confirm(node.as_site)
 
 

@@ -130,5 +130,5 @@ async def test_a_broken_disk_that_nobody_spoke_of_is_not_confirmed(node: Node) -
 
 async def test_a_disk_that_can_be_written_is_not_broken(node: Node) -> None:
     fault = ReadOnlyDisk(("n1",), unseats=False, seen_within_s=SOON_S)
-    with pytest.raises(NotConfirmed, match="could be made"):
+    with pytest.raises(NotConfirmed, match="could still be created"):
         await fault.confirm(node.cluster())

@@ -134,7 +134,7 @@ async def test_a_process_that_lives_through_failing_syncs_confirms_nothing(victi
     while victim.sync() == "ok":
         pass
 
-    with pytest.raises(NotConfirmed, match="the end of its process"):
+    with pytest.raises(NotConfirmed, match="the node process to exit"):
         await fault.confirm(site)
 
     assert victim.sync() == "5"

@@ -115,5 +115,5 @@ async def test_a_run_that_breaks_off_has_a_history_and_says_why(
     history = await playing.execute()
 
     assert isinstance(history.records[-1], Closed)
-    assert playing.trouble == ["the run broke off: OSError: no room"]
-    assert checker.check_history(history).trouble == ("the run broke off: OSError: no room",)
+    assert playing.trouble == ["the run was aborted: OSError: no room"]
+    assert checker.check_history(history).trouble == ("the run was aborted: OSError: no room",)

@@ -42,7 +42,7 @@ def test_a_local_cluster_of_three_can_be_killed_and_frozen_and_not_parted() -> N
 
     assert set(possible(here(there), there)) == {"kill", "kill_worker", "freeze"}
     parted = fault_selection.list_availability(here(there), there)[-1]
-    assert parted.why.endswith("the context has no hook `partition`")
+    assert parted.why.endswith("the context has no `partition` hook")
 
 
 def test_a_worker_of_a_single_node_can_be_killed_and_the_node_cannot() -> None:
@@ -80,7 +80,7 @@ def test_a_cluster_that_can_lose_nobody_is_spared_but_for_its_worker_nodes() -> 
     assert {one.nodes for one in strikes(here(there), there, Kind.KILL)} == {("w1",)}
     option = fault_selection.list_availability(here(there), there)[0]
     assert option.nodes == ("w1",)
-    assert option.why == "not at n1, n2, n3: the cluster can lose no voter now"
+    assert option.why == "not on n1, n2, n3: the cluster cannot lose a voter now"
 
 
 def test_a_majority_is_harmed_when_that_is_asked_for() -> None:
@@ -98,8 +98,8 @@ def test_elsewhere_nothing_can_be_done_without_hooks() -> None:
 
     assert possible(nobody, there) == {}
     reasons = {one.kind.value: one.why for one in fault_selection.list_availability(nobody, there)}
-    assert "has no hook `kill`" in reasons["kill"]
-    assert "hooks reach whole nodes only" in reasons["kill_worker"]
+    assert "has no `kill` hook" in reasons["kill"]
+    assert "hooks can only target whole nodes" in reasons["kill_worker"]
 
 
 def test_hooks_reach_every_node_and_processes_go_first() -> None:

@@ -47,7 +47,7 @@ def test_hooks_are_read_as_they_are_written() -> None:
         ({"hooks": {"kill": "rm"}}, "`chaos.hooks.kill` must be an object"),
         ({"hooks": {"kill": {"begin": ["a", "{node}"]}}}, "`chaos.hooks.kill.end` must be a comm"),
         ({"hooks": {"kill": {"begin": "a {node}", "end": []}}}, "kill.begin` must be a command"),
-        ({"hooks": {"kill": {"begin": ["a"], "end": ["b"]}}}, "must name the node"),
+        ({"hooks": {"kill": {"begin": ["a"], "end": ["b"]}}}, "must contain {node}"),
         ({"hooks": {"kill": {"begin": [], "end": ["b"]}}}, "must be a command"),
         ({"seen_within": 5}, "`chaos.seen_within` must be a duration"),
         ({"seen_within": "0s"}, "`chaos.seen_within` must be a duration"),
@@ -87,7 +87,7 @@ async def test_a_hook_that_takes_too_long_is_ended() -> None:
     with pytest.raises(HookFailed) as failed:
         await hooks.run(("sleep", "600", "{node}"), "1", timeout_s=0.05)
 
-    assert "not within" in str(failed.value)
+    assert "timed out after" in str(failed.value)
 
 
 async def test_a_hook_that_ended_and_left_others_is_ended_with_them(tmp_path: Path) -> None:
@@ -99,7 +99,7 @@ async def test_a_hook_that_ended_and_left_others_is_ended_with_them(tmp_path: Pa
     # On a busy machine it may be ended before it began.
     while not path.exists() or not path.read_text():
         timeout_s *= 2
-        with pytest.raises(HookFailed, match="not within"):
+        with pytest.raises(HookFailed, match="timed out after"):
             await hooks.run(left, "n1", timeout_s=timeout_s)
 
     while _lives(int(path.read_text())):
@@ -153,7 +153,7 @@ async def test_a_node_in_another_life_confirms() -> None:
 
     await fault.begin()
 
-    assert await fault.confirm() == {"n1": "another life: 2"}
+    assert await fault.confirm() == {"n1": "new incarnation: 2"}
 
 
 @pytest.mark.parametrize("later", [status(), b"<html>", b"[]"])

@@ -108,7 +108,7 @@ async def test_a_freeze_is_confirmed_by_the_kernel(
 
 @pytest.mark.parametrize(
     ("number", "told"),
-    [(signal.SIGCONT, "did not stay stopped"), (signal.SIGKILL, "ended while it was stopped")],
+    [(signal.SIGCONT, "did not stay stopped"), (signal.SIGKILL, "exited while frozen")],
 )
 async def test_a_freeze_is_looked_at_again_at_its_end(
     local: LocalCluster,

@@ -63,8 +63,8 @@ class Stage:
         self, folder: Path, *, accepts: bool = True, urls: tuple[str, ...] = ("https://a",)
     ) -> None:
         self.path = unhealed_faults.fault_file_path(str(folder / "context.json"))
-        self.recording = HistoryRecorder(io.StringIO())
-        self.recording.add(
+        self.recorder = HistoryRecorder(io.StringIO())
+        self.recorder.add(
             Header,
             writer="command",
             seed=1,
@@ -78,7 +78,7 @@ class Stage:
             kinds=("kill",),
         )
         http = httpx2.AsyncClient(transport=httpx2.MockTransport(answering(accepts=accepts)))
-        self._site = ClusterClient(urls, http)
+        self._cluster = ClusterClient(urls, http)
 
     async def execute(self) -> None:
         with FaultFile(self.path) as sheet:

@@ -58,9 +58,11 @@ def test_a_run_that_goes_on_is_left_alone(path: Path) -> None:
     with FaultFile(path) as sheet:
         sheet.begin(FAULT)
 
-        with pytest.raises(Busy, match=f"process {os.getpid()} breaks this cluster"):
+        with pytest.raises(
+            Busy, match=f"process {os.getpid()} is currently injecting faults into this cluster"
+        ):
             unhealed_faults.read_unhealed(path)
-        with pytest.raises(Busy, match="another run began"), FaultFile(path):
+        with pytest.raises(Busy, match="another run has just started"), FaultFile(path):
             pass
 
 
@@ -92,7 +94,7 @@ def test_nothing_begins_while_somebody_heals(path: Path, tmp_path: Path) -> None
 
     with (
         unhealed_faults.exclusive_access(path),
-        pytest.raises(Busy, match="breaks or heals"),
+        pytest.raises(Busy, match="injecting or healing faults"),
         FaultFile(path),
     ):
         pass

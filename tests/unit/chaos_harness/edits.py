@@ -108,7 +108,7 @@ class Edit:
 
     # Finding a place.
 
-    def execution_status(
+    def ending(
         self,
         process: str = "",
         state: ExecutionState = ExecutionState.COMPLETED,

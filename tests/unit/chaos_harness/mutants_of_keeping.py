@@ -19,14 +19,14 @@ COMPLETED, FAILED, CANCELLED = (
 
 @MUTANTS.of("I1", "an acknowledged submission is lost")
 def execution_lost_everywhere(edit: Edit) -> str:
-    execution = edit.execution_status("orders").execution
+    execution = edit.ending("orders").execution
     edit.drop(r.Ending, lambda one: one.execution == execution)
     return execution
 
 
 @MUTANTS.of("I1", "an acknowledged submission is lost")
 def execution_lost_on_one_node(edit: Edit) -> str:
-    execution = edit.execution_status().execution
+    execution = edit.ending().execution
     edit.drop(r.Ending, lambda one: one.execution == execution and one.node == "n2")
     return execution
 
@@ -37,26 +37,26 @@ def node_forgot_everything(edit: Edit) -> str:
     edit.drop(r.Ending, lambda one: one.node == "n2")
     books = first(one for one in edit.good.each(r.Books) if one.node == "n2")
     edit.change(books, accepted=0, completed=0, failed=0, cancelled=0)
-    return edit.execution_status().execution
+    return edit.ending().execution
 
 
 @MUTANTS.of("I1", "an execution does not match its request")
 def key_of_the_order_is_lost(edit: Edit) -> str:
-    ending = edit.execution_status("queue")
+    ending = edit.ending("queue")
     edit.change(ending, order_key="")
     return ending.execution
 
 
 @MUTANTS.of("I1", "an execution does not match its request")
 def another_process_is_told(edit: Edit) -> str:
-    ending = edit.execution_status("orders")
+    ending = edit.ending("orders")
     edit.change(ending, process="ghost")
     return ending.execution
 
 
 @MUTANTS.of("I1", "an execution does not match its request")
 def two_keys_are_exchanged(edit: Edit) -> str:
-    ending = edit.execution_status("orders")
+    ending = edit.ending("orders")
     other = first(
         told[0]
         for told in edit.good.endings.values()
@@ -76,7 +76,7 @@ def two_keys_are_exchanged(edit: Edit) -> str:
 
 @MUTANTS.of("I1", "a caller received the wrong result")
 def caller_is_given_the_result_of_another(edit: Edit) -> str:
-    ending = edit.execution_status("rows")
+    ending = edit.ending("rows")
     ask = edit.acknowledged(ending.idempotency_key).ask
     answer = {"execution": ending.execution, "state": COMPLETED, "digest": "of another"}
     edit.ask(ask, at_us=800_000, outcome=Outcome.OK, **answer)
@@ -85,7 +85,7 @@ def caller_is_given_the_result_of_another(edit: Edit) -> str:
 
 @MUTANTS.of("I1", "a timeline is incomplete")
 def end_is_not_told(edit: Edit) -> str:
-    execution = edit.execution_status("rows").execution
+    execution = edit.ending("rows").execution
     edit.rows(execution, lambda row: [] if row.kind == "ended" else [row])
     return execution
 
@@ -93,28 +93,28 @@ def end_is_not_told(edit: Edit) -> str:
 @MUTANTS.of("I1", "a timeline is incomplete")
 def acceptance_is_not_told(edit: Edit) -> str:
     """Then nobody would judge its place in the order of its key."""
-    execution = edit.execution_status("queue").execution
+    execution = edit.ending("queue").execution
     edit.rows(execution, lambda row: [] if row.kind == "accepted" else [row])
     return execution
 
 
 @MUTANTS.of("I1", "two terminal states")
 def two_nodes_tell_different_ends(edit: Edit) -> str:
-    ending = edit.execution_status()
+    ending = edit.ending()
     edit.change(ending, state=FAILED, reason="timeout")
     return ending.execution
 
 
 @MUTANTS.of("I1", "two terminal states")
 def client_is_told_another_end(edit: Edit) -> str:
-    execution = edit.execution_status().execution
+    execution = edit.ending().execution
     edit.shows(execution, CANCELLED)
     return execution
 
 
 @MUTANTS.of("I1", "two terminal states")
 def timeline_ends_twice(edit: Edit) -> str:
-    execution = edit.execution_status().execution
+    execution = edit.ending().execution
     end = {"facts": {"state": "FAILED"}}
     edit.rows(
         execution,
@@ -125,7 +125,7 @@ def timeline_ends_twice(edit: Edit) -> str:
 
 @MUTANTS.of("I1", "an execution continued after it finished")
 def cancelled_execution_resurrected(edit: Edit) -> str:
-    execution = edit.execution_status(state=CANCELLED).execution
+    execution = edit.ending(state=CANCELLED).execution
     again = {"kind": "assigned", "token": 99_999, "attempt": 2, "facts": {}}
     edit.rows(
         execution,
@@ -136,7 +136,7 @@ def cancelled_execution_resurrected(edit: Edit) -> str:
 
 @MUTANTS.of("I1", "no terminal state")
 def execution_stuck(edit: Edit) -> str:
-    execution = edit.execution_status("rows").execution
+    execution = edit.ending("rows").execution
     edit.rows(execution, lambda row: [] if row.kind == "ended" else [row])
     edit.change_each(
         r.Ending,
@@ -153,14 +153,14 @@ def execution_stuck(edit: Edit) -> str:
 
 @MUTANTS.of("I1", "no terminal state")
 def execution_left_in_doubt(edit: Edit) -> str:
-    ending = edit.execution_status("orders")
+    ending = edit.ending("orders")
     edit.change(ending, state=ExecutionState.IN_DOUBT)
     return ending.execution
 
 
 @MUTANTS.of("I1", "an unsuccessful execution has no reason")
 def end_without_reason(edit: Edit) -> str:
-    ending = edit.execution_status(state=CANCELLED)
+    ending = edit.ending(state=CANCELLED)
     edit.change(ending, reason="")
     return ending.execution
 
@@ -168,7 +168,7 @@ def end_without_reason(edit: Edit) -> str:
 @MUTANTS.of("I1", "an execution was never submitted")
 def execution_from_nowhere(edit: Edit) -> str:
     edit.twin(
-        edit.execution_status(),
+        edit.ending(),
         execution="e-strange",
         idempotency_key="strange",
         state=CANCELLED,
@@ -182,7 +182,7 @@ def refused_submission_runs(edit: Edit) -> str:
     submit = r.Submit(process="rows", idempotency_key="refused", digest="x")
     edit.ask(submit, at_us=700_000, outcome=Outcome.REFUSED, code="overloaded")
     edit.twin(
-        edit.execution_status(),
+        edit.ending(),
         execution="e-refused",
         idempotency_key="refused",
         state=CANCELLED,
@@ -208,12 +208,12 @@ def effect_without_a_submission(edit: Edit) -> str:
 
 @MUTANTS.of("I1", "an execution was cancelled without a request")
 def cancelled_by_nobody(edit: Edit) -> str:
-    return edit.twin(edit.execution_status("rows"), "e-gone")
+    return edit.twin(edit.ending("rows"), "e-gone")
 
 
 @MUTANTS.of("I1", "an execution was cancelled without a request")
 def refused_cancel_was_done(edit: Edit) -> str:
-    execution = edit.execution_status(state=CANCELLED).execution
+    execution = edit.ending(state=CANCELLED).execution
     edit.refuse_cancels(execution)
     return execution
 
@@ -221,7 +221,7 @@ def refused_cancel_was_done(edit: Edit) -> str:
 @MUTANTS.of("I1", "an acknowledged cancellation was lost")
 def cancel_was_forgotten(edit: Edit) -> str:
     """Its answer told a state that was old by then."""
-    execution = edit.execution_status("rows").execution
+    execution = edit.ending("rows").execution
     cancel = r.Cancel(execution=execution)
     edit.ask(cancel, at_us=4_500, outcome=Outcome.OK, state=ExecutionState.ASSIGNED)
     return execution
@@ -229,7 +229,7 @@ def cancel_was_forgotten(edit: Edit) -> str:
 
 @MUTANTS.of("I1", "an execution failed unexpectedly")
 def failed_without_need(edit: Edit) -> str:
-    ending = edit.execution_status("orders", FAILED)
+    ending = edit.ending("orders", FAILED)
     processes = edit.good.header.processes
     strict = processes["orders"].model_copy(update={"may_fail": False})
     edit.change(edit.good.header, processes={**processes, "orders": strict})
@@ -238,7 +238,7 @@ def failed_without_need(edit: Edit) -> str:
 
 @MUTANTS.of("I1", "a key was acknowledged with different executions")
 def same_key_gives_another_execution(edit: Edit) -> str:
-    ending, other = edit.execution_status("orders"), edit.execution_status("rows")
+    ending, other = edit.ending("orders"), edit.ending("rows")
     ask = edit.acknowledged(ending.idempotency_key).ask
     edit.ask(ask, at_us=800_000, outcome=Outcome.OK, execution=other.execution)
     return ending.idempotency_key
@@ -246,7 +246,7 @@ def same_key_gives_another_execution(edit: Edit) -> str:
 
 @MUTANTS.of("I1", "an unchanged request was rejected as a key conflict")
 def repeat_is_taken_for_something_else(edit: Edit) -> str:
-    key = edit.execution_status("orders").idempotency_key
+    key = edit.ending("orders").idempotency_key
     ask = edit.acknowledged(key).ask
     edit.ask(ask, at_us=800_000, outcome=Outcome.REFUSED, code="key_conflict")
     return key
@@ -254,12 +254,12 @@ def repeat_is_taken_for_something_else(edit: Edit) -> str:
 
 @MUTANTS.of("I1", "a key has more than one execution")
 def key_with_two_executions(edit: Edit) -> str:
-    return edit.twin(edit.execution_status(), "e-twin")
+    return edit.twin(edit.ending(), "e-twin")
 
 
 @MUTANTS.of("I1", "a key was accepted with different bodies")
 def other_body_accepted_under_a_key(edit: Edit) -> str:
-    ending = edit.execution_status()
+    ending = edit.ending()
     ask = edit.acknowledged(ending.idempotency_key).ask.model_copy(update={"digest": "other"})
     edit.ask(ask, at_us=800_000, outcome=Outcome.OK, execution=ending.execution)
     return ending.idempotency_key

@@ -24,35 +24,35 @@ COMPLETED, FAILED, CANCELLED = (
 
 @MUTANTS.of("I2", "an execution completed without running a step")
 def completed_and_a_step_never_happened(edit: Edit) -> str:
-    execution = edit.execution_status("orders").execution
+    execution = edit.ending("orders").execution
     edit.drop(r.EffectSeen, lambda one: (one.origin, one.step) == (execution, "note"))
     return execution
 
 
 @MUTANTS.of("I2", "a step is missing from a completed timeline")
 def completed_and_a_step_is_not_told(edit: Edit) -> str:
-    execution = edit.execution_status("orders").execution
+    execution = edit.ending("orders").execution
     edit.rows(execution, lambda row: [] if row.facts.get("step") == "pay" else [row])
     return execution
 
 
 @MUTANTS.of("I2", "a committed step left no effect")
 def committed_step_without_effect(edit: Edit) -> str:
-    execution = edit.execution_status("orders", FAILED).execution
+    execution = edit.ending("orders", FAILED).execution
     edit.drop(r.EffectSeen, lambda one: (one.origin, one.step) == (execution, "pay"))
     return execution
 
 
 @MUTANTS.of("I2", "a committed step ran again")
 def committed_step_repeated(edit: Edit) -> str:
-    execution = edit.execution_status("orders").execution
+    execution = edit.ending("orders").execution
     edit.rows(execution, lambda row: [row, row] if row.facts.get("step") == "note" else [row])
     return execution
 
 
 @MUTANTS.of("I2", "steps ran out of order")
 def later_step_did_not_wait(edit: Edit) -> str:
-    execution = edit.execution_status("orders").execution
+    execution = edit.ending("orders").execution
     edit.change(edit.effect(execution, "pay"), at_us=edit.effect(execution, "note").at_us - 1)
     return execution
 
@@ -69,36 +69,34 @@ def repeated(edit: Edit, effect: r.EffectSeen, **fields: object) -> str:
 
 @MUTANTS.of("I3", "`once` happened twice")
 def once_effect_repeated(edit: Edit) -> str:
-    return repeated(edit, edit.effect(edit.execution_status("orders").execution, "pay"))
+    return repeated(edit, edit.effect(edit.ending("orders").execution, "pay"))
 
 
 @MUTANTS.of("I3", "`once` happened twice")
 def once_effect_repeated_in_an_ordered_lane(edit: Edit) -> str:
-    return repeated(edit, edit.effect(edit.execution_status("queue").execution, "tell"))
+    return repeated(edit, edit.effect(edit.ending("queue").execution, "tell"))
 
 
 @MUTANTS.of("I3", "a key was applied twice")
 def key_applied_twice_at_its_target(edit: Edit) -> str:
-    return repeated(edit, edit.effect(edit.execution_status("rows").execution, "put"), applied=True)
+    return repeated(edit, edit.effect(edit.ending("rows").execution, "put"), applied=True)
 
 
 @MUTANTS.of("I3", "a repeated effect had a different body")
 def repeat_with_other_bytes(edit: Edit) -> str:
-    return repeated(
-        edit, edit.effect(edit.execution_status("orders").execution, "note"), digest="other"
-    )
+    return repeated(edit, edit.effect(edit.ending("orders").execution, "note"), digest="other")
 
 
 @MUTANTS.of("I3", "one effect used two keys")
 def repeat_under_another_key(edit: Edit) -> str:
-    effect = edit.effect(edit.execution_status("orders").execution, "note")
+    effect = edit.effect(edit.ending("orders").execution, "note")
     return repeated(edit, effect, effect_key=f"{effect.effect_key}-2")
 
 
 @MUTANTS.of("I3", "two effects shared one key")
 def later_step_has_the_key_of_an_earlier_one(edit: Edit) -> str:
     """A target that takes keys would have left it out."""
-    execution = edit.execution_status("orders").execution
+    execution = edit.ending("orders").execution
     key = edit.effect(execution, "note").effect_key
     edit.change(edit.effect(execution, "pay"), effect_key=key)
     return execution
@@ -108,8 +106,8 @@ def later_step_has_the_key_of_an_earlier_one(edit: Edit) -> str:
 def executions_exchanged_their_documents(edit: Edit) -> str:
     """Each step was done once for each of them, and for whom it was not meant."""
     execution, other = (
-        edit.execution_status("orders").execution,
-        edit.execution_status("rows").execution,
+        edit.ending("orders").execution,
+        edit.ending("rows").execution,
     )
     about = {execution: edit.effect(other, "put").about, other: edit.effect(execution, "pay").about}
     edit.change_each(
@@ -122,7 +120,7 @@ def executions_exchanged_their_documents(edit: Edit) -> str:
 
 @MUTANTS.of("I3", "an effect was repeated without a cause")
 def effect_repeated_by_its_only_owner(edit: Edit) -> str:
-    execution = edit.execution_status("rows").execution
+    execution = edit.ending("rows").execution
     fits(len(edit.assignments(execution)) == 1)
     effect = edit.effect(execution, "put")
     fits(all(not _is_within(fault, effect.at_us) for fault in edit.good.faults))
@@ -135,7 +133,7 @@ def _is_within(fault: InjectedFault, at_us: int) -> bool:
 
 @MUTANTS.of("I3", "an effect came from an undeclared step")
 def effect_of_an_unknown_step(edit: Edit) -> str:
-    effect = edit.effect(edit.execution_status("orders").execution, "pay")
+    effect = edit.effect(edit.ending("orders").execution, "pay")
     return repeated(edit, effect, step="strange", effect_key=f"{effect.origin}/strange/d1")
 
 
@@ -154,7 +152,7 @@ def retry_does_a_once_effect_twice(edit: Edit) -> str:
 
 @MUTANTS.of("I4", "an execution was assigned while it had an owner")
 def given_to_another_node_while_its_owner_has_it(edit: Edit) -> str:
-    execution = edit.execution_status(moved=True).execution
+    execution = edit.ending(moved=True).execution
     second = edit.assignments(execution)[1]
     edit.rows(
         execution,
@@ -186,7 +184,7 @@ def effect_after_an_acknowledged_cancel(edit: Edit) -> str:
 
 @MUTANTS.of("I4", "an effect arrived after its execution finished")
 def zombie_repeats_an_effect_of_a_completed_execution(edit: Edit) -> str:
-    execution = edit.execution_status("orders").execution
+    execution = edit.ending("orders").execution
     edit.shows(execution, COMPLETED)
     late_us = FINAL_US + LATE_EFFECT_MS * 1000 + 10
     return repeated(edit, edit.effect(execution, "note"), at_us=late_us)
@@ -194,7 +192,7 @@ def zombie_repeats_an_effect_of_a_completed_execution(edit: Edit) -> str:
 
 @MUTANTS.of("I4", "a former owner kept running")
 def woken_owner_repeats_an_effect(edit: Edit) -> str:
-    execution = edit.execution_status("rows", moved=True).execution
+    execution = edit.ending("rows", moved=True).execution
     owners = [row.node for row in edit.assignments(execution)]
     fits(owners[0] not in owners[1:])
     effect = first(
@@ -209,7 +207,7 @@ def woken_owner_repeats_an_effect(edit: Edit) -> str:
 
 @MUTANTS.of("I4", "an effect came from a node that was never the owner")
 def effect_of_a_stranger(edit: Edit) -> str:
-    execution = edit.execution_status("rows").execution
+    execution = edit.ending("rows").execution
     owners = {row.node for row in edit.assignments(execution)}
     stranger = first(node for node in edit.good.header.nodes if node not in owners)
     edit.change(edit.effect(execution, "put"), node=stranger)
@@ -236,7 +234,7 @@ def late_word_accepted(edit: Edit) -> str:
 
 @MUTANTS.of("I4", "a stale fencing token committed")
 def checkpoint_told_under_the_former_token(edit: Edit) -> str:
-    execution = edit.execution_status("orders", moved=True).execution
+    execution = edit.ending("orders", moved=True).execution
     former, *_, last = edit.assignments(execution)
     steps = [
         row
@@ -253,7 +251,7 @@ def checkpoint_told_under_the_former_token(edit: Edit) -> str:
 
 @MUTANTS.of("I4", "a stale fencing token committed")
 def word_accepted_behind_the_end(edit: Edit) -> str:
-    execution = edit.execution_status("rows").execution
+    execution = edit.ending("rows").execution
     end = edit.good.timelines[execution].rows[-1]
     fits(end.kind == "ended")
     edit.add(
@@ -270,7 +268,7 @@ def word_accepted_behind_the_end(edit: Edit) -> str:
 
 @MUTANTS.of("I4", "a fencing token did not increase")
 def token_went_back(edit: Edit) -> str:
-    execution = edit.execution_status(moved=True).execution
+    execution = edit.ending(moved=True).execution
     former = edit.assignments(execution)[0].token
     edit.rows(
         execution,
@@ -281,7 +279,7 @@ def token_went_back(edit: Edit) -> str:
 
 @MUTANTS.of("I4", "a fencing token was issued twice")
 def token_given_to_two_executions(edit: Edit) -> str:
-    one, two = edit.execution_status("orders").execution, edit.execution_status("rows").execution
+    one, two = edit.ending("orders").execution, edit.ending("rows").execution
     shared, other = edit.assignments(one)[0].token, edit.assignments(two)[0].token
     fits(len(edit.assignments(two)) == 1)
     edit.rows(
@@ -298,7 +296,7 @@ def token_given_to_two_executions(edit: Edit) -> str:
 
 @MUTANTS.of("I4", "an attempt was not counted")
 def attempt_not_counted(edit: Edit) -> str:
-    execution = edit.execution_status(moved=True).execution
+    execution = edit.ending(moved=True).execution
     edit.rows(
         execution,
         lambda row: [row.model_copy(update={"attempt": 1})] if row.attempt == 2 else [row],

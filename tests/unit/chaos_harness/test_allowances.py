@@ -26,7 +26,7 @@ def broken(change: Callable[[Edit], None], good: History = GOOD) -> set[str]:
 
 def test_a_process_that_may_begin_anew_tells_its_steps_again() -> None:
     def again(edit: Edit, *, may_restart: bool) -> None:
-        execution = edit.execution_status("orders").execution
+        execution = edit.ending("orders").execution
         edit.rows(execution, lambda row: [row, row] if row.facts.get("step") == "note" else [row])
         orders = PROCESSES["orders"].model_copy(update={"may_restart": may_restart})
         edit.change(GOOD.header, processes={**PROCESSES, "orders": orders})
@@ -37,7 +37,7 @@ def test_a_process_that_may_begin_anew_tells_its_steps_again() -> None:
 
 def test_a_timeline_that_was_cut_misses_no_step() -> None:
     def cut(edit: Edit, *, is_told: bool) -> None:
-        execution = edit.execution_status("orders").execution
+        execution = edit.ending("orders").execution
         truncated = r.TimelineRow(index=1, kind="truncated")
         edit.rows(
             execution,
@@ -91,7 +91,7 @@ def test_what_a_process_loads_while_it_is_young_is_no_growth() -> None:
 
 def test_what_a_later_submission_replaced_was_cancelled_by_nobody() -> None:
     def replaced(edit: Edit, *, is_declared: bool) -> None:
-        ending = edit.execution_status(state=ExecutionState.CANCELLED)
+        ending = edit.ending(state=ExecutionState.CANCELLED)
         edit.refuse_cancels(ending.execution)
         declared = PROCESSES[ending.process].model_copy(update={"may_be_replaced": is_declared})
         edit.change(GOOD.header, processes={**PROCESSES, ending.process: declared})
@@ -104,7 +104,7 @@ def test_what_a_later_submission_replaced_was_cancelled_by_nobody() -> None:
 
 def test_what_nobody_answers_for_may_stay_parked() -> None:
     def in_doubt(edit: Edit, *, may_remain: bool) -> None:
-        execution = edit.execution_status("orders").execution
+        execution = edit.ending("orders").execution
         edit.rows(execution, lambda row: [] if row.kind == "ended" else [row])
         edit.change_each(
             r.Ending,
@@ -142,7 +142,7 @@ def test_what_nobody_answers_for_may_stay_parked() -> None:
 
 def test_an_owner_that_lost_it_may_be_heard_until_its_request_must_have_ended() -> None:
     def late(edit: Edit, *, by_us: int) -> None:
-        execution = edit.execution_status("orders").execution
+        execution = edit.ending("orders").execution
         edit.shows(execution, ExecutionState.COMPLETED)
         told = FINAL_US + 6
         same = edit.effect(execution, "note").model_dump(exclude={"kind", "wall_ms", "at_us"})
@@ -173,7 +173,7 @@ def test_an_owner_that_lost_it_may_be_heard_until_its_request_must_have_ended() 
 
 def test_the_end_of_a_token_and_its_last_word_may_stand_in_one_entry() -> None:
     def last_word(edit: Edit, *, behind: int) -> None:
-        execution = edit.execution_status(moved=True).execution
+        execution = edit.ending(moved=True).execution
         rows = GOOD.timelines[execution].rows
         lost = next(row for row in rows if row.kind == "pending")
         edit.add(

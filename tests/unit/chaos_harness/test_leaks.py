@@ -34,8 +34,8 @@ def test_a_run_whose_processes_are_all_young_passes_and_says_that_leaks_were_not
 
     assert verdict.has_passed
     assert found["leaks"]["compared"] == 0
-    assert "leaks of processes were not judged" in render_page(found)
-    assert "leaks of processes were not judged" in capsys.readouterr().out
+    assert "process leaks were not checked" in render_page(found)
+    assert "process leaks were not checked" in capsys.readouterr().out
 
 
 def test_only_lives_with_work_between_their_looks_are_told_as_compared() -> None:
@@ -44,7 +44,7 @@ def test_only_lives_with_work_between_their_looks_are_told_as_compared() -> None
 
     assert (found["compared"], found["measured"]) == (2, 9)
     assert found["nodes_not_judged"] == ["n2"]
-    assert found["told"].endswith("submissions; not judged on n2")
+    assert found["summary"].endswith("submissions; not checked on n2")
 
 
 def test_work_before_the_last_base_is_not_counted() -> None:

@@ -22,7 +22,7 @@ def test_a_run_without_time_is_refused_in_words(
         main.run([f"--minutes={minutes}"])
 
     assert refused.value.code == 2
-    assert f"{minutes} is no number of minutes between 0.1" in capsys.readouterr().err
+    assert f"{minutes} is not a number of minutes between 0.1" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("times", ["0", "-1", "often"])
@@ -31,7 +31,7 @@ def test_rare_kinds_strike_once_at_least(times: str, capsys: pytest.CaptureFixtu
         main.rare([f"--each={times}"])
 
     assert refused.value.code == 2
-    assert f"{times} is no number of times" in capsys.readouterr().err
+    assert f"{times} is not a positive integer" in capsys.readouterr().err
 
 
 def test_a_folder_with_the_cluster_of_an_earlier_run_is_refused(
@@ -41,12 +41,12 @@ def test_a_folder_with_the_cluster_of_an_earlier_run_is_refused(
     monkeypatch.setattr(main, "_execute", None)
 
     assert main.run(["--faults", "kill", "--out", str(tmp_path)]) == main.WRONG_USAGE
-    assert "holds the cluster of an earlier run" in capsys.readouterr().out
+    assert "contains the cluster of an earlier run" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(
     ("out", "told"),
-    [(".", "holds the history of an earlier run"), ("history.jsonl", "cannot be made")],
+    [(".", "contains the history of an earlier run"), ("history.jsonl", "cannot be created")],
 )
 def test_neither_a_history_nor_a_file_is_written_over(
     tmp_path: Path,
@@ -79,7 +79,7 @@ def test_a_run_of_which_no_fault_is_left_starts_nothing(
     monkeypatch.setattr(main, "unavailable_reason", lambda name: "not here")
 
     assert main.run(["--faults", "kill"]) == main.INCONCLUSIVE
-    assert "no kind of fault is left" in capsys.readouterr().out
+    assert "none of the selected fault kinds can be injected" in capsys.readouterr().out
 
 
 def test_faults_of_servers_are_left_out_where_no_process_uses_one(
@@ -178,7 +178,7 @@ def test_a_point_is_one_of_a_script(scripts: list[str], capsys: pytest.CaptureFi
         crashpoints.main([*scripts, "--point", "3"])
 
     assert refused.value.code == 2
-    assert "name that with --script" in capsys.readouterr().err
+    assert "--point requires exactly one --script" in capsys.readouterr().err
 
 
 def test_a_point_that_a_script_does_not_have_proves_nothing(
@@ -188,4 +188,4 @@ def test_a_point_that_a_script_does_not_have_proves_nothing(
     monkeypatch.setattr(campaign, "run", lambda script, point: campaign.Result(script, points=125))
 
     assert crashpoints.main(["--script", "journal", "--point", "99999"]) == 1
-    assert "it has no such point" in capsys.readouterr().out
+    assert "the script has no such crash point" in capsys.readouterr().out

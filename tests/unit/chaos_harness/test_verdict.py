@@ -74,7 +74,7 @@ def test_a_register_about_which_nothing_was_found_out_proves_nothing_and_accuses
     found = checker.check_history(changed(lambda _: None))
     assert found.violations == ()
     assert {lack.rule for lack in found.coverage_gaps} == {
-        "nothing could be decided about a register"
+        "the linearizability of a register is undecided"
     }
 
 
@@ -86,7 +86,7 @@ def test_a_run_that_shows_less_than_demanded_proves_nothing(name: str) -> None:
     assert rules(changed(lambda edit: edit.change(GOOD.header, demands=exactly))) == set()
     found = checker.check_history(changed(lambda edit: edit.change(GOOD.header, demands=more)))
     assert [lack.detail for lack in found.coverage_gaps] == [
-        f"{shown}, and {shown + 1} are demanded"
+        f"{shown}, but {shown + 1} are required"
     ]
 
 
@@ -108,12 +108,12 @@ def test_a_run_in_which_nothing_happened_proves_nothing() -> None:
         "a declared process never completed",
         "no two executions of an ordered process shared a key",
         "the target was called too rarely",
-        "too few faults took effect while there was work",
-        "too few answers were unknown",
+        "too few faults took effect under load",
+        "too few requests had an unknown outcome",
         "too few executions moved to another node",
         "a phase is missing",
         "the nodes were never compared",
-        "nobody told who led",
+        "no leader was recorded",
         "nodes were not measured",
         "nothing was searched for the canary secret",
     }
@@ -189,15 +189,15 @@ def last_change_of_a_register_is_not_read(edit: Edit) -> None:
 @pytest.mark.parametrize(
     ("change", "rule"),
     [
-        (without_overlap, "too few faults took effect while there was work"),
-        (leader_stays, "the leader was the target and stayed"),
-        (lambda edit: edit.drop(r.FaultConfirmed), "a kind of fault was never seen to work"),
-        (lambda edit: edit.drop(r.FaultConfirmed), "too many faults were not seen to work"),
-        (leader_is_unseated_by_a_later_fault, "the leader was the target and stayed"),
+        (without_overlap, "too few faults took effect under load"),
+        (leader_stays, "the targeted leader kept its leadership"),
+        (lambda edit: edit.drop(r.FaultConfirmed), "a fault kind was never confirmed"),
+        (lambda edit: edit.drop(r.FaultConfirmed), "too many faults were not confirmed"),
+        (leader_is_unseated_by_a_later_fault, "the targeted leader kept its leadership"),
         (fault_never_ends, "a fault never ended"),
-        (fault_outlasts_the_calm, "a fault outlasts the calm"),
+        (fault_outlasts_the_calm, "a fault lasted into the calm phase"),
         (lambda edit: edit.drop(r.PhaseBegan), "a phase is missing"),
-        (states_read_early, "states were read before the end"),
+        (states_read_early, "final states were read before the final phase"),
         (unused_process, "a declared process never completed"),
         (
             lambda edit: edit.drop(r.Timeline, lambda one: one.rows[0].index % 2 == 0),
@@ -216,18 +216,18 @@ def last_change_of_a_register_is_not_read(edit: Edit) -> None:
             lambda edit: edit.drop(r.Applied, lambda one: one.node == "n2"),
             "the nodes were never compared",
         ),
-        (lambda edit: edit.drop(r.Led), "nobody told who led"),
+        (lambda edit: edit.drop(r.Led), "no leader was recorded"),
         (lambda edit: edit.drop(r.Measured), "nodes were not measured"),
         (
             lambda edit: edit.drop(r.Measured, lambda one: one.moment == "base"),
             "nodes were not measured",
         ),
         (lambda edit: edit.drop(r.Searched), "nothing was searched for the canary secret"),
-        (forget_senders, "most effects name no sender"),
-        (nobody_is_given_a_result, "no caller was given a result"),
+        (forget_senders, "most effects have no identified sender"),
+        (nobody_is_given_a_result, "no caller received a result"),
         (
             last_change_of_a_register_is_not_read,
-            "nobody read a register behind its last change",
+            "a register was not read after its last change",
         ),
         (lambda edit: edit.drop(r.EffectSeen), "the target was called too rarely"),
     ],
@@ -242,7 +242,7 @@ def test_who_worked_on_unheard_and_lost_it_has_something_late_to_say() -> None:
     silent = changed(say_nothing_late)
     too_few = changed(forget_late_words)
 
-    rule = "no late word came"
+    rule = "no stale worker command arrived"
     assert rule not in rules(said)
     assert rule in rules(silent)
     assert rule not in rules(too_few)
@@ -290,6 +290,6 @@ def test_a_verdict_reads_as_text() -> None:
     found = checker.check_history(edit.build())
     (violation,) = found.violations
     assert str(violation).startswith("I9 the canary secret leaked: log of n1: line 1 [lines ")
-    assert "proves nothing: nobody told who led: no line of any node says so" in {
+    assert "no leader was recorded: no node logged that it became leader" in {
         str(lack) for lack in found.coverage_gaps
     }

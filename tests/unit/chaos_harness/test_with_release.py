@@ -25,7 +25,7 @@ def test_what_the_last_release_is_not_known_to_run_is_left_out_by_name(
     assert main.run(asked) == main.INCONCLUSIVE
     told = capsys.readouterr().out
     for name in ("lanes", "certificate_renewed"):
-        assert f"left out: {name}: {last_release.LAST} is not known to have what it needs" in told
+        assert f"left out: {name}: {last_release.LAST} is not known to support it" in told
 
 
 def test_a_release_that_cannot_be_told_from_todays_source_starts_nothing(
@@ -34,7 +34,7 @@ def test_a_release_that_cannot_be_told_from_todays_source_starts_nothing(
     monkeypatch.setattr(last_release, "__version__", last_release.LAST)
 
     assert main.run([last_release.OPTION]) == main.INCONCLUSIVE
-    assert "no run can begin with the last release: " in capsys.readouterr().out
+    assert "cannot start a run on the last release: " in capsys.readouterr().out
 
 
 def test_the_workloads_of_the_last_release_are_there_and_orders_is_among_them() -> None:
