@@ -166,8 +166,10 @@ def _check_durability(history: History) -> Iterator[Violation]:
             case Restarted(node=node, index=index):
                 disk = disks[node]
                 if index < disk.required_index():
-                    detail = (f"{node} had acknowledged {disk.required_index()} "
- f"but restarted with {index}")
+                    detail = (
+                        f"{node} had acknowledged {disk.required_index()} "
+                        f"but restarted with {index}"
+                    )
                     yield _disk_violation(
                         "an acknowledged log entry was not durable", node, detail, disk, record.line
                     )

@@ -95,8 +95,10 @@ def _check_growth(history: History) -> Iterator[Violation]:
     for one in stored:
         baseline = base.get(one.node, one)
         if one.moment == "end" and one.disk_bytes - baseline.disk_bytes > allowed:
-            message = (f"grew from {baseline.disk_bytes} to {one.disk_bytes}; "
- f"the allowed growth is {allowed}")
+            message = (
+                f"grew from {baseline.disk_bytes} to {one.disk_bytes}; "
+                f"the allowed growth is {allowed}"
+            )
             yield _growth_violation("disk", one.node, message, lines=(baseline.line, one.line))
 
 

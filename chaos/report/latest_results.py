@@ -60,7 +60,7 @@ def table(record: Mapping[str, Any]) -> list[str]:
             latest[result.method] = result
     rows = [
         f"| {result.method} | {abbreviate(result.commit)} "
- f"| {_date(commits, result)[:10] or 'unknown'} "
+        f"| {_date(commits, result)[:10] or 'unknown'} "
         f"| {commits.get(result.commit, {}).get('version') or 'unknown'} | {result.summary} |"
         for result in latest.values()
     ]

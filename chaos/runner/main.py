@@ -347,7 +347,7 @@ def print_result(history: History, result: CheckResult) -> None:
             _print_line(f"not enforced on this machine: {loss}")
     _print_line(
         f"nodes declared lost: {len(i8_false_node_loss.declared_losses(history))}, "
- f"falsely: {len(false_losses)}"
+        f"falsely: {len(false_losses)}"
     )
     _print_line(
         f"worker commands with a fencing token read from the log: {len(history.each(Word))}"

@@ -120,8 +120,10 @@ async def run_clients(
 def process_header(process: str, *, options: str = "", trigger: str = "{type: manual}") -> str:
     """Return the YAML header of a process definition."""
     options_line = f"options: {options}\n" if options else ""
-    return (f"molecule: 1\nprocess: {process}\nowner: chaos@example.com\n"
- f"trigger: {trigger}\n{options_line}")
+    return (
+        f"molecule: 1\nprocess: {process}\nowner: chaos@example.com\n"
+        f"trigger: {trigger}\n{options_line}"
+    )
 
 
 def idempotent_step(step: str) -> str:

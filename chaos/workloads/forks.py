@@ -38,8 +38,10 @@ class Forks:
         """Return the `forks` process, which runs both requests in parallel."""
         pay = textwrap.indent(once_step(_STEP, timeout_s=EFFECT_TIMEOUT_MAX_S), " " * 6)
         read_step = textwrap.indent(_READ_STEP, " " * 8)
-        fork = ("  - id: fork\n    type: parallel\n    paths:\n"
- f"      look:\n{read_step}      pay:\n{pay}")
+        fork = (
+            "  - id: fork\n    type: parallel\n    paths:\n"
+            f"      look:\n{read_step}      pay:\n{pay}"
+        )
         return {"forks": process_header("forks") + "steps:\n" + fork}
 
     def declared(self) -> Mapping[str, DeclaredProcess]:

@@ -34,8 +34,10 @@ class Messages:
 
     def processes(self) -> Mapping[str, str]:
         """Return the `messages` process, which copies between streams, serialized per lane."""
-        trigger = (f"{{type: redis, connection: {BROKER}, stream: {_INPUT_STREAM}, "
- f"group: {_GROUP}, dedup: name}}")
+        trigger = (
+            f"{{type: redis, connection: {BROKER}, stream: {_INPUT_STREAM}, "
+            f"group: {_GROUP}, dedup: name}}"
+        )
         publish_step = exactly_once_step(
             "tell", "redis.publish", connection=BROKER, stream=_OUTPUT_STREAM
         )

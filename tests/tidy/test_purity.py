@@ -19,22 +19,23 @@ def replicated_files() -> list[Source]:
 
 
 CHECKER_MODULES = (
-    *("record", "records", "declared", "outside", "history", "linearizable", "verdict", "checks"),
-    *("goals", "moving", "outages"),
+    *("chaos.checker", "chaos.checks", "chaos.failover_times", "chaos.linearizability"),
+    *("chaos.recovery_goals", "molecule.chaos.checks", "molecule.chaos.history"),
 )
-"""Modules of `chaos` that check a recorded history. They must depend on nothing else."""
+"""Modules and packages that check a recorded history. They must depend on nothing else."""
+HISTORY_IO_MODULES = ("molecule.chaos.history.files", "molecule.chaos.history.recorder")
 
 
 def checker_files() -> list[Source]:
-    return [
-        source
-        for source in sources("chaos")
-        if source.module.split(".")[1:2] and _is_checker(source.module)
-    ]
+    return [source for source in sources("chaos", "molecule") if _is_checker(source.module)]
 
 
 def _is_checker(module: str) -> bool:
-    return module.split(".")[1] in CHECKER_MODULES
+    return _is_within(module, CHECKER_MODULES) and not _is_within(module, HISTORY_IO_MODULES)
+
+
+def _is_within(module: str, packages: tuple[str, ...]) -> bool:
+    return any(f"{module}.".startswith(f"{package}.") for package in packages)
 
 
 def checker_violations(files: list[Source]) -> list[str]:
@@ -43,9 +44,9 @@ def checker_violations(files: list[Source]) -> list[str]:
         f"{source.path}:{item.line}: imports {item.name}"
         for source in files
         for item in imports(source)
-        if (item.name.startswith("molecule") and not item.name.startswith("molecule.model"))
-        or (item.name.startswith("chaos.") and not _is_checker(item.name))
-        or item.name.startswith("tests")
+        if _is_within(item.name, ("molecule", "chaos", "tests"))
+        and not _is_within(item.name, ("molecule.model",))
+        and not _is_checker(item.name)
     ]
 
 
@@ -59,7 +60,7 @@ def test_pure_layers_import_nothing_impure() -> None:
 
 
 def test_chaos_checkers_depend_only_on_the_history() -> None:
-    assert len(checker_files()) > len(CHECKER_MODULES)
+    assert set(CHECKER_MODULES) <= {source.module for source in checker_files()}
     assert_none(purity.import_violations(checker_files()))
     assert_none(purity.call_violations(checker_files()))
     assert_none(checker_violations(checker_files()))

@@ -38,7 +38,7 @@ class OneWorker:
         self.worker = await asyncio.create_subprocess_exec(sys.executable, "-c", CALLER, url)
         return self.worker
 
-    def members(self, node: str, role: str) -> list[SimpleNamespace]:
+    def processes(self, node: str, role: str) -> list[SimpleNamespace]:
         if self.worker is None:
             return []
         state = Path(f"/proc/{self.worker.pid}/stat").read_text().rpartition(")")[2].split()[0]
@@ -74,7 +74,7 @@ async def test_who_sent_a_once_request_is_stopped_before_it_is_answered(node: On
     await fault.end(site)
 
     assert (evidence["step"], evidence["stopped_processes"]) == ("pay", 1)
-    assert (await worker.wait(), node.target.holders) == (0, [])
+    assert (await worker.wait(), node.target.response_hooks) == (0, [])
 
 
 async def test_who_sent_a_request_with_a_key_is_not_stopped(node: OneWorker) -> None:
@@ -97,7 +97,7 @@ async def test_a_caller_that_is_answered_too_late_has_had_its_effect(node: OneWo
 
         assert (await fault.confirm(site))["calls_given_up"] == 1
         assert (await http.get("/plain/pay/x")).status_code == 200
-    assert node.target.holders == []
+    assert node.target.response_hooks == []
 
 
 async def test_a_caller_that_outwaits_the_target_confirms_nothing(node: OneWorker) -> None:

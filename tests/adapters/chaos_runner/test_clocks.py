@@ -79,12 +79,12 @@ def test_a_clock_jumps_and_jumps_back(victim: Victim, offset_ns: int) -> None:
 
     assert abs(wall - offset_ns) < FAR_NS
     assert monotonic < FAR_NS
-    assert clock.reads() == 1
+    assert clock.read_count() == 1
     assert clock.last_offset_ns() == offset_ns
-    clock.right()
+    clock.reset()
     wall, monotonic = victim.passed_ns()
     assert abs(wall - monotonic) < FAR_NS
-    assert clock.reads() == 1
+    assert clock.read_count() == 1
 
 
 def test_a_clock_drifts_away_from_the_monotonic_one(victim: Victim) -> None:

@@ -85,7 +85,7 @@ class Started:
         self.signals.append(number)
         return 1
 
-    async def gone(self, node: str) -> None:
+    async def wait_until_exited(self, node: str) -> None:
         """At once."""
 
     async def ready(self, node: str) -> None:
@@ -97,7 +97,7 @@ class Started:
             (self.data / "work").touch()
         self.starts += 1
 
-    async def back(self, node: str) -> None:
+    async def ensure_running(self, node: str) -> None:
         """At once."""
 
     async def look(self) -> None:

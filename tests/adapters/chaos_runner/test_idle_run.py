@@ -68,18 +68,18 @@ class Idle:
             (place / "data").mkdir(parents=True)
             (place / "log.jsonl").write_text(LED if node == "n1" else "")
             self._places[node] = SimpleNamespace(log=place / "log.jsonl", data=place / "data")
-        self.local = SimpleNamespace(node=self._places.get, place=SimpleNamespace(token="canary"))
+        self.local = SimpleNamespace(node=self._places.get, files=SimpleNamespace(token="canary"))
 
     def url(self, node: str) -> str:
         return f"http://{node}"
 
-    def members(self, _node: str, _role: str = "") -> list[SessionMember]:
+    def processes(self, _node: str, _role: str = "") -> list[SessionMember]:
         return [SessionMember(os.getpid(), "node", "S")]
 
     def signal(self, _node: str, _number: int) -> int:
         return 0
 
-    async def gone(self, _node: str) -> None:
+    async def wait_until_exited(self, _node: str) -> None:
         """Never was there."""
 
     async def leader(self) -> str:
@@ -142,7 +142,7 @@ async def test_a_run_on_nodes_that_do_nothing_ends_and_fails(
     assert [fault.confirmed is not None for fault in history.faults] == [False, True, True]
     found = check_history(history)
     assert {one.rule for one in found.violations} == {"an acknowledged submission is lost"}
-    assert "too few executions completed" in {lack.rule for lack in found.lacks}
+    assert "too few executions completed" in {lack.rule for lack in found.coverage_gaps}
 
 
 class Seen(Fault):

@@ -46,13 +46,13 @@ class Cluster:
     async def status(self) -> dict[str, Any]:
         return {"voters": self.voters}
 
-    async def back(self, node: str) -> None:
+    async def ensure_running(self, node: str) -> None:
         self.is_back = node == "n2"
 
     async def stop(self, node: str) -> None:
         self.stopped.append(node)
 
-    async def obey(self, request: web.Request) -> web.Response:
+    async def perform(self, request: web.Request) -> web.Response:
         if request.path not in self.refused:
             self.refused.add(request.path)
             return web.json_response({"code": "no_leader"}, status=503)
@@ -64,7 +64,7 @@ class Cluster:
             self.voters.remove("n2")
         return web.json_response({})
 
-    def site(self) -> ClusterUnderTest:
+    def under_test(self) -> ClusterUnderTest:
         return cast("ClusterUnderTest", self)
 
 
@@ -84,9 +84,9 @@ async def cluster() -> AsyncIterator[Cluster]:
 
 async def test_a_node_that_leaves_is_drained_first_and_stopped_last(cluster: Cluster) -> None:
     fault = LeaveAndRejoin(("n2",), 0.0, unseats=False)
-    await fault.begin(cluster.cluster())
+    await fault.begin(cluster.under_test())
 
-    assert await fault.confirm(cluster.cluster()) == {"voters_meanwhile": ["n1"]}
+    assert await fault.confirm(cluster.under_test()) == {"voters_meanwhile": ["n1"]}
 
     assert [each.split()[0] for each in cluster.asked] == [
         "/api/v1/nodes/n2/drain",
@@ -97,11 +97,11 @@ async def test_a_node_that_leaves_is_drained_first_and_stopped_last(cluster: Clu
 
 async def test_a_node_that_still_votes_has_not_left(cluster: Cluster) -> None:
     with pytest.raises(NotConfirmed):
-        await LeaveAndRejoin(("n2",), 0.0, unseats=False).confirm(cluster.cluster())
+        await LeaveAndRejoin(("n2",), 0.0, unseats=False).confirm(cluster.under_test())
 
 
 async def test_a_node_that_did_not_leave_after_all_takes_work_again(cluster: Cluster) -> None:
-    await LeaveAndRejoin(("n2",), 0.0, unseats=False).end(cluster.cluster())
+    await LeaveAndRejoin(("n2",), 0.0, unseats=False).end(cluster.under_test())
 
     assert cluster.asked == ["/api/v1/nodes/n2/undrain {}"]
     assert cluster.is_back
@@ -110,7 +110,7 @@ async def test_a_node_that_did_not_leave_after_all_takes_work_again(cluster: Clu
 async def test_a_dead_node_leaves_when_it_is_lost(cluster: Cluster) -> None:
     cluster.shown["up"] = False
 
-    await membership_changes.remove_dead(cluster.cluster(), "n2")
+    await membership_changes.remove_dead(cluster.under_test(), "n2")
 
     assert cluster.asked == ["/api/v1/cluster/leave/n2 {'dead': True}"]
 

@@ -33,11 +33,11 @@ class _Node:
         self.local = SimpleNamespace()
 
     @property
-    def mark(self) -> ProcessIdentity:
+    def running_supervisor(self) -> ProcessIdentity:
         return self.marks[-1]
 
-    def members(self, _node: str, _role: str = "") -> list[SessionMember]:
-        found = process_sessions.members(self.mark)
+    def processes(self, _node: str, _role: str = "") -> list[SessionMember]:
+        found = process_sessions.processes(self.mark)
         self.seen += [member.state for member in found]
         return found
 
@@ -47,7 +47,7 @@ class _Node:
     def signal(self, _node: str, number: signal.Signals) -> int:
         return process_sessions.signal_all(self.mark, number)
 
-    async def gone(self, _node: str) -> None:
+    async def wait_until_exited(self, _node: str) -> None:
         """At once: whoever was killed here is waited for by `stop`."""
 
     async def start(self, *_nodes: str) -> None:

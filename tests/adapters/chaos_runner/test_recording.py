@@ -8,6 +8,7 @@ import httpx2
 import pytest
 from aiohttp import web
 
+from chaos.runner.requests import record_request
 from molecule.chaos.history.header import Bounds, Header
 from molecule.chaos.history.recorder import HistoryRecorder
 from molecule.chaos.history.records import Answered, Outcome, Submit
@@ -50,7 +51,7 @@ def execution(response: httpx2.Response) -> dict[str, Any]:
 
 async def asked(recording: HistoryRecorder, url: str, *, timeout_s: float = 20.0) -> Answered:
     async with httpx2.AsyncClient(timeout=timeout_s, trust_env=False) as http:
-        return await recording.ask("c", ASK, lambda: http.post(url), execution)
+        return await record_request(recording, "c", ASK, lambda: http.post(url), execution)
 
 
 @pytest.mark.parametrize(
@@ -95,5 +96,6 @@ async def test_a_client_that_is_stopped_leaves_its_request_unknown(url: str) -> 
     asking.cancel()
     await asyncio.gather(asking, return_exceptions=True)
 
-    (operation,) = recording.closed().operations
+    recording.close()
+    (operation,) = recording.history().operations
     assert (operation.answered.outcome, operation.answered.code) == (Outcome.UNKNOWN, "abandoned")

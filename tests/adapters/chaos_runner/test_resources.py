@@ -75,9 +75,9 @@ class Victim:
         mark = ProcessIdentity(self.process.pid, _started(self.process.pid))
         return process_sessions.send_signal(mark, pid, number)
 
-    def members(self, node: str, role: str = "") -> list[SessionMember]:
+    def processes(self, node: str, role: str = "") -> list[SessionMember]:
         assert node == "n1"
-        found = process_sessions.members(
+        found = process_sessions.processes(
             ProcessIdentity(self.process.pid, _started(self.process.pid))
         )
         is_worker = [one.command.endswith(" worker") for one in found]
@@ -89,12 +89,12 @@ class Victim:
     async def ready(self, *nodes: str) -> None:
         """Always."""
 
-    async def back(self, node: str) -> None:
+    async def ensure_running(self, node: str) -> None:
         assert node == "n1"
         self.is_back = True
 
     def close(self) -> None:
-        for member in self.members("n1"):
+        for member in self.processes("n1"):
             os.kill(member.pid, 9)
         self.process.communicate()
 
@@ -126,7 +126,7 @@ async def test_a_process_that_would_use_all_gets_a_part(victim: Victim) -> None:
     assert told["share_of_a_processor"] > 0
     assert told["seen_stopped"] * 2 >= told["cycles"] > 1
     await fault.end(site(victim))
-    assert [one.state for one in victim.members("n1")] != ["T"]
+    assert [one.state for one in victim.processes("n1")] != ["T"]
 
 
 @pytest.mark.parametrize("victim", [IDLE], indirect=True)
@@ -183,7 +183,7 @@ async def test_workers_start_in_vain_until_there_is_memory(victim: Victim) -> No
     await fault.end(site(victim))
     await _a_worker(victim)
     unlimited = (resource.RLIM_INFINITY, resource.RLIM_INFINITY)
-    for member in victim.members("n1"):
+    for member in victim.processes("n1"):
         assert resource.prlimit(member.pid, resource.RLIMIT_AS) == unlimited
 
 
@@ -199,5 +199,5 @@ async def test_a_node_without_a_worker_cannot_lack_memory_for_one(victim: Victim
 
 
 async def _a_worker(victim: Victim) -> None:
-    while not victim.members("n1", "worker"):  # noqa: ASYNC110  # another process brings it about
+    while not victim.processes("n1", "worker"):  # noqa: ASYNC110  # another process brings it about
         await asyncio.sleep(0.01)

@@ -42,14 +42,14 @@ class Node:
         self.deeds.append("killed")
         return 1
 
-    async def gone(self, node: str) -> None:
+    async def wait_until_exited(self, node: str) -> None:
         """At once."""
 
     async def start(self, node: str) -> None:
         assert node == "n1"
         self.deeds.append("started")
 
-    async def back(self, node: str) -> None:
+    async def ensure_running(self, node: str) -> None:
         assert node == "n1"
         self.deeds.append("back")
 

@@ -38,7 +38,7 @@ async def test_a_node_that_does_not_end_keeps_neither_links_nor_disks(
 ) -> None:
     unmounted: list[object] = []
 
-    async def gone(_site: ClusterUnderTest, node: str) -> None:
+    async def wait_until_exited(_site: ClusterUnderTest, node: str) -> None:
         raise PollTimeout(f"the end of {node}")
 
     async def unmount_all(disks: list[object]) -> None:

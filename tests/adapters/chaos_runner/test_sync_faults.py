@@ -51,7 +51,7 @@ class Victim:
     """One process where a node would be."""
 
     role = "node"
-    beside: "Victim | None" = None
+    companion: "Victim | None" = None
 
     def __init__(self, program: str = _VICTIM) -> None:
         self.is_back = False
@@ -62,18 +62,16 @@ class Victim:
             text=True,
         )
 
-    def members(self, node: str, role: str) -> list[SessionMember]:
+    def processes(self, node: str, role: str) -> list[SessionMember]:
         assert node == "n1"
         is_there = role == self.role and self.process.poll() is None
-        others = (
-            self.concurrent_fault.members(node, role) if self.concurrent_fault is not None else []
-        )
+        others = self.companion.processes(node, role) if self.companion is not None else []
         return [*others, *([SessionMember(self.process.pid, "", "S")] if is_there else [])]
 
     async def ready(self, *nodes: str) -> None:
         """Always."""
 
-    async def back(self, node: str) -> None:
+    async def ensure_running(self, node: str) -> None:
         self.is_back = node == "n1"
 
     def sync(self) -> str:
@@ -158,7 +156,7 @@ async def test_a_process_that_ends_of_failing_syncs_is_started_again(victim: Vic
 
 
 async def test_syncs_that_fail_for_good_fail_for_whom_the_fork_server_makes(victim: Victim) -> None:
-    forks = victim.concurrent_fault = Victim(_FORKS)
+    forks = victim.companion = Victim(_FORKS)
     forks.role = "fork server"
     fault = a_fault(change="error=EIO", for_good=True)
     try:
@@ -173,7 +171,7 @@ async def test_syncs_that_fail_for_good_fail_for_whom_the_fork_server_makes(vict
         await fault.end(site)
         assert forks.sync() == "ok"
     finally:
-        await fault.let_go()
+        await fault.detach()
         forks.process.kill()
         forks.process.communicate()
 
@@ -185,7 +183,7 @@ from chaos.faults.fsync_faults import SyncFault
 from molecule.cli.local.process_sessions import SessionMember
 
 class Site:
-    def members(self, node, role):
+    def processes(self, node, role):
         return [Member(int(sys.argv[1]), "", "S")]
 
 fault = Syncs("sync_fails", ("n1",), False, "error=EIO", "(INJECTED)", 0.0)

@@ -23,7 +23,7 @@ class Nodes:
     def __init__(self, *living: "subprocess.Popen[bytes]") -> None:
         self.living = living
 
-    def members(self, _node: str, _role: str = "") -> list[SessionMember]:
+    def processes(self, _node: str, _role: str = "") -> list[SessionMember]:
         return [SessionMember(one.pid, _WAITING, "S") for one in self.living]
 
 
@@ -35,9 +35,9 @@ async def test_a_process_is_compared_with_itself_and_one_that_ended_with_nobody(
     site, recording = Nodes(former, stays), HistoryRecorder()
     lives = resource_usage.ProcessMonitor(cast("ClusterUnderTest", site), recording)
     try:
-        lives.look()
+        lives.scan()
         site.living = (stays,)
-        lives.look()
+        lives.scan()
         await lives.end()
     finally:
         for process in (former, stays):

@@ -37,7 +37,7 @@ class Nodes:
     nodes = ("n1", "n2", "n3")
 
     def __init__(self, silent: dict[str, str]) -> None:
-        self._silent = silent
+        self._unresponsive = silent
 
     async def get(self, node: str, path: str, **_query: str) -> Any:
         if self._unresponsive.get(node) == path:

@@ -28,7 +28,7 @@ def test_a_full_disk_takes_nothing_until_it_is_emptied(volume: Volume, tmp_path:
     assert volume.free_bytes() == 0
     assert refusal(data / "new", b"x" * 10_000) == errno.ENOSPC
 
-    volume.empty()
+    volume.remove_filler()
 
     assert refusal(data / "new", b"x" * 10_000) is None
 

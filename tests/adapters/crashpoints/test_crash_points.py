@@ -29,7 +29,7 @@ def after_power_losses(script: str, folder: str, made: list[Operation]) -> list[
     chosen: dict[object, CrashState] = {}
     for case in campaign.crash_states(script, folder, made):
         if case.image.kind == POWER_LOST:
-            chosen.setdefault((case.image.key, case.begun, case.done), case)
+            chosen.setdefault((case.image.key, case.started, case.done), case)
     return list(chosen.values())
 
 

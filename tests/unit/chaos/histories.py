@@ -1,4 +1,4 @@
-"""Good histories of `molecule chaos`, and ways to plant one fault into them."""
+"""Build valid histories of `molecule chaos`, and plant violations in them."""
 
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -20,7 +20,7 @@ def submission(key: str) -> r.Submit:
 
 
 class Story:
-    """Records one after another, a tenth of a second apart."""
+    """Collects records that are a tenth of a second apart."""
 
     def __init__(self) -> None:
         self.records: list[Record] = []
@@ -43,7 +43,7 @@ class Story:
 
 
 def begin(story: Story, *, faults: Sequence[str] = ("kill",)) -> None:
-    """The header and work before the first fault."""
+    """Add the header and the submissions before the first fault."""
     story.add(
         Header,
         writer="command",
@@ -64,7 +64,7 @@ def begin(story: Story, *, faults: Sequence[str] = ("kill",)) -> None:
 
 
 def strike(story: Story, **fields: Any) -> None:
-    """One fault, confirmed and healed, with work behind it."""
+    """Add one confirmed and healed fault, followed by submissions."""
     began: dict[str, Any] = {
         "fault": 1,
         "fault_kind": "kill",
@@ -81,7 +81,7 @@ def strike(story: Story, **fields: Any) -> None:
 
 
 def finish(story: Story) -> None:
-    """What is read at the end, when everything is well. `k6` came through without an answer."""
+    """Add the final reads of a healthy cluster. `k6` ran although its response was lost."""
     story.add(r.PhaseBegan, phase=Phase.CALM)
     story.add(r.PhaseBegan, phase=Phase.FINAL)
     for url in URLS:
@@ -107,7 +107,7 @@ def finish(story: Story) -> None:
 
 
 def good() -> list[Record]:
-    """A whole history in which everything is well, without its last line."""
+    """Return the records of a valid history, without the closing record."""
     story = Story()
     begin(story)
     strike(story)
@@ -118,7 +118,7 @@ def good() -> list[Record]:
 def changed(
     change: Callable[[Record], Record | None], *, records: list[Record] | None = None
 ) -> History:
-    """The good history with records changed, or left out where `change` gives None."""
+    """Return the valid history with `change` applied; None removes a record."""
     story = Story()
     kept = (change(record) for record in (records or good()))
     story.records = [record for record in kept if record is not None]
@@ -126,7 +126,7 @@ def changed(
 
 
 def also(*more: tuple[type[Record], dict[str, Any]]) -> History:
-    """The good history with further records behind it."""
+    """Return the valid history with more records appended."""
     story = Story()
     story.records = good()
     for kind, fields in more:

@@ -108,7 +108,10 @@ def test_hooks_reach_every_node_and_processes_go_first() -> None:
 
     assert set(possible(InjectionMethods(frozenset(), given), there)) == {"kill", "partition"}
     mixed = InjectionMethods(frozenset({"n1"}), given)
-    assert (mixed.by(Kind.KILL, "n1"), mixed.by(Kind.KILL, "n2")) == ("processes", "hook")
+    assert (mixed.method_for(Kind.KILL, "n1"), mixed.method_for(Kind.KILL, "n2")) == (
+        "processes",
+        "hook",
+    )
 
 
 def test_a_node_that_is_down_already_is_no_victim() -> None:

@@ -11,7 +11,15 @@ from molecule.chaos.cluster_client import ClusterClient
 from molecule.chaos.history.header import Header
 from molecule.chaos.history.model import History
 from molecule.chaos.history.recorder import HistoryRecorder
-from molecule.chaos.history.records import Answered, Ending, Invoked, KeyRead, Outcome, Submit
+from molecule.chaos.history.records import (
+    Answered,
+    Ending,
+    Invoked,
+    KeyRead,
+    NotFound,
+    Outcome,
+    Submit,
+)
 
 LAW = dict.fromkeys(("accepted", "completed", "failed", "cancelled", "active", "parked"), 0)
 STATUS = {"nodes": [{"id": "n1", "up": True}], "conservation": LAW}
@@ -90,7 +98,8 @@ async def test_only_who_says_so_knows_of_no_execution(
 ) -> None:
     history = await read(answer)
 
-    assert [ending.state for ending in history.each(Ending)] == states
+    not_found = [None for _ in history.each(NotFound)]
+    assert [*(ending.state for ending in history.each(Ending)), *not_found] == states
 
 
 async def test_keys_are_not_looked_up_at_a_node_that_is_cut_off() -> None:

@@ -41,9 +41,12 @@ def test_hooks_are_read_as_they_are_written() -> None:
     ("told", "why"),
     [
         ([], "`chaos` must be an object"),
-        ({"hook": {}}, "`chaos` knows no `hook`"),
+        ({"hook": {}}, "`chaos` has an unknown key `hook`"),
         ({"hooks": []}, "`chaos.hooks` must be an object"),
-        ({"hooks": {"flood": {}}}, "knows no `flood`: kill, freeze, partition"),
+        (
+            {"hooks": {"flood": {}}},
+            "has an unknown key `flood`; valid keys: kill, freeze, partition",
+        ),
         ({"hooks": {"kill": "rm"}}, "`chaos.hooks.kill` must be an object"),
         ({"hooks": {"kill": {"begin": ["a", "{node}"]}}}, "`chaos.hooks.kill.end` must be a comm"),
         ({"hooks": {"kill": {"begin": "a {node}", "end": []}}}, "kill.begin` must be a command"),
@@ -203,7 +206,7 @@ async def test_a_begin_that_fails_is_not_confirmed() -> None:
     with pytest.raises(NotConfirmed) as refused:
         await fault.begin()
 
-    assert "`begin` failed: false n1: exit code 1" in str(refused.value)
+    assert "the `begin` hook failed: false n1: exit code 1" in str(refused.value)
 
 
 async def test_every_end_is_run_also_when_one_fails(

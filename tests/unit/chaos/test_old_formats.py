@@ -21,7 +21,10 @@ VIOLATIONS = {
     "key k4 has more than one execution": ("a key has more than one execution", "k4"),
     "key k5 was acknowledged, and": ("a key no longer maps to its execution", "k5"),
     "key k6 was refused, and e-k6": ("a rejected submission exists", "e-k6"),
-    "e-k1 (key k1) was acknowledged and is not known": ("an acknowledged submission is lost", "e-k1"),
+    "e-k1 (key k1) was acknowledged and is not known": (
+        "an acknowledged submission is lost",
+        "e-k1",
+    ),
     "e-k2 is stuck": ("no terminal state", "e-k2"),
     "e-k3 ended in more than one state": ("two terminal states", "e-k3"),
     "https://b accepted 12": ("the conservation counters do not add up", "https://b"),

@@ -118,13 +118,13 @@ class Ends:
     async def _confirm(self) -> dict[str, Any]:
         if self.waits:
             await asyncio.Event().wait()
-        if self.mark_needs_repair is not None:
-            raise self.mark_needs_repair
+        if self.doubt is not None:
+            raise self.doubt
         return {"n1": "down"}
 
     async def _end(self) -> None:
         self.count += 1
-        self.execution_status.set()
+        self.ending.set()
         if self.count <= self.slow_times:
             await asyncio.Event().wait()
         if self.error is not None:
@@ -165,7 +165,7 @@ async def test_a_fault_without_effect_is_told_and_ended(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     stage, ends = Stage(tmp_path), Ends(monkeypatch)
-    ends.mark_needs_repair = NotConfirmed("nobody noticed")
+    ends.doubt = NotConfirmed("nobody noticed")
 
     await stage.execute()
 
@@ -195,8 +195,8 @@ async def test_a_run_that_is_stopped_while_it_heals_heals_to_the_end(
     async with asyncio.timeout(30):
         playing = asyncio.ensure_future(stage.execute())
         for _ in range(times):
-            await ends.execution_status.wait()
-            ends.execution_status.clear()
+            await ends.ending.wait()
+            ends.ending.clear()
             playing.cancel()
         with pytest.raises(asyncio.CancelledError):
             await playing

@@ -40,7 +40,7 @@ def test_it_lies_beside_the_context_and_is_ours_alone(path: Path) -> None:
 
 def test_what_was_healed_leaves_no_file(path: Path) -> None:
     with FaultFile(path) as sheet:
-        sheet.begin(FAULT)
+        sheet.add(FAULT)
         sheet.healed(1)
 
     assert unhealed_faults.read_unhealed(path) is None
@@ -48,7 +48,7 @@ def test_what_was_healed_leaves_no_file(path: Path) -> None:
 
 def test_what_was_not_healed_is_left_with_all_that_healing_takes(path: Path) -> None:
     with FaultFile(path) as sheet:
-        sheet.begin(FAULT)
+        sheet.add(FAULT)
     of_a_dead_run(path)
 
     assert unhealed_faults.read_unhealed(path) == (FAULT,)
@@ -56,7 +56,7 @@ def test_what_was_not_healed_is_left_with_all_that_healing_takes(path: Path) -> 
 
 def test_a_run_that_goes_on_is_left_alone(path: Path) -> None:
     with FaultFile(path) as sheet:
-        sheet.begin(FAULT)
+        sheet.add(FAULT)
 
         with pytest.raises(
             Busy, match=f"process {os.getpid()} is currently injecting faults into this cluster"
@@ -114,7 +114,7 @@ def test_its_name_is_on_the_disk_before_a_fault_is_made(
 
     with FaultFile(path) as sheet:
         monkeypatch.setattr(os, "fsync", noted)
-        sheet.begin(FAULT)
+        sheet.add(FAULT)
 
     assert synced == [f"{path}.new", str(path.parent)]
 

@@ -1,4 +1,4 @@
-"""Changes of a good history, by which mutants are made; the good one stays as it is."""
+"""Edit a copy of a valid history to plant a violation in it."""
 
 from collections import Counter
 from collections.abc import Callable, Iterable
@@ -16,29 +16,29 @@ _T = TypeVar("_T")
 
 
 class Edit:
-    """A history under change; `build` returns the result."""
+    """A history being edited; `build` returns the result."""
 
     def __init__(self, history: History) -> None:
         self.good = history
         self._records: list[Record] = list(history.records)
 
     def build(self) -> History:
-        """The changed history, closed anew."""
+        """Return the edited history with a correct closing record."""
         body = [one for one in self._records if not isinstance(one, r.Closed)]
         closed = self.good.each(r.Closed)[0]
         return History.from_records([*body, closed.model_copy(update={"records": len(body)})])
 
-    # Changes.
+    # Edits.
 
     def change(self, record: Record, **fields: Any) -> None:
-        """Another value of some fields of one record."""
+        """Replace some fields of one record."""
         place = next(place for place, one in enumerate(self._records) if one is record)
         self._records[place] = record.model_copy(update=fields)
 
     def change_each(
         self, kind: type[_R], which: Callable[[_R], bool], make: Callable[[_R], _R]
     ) -> None:
-        """Another record for each of a kind for which `which` is true."""
+        """Replace each record of a type for which `which` is true."""
         self._records = [
             make(one) if isinstance(one, kind) and which(one) else one for one in self._records
         ]
@@ -46,13 +46,13 @@ class Edit:
     def drop(
         self, kind: type[_R], which: Callable[[_R], bool] = lambda _: True, *, needed: bool = True
     ) -> None:
-        """Take records away."""
+        """Remove records; raise `CannotPlant` if none matches and `needed` is true."""
         kept = [one for one in self._records if not (isinstance(one, kind) and which(one))]
         fits(not needed or len(kept) < len(self._records))
         self._records = kept
 
     def add(self, kind: type[Record], *, at_us: int, **fields: Any) -> None:
-        """A further record, behind all that stand at the same instant or before."""
+        """Insert a record after all records with the same or an earlier time."""
         place = next(
             (
                 place
@@ -64,13 +64,13 @@ class Edit:
         self._records.insert(place, kind(at_us=at_us, wall_ms=0, **fields))
 
     def ask(self, ask: Any, *, at_us: int, **answer: Any) -> None:
-        """A further request, answered a moment later."""
+        """Insert a request and its immediate response."""
         number = 10_000 + len(self._records)
         self.add(r.Invoked, at_us=at_us, operation=number, client="c9", ask=ask)
         self.add(r.Answered, at_us=at_us + 1, operation=number, **answer)
 
     def twin(self, ending: r.Ending, execution: str, **fields: Any) -> str:
-        """One more execution that every node knows, cancelled, for the rest like another one."""
+        """Add a cancelled copy of an execution that every node knows."""
         timeline = self.good.timelines[ending.execution]
         end = {"state": ExecutionState.CANCELLED, "reason": "cancelled"}
         fields = {**end, "execution": execution, "origin": execution, **fields}
@@ -81,7 +81,7 @@ class Edit:
         return execution
 
     def refuse_cancels(self, execution: str) -> None:
-        """Whoever wanted to cancel it was told that this was not done."""
+        """Turn every response to a cancellation of this execution into a rejection."""
         cancels = {
             one.invoked.operation
             for one in self.good.operations
@@ -94,7 +94,7 @@ class Edit:
         )
 
     def rows(self, execution: str, make: Callable[[r.TimelineRow], list[r.TimelineRow]]) -> None:
-        """Other lines in a timeline: for each of them, those that stand there instead."""
+        """Replace each row of a timeline with the rows that `make` returns."""
         self.change_each(
             r.Timeline,
             lambda one: one.execution == execution,
@@ -106,7 +106,7 @@ class Edit:
     def _insert(self, record: Record) -> None:
         self._records.insert(len(self._records) - 1, record)
 
-    # Finding a place.
+    # Queries that find where a violation can be planted.
 
     def ending(
         self,
@@ -115,39 +115,39 @@ class Edit:
         *,
         moved: bool = False,
     ) -> r.Ending:
-        """An acknowledged execution of a kind that nobody has retried."""
+        """Return an acknowledged execution of the given kind that was never retried."""
         acknowledged = {one.answered.execution for _, one in self.good.submissions if one.is_ok}
-        origins = Counter(told[0].origin for told in self.good.endings.values())
+        origins = Counter(reports[0].origin for reports in self.good.endings.values())
         return first(
-            told[0]
-            for told in self.good.endings.values()
-            if told[0].state is state
-            and told[0].execution in acknowledged
-            and told[0].origin == told[0].execution
-            and origins[told[0].origin] == 1
-            and (not process or told[0].process == process)
-            and (not moved or len(self.assignments(told[0].execution)) > 1)
+            reports[0]
+            for reports in self.good.endings.values()
+            if reports[0].state is state
+            and reports[0].execution in acknowledged
+            and reports[0].origin == reports[0].execution
+            and origins[reports[0].origin] == 1
+            and (not process or reports[0].process == process)
+            and (not moved or len(self.assignments(reports[0].execution)) > 1)
         )
 
     def acknowledged(self, key: str) -> Operation:
-        """The first positive answer to a key."""
+        """Return the first successful submission of a key."""
         return first(
             one for ask, one in self.good.submissions if ask.idempotency_key == key and one.is_ok
         )
 
     def assignments(self, execution: str) -> list[r.TimelineRow]:
-        """The lines of its assignments."""
+        """Return the `assigned` rows of an execution's timeline."""
         rows = self.good.timelines[execution].rows
         return [row for row in rows if row.kind == "assigned"]
 
     def lane(self) -> list[str]:
-        """The executions of one concurrency key, in order of acceptance."""
-        told = [one[0] for one in self.good.endings.values() if one[0].order_key == "customer 1"]
-        executions = [one.execution for one in told]
+        """Return the executions of one concurrency key, in order of acceptance."""
+        reports = [one[0] for one in self.good.endings.values() if one[0].order_key == "customer 1"]
+        executions = [one.execution for one in reports]
         return sorted(executions, key=lambda one: self.good.timelines[one].rows[0].index)
 
     def effect(self, execution: str, step: str) -> r.EffectSeen:
-        """The first effect of a step."""
+        """Return the first effect of a step."""
         return first(
             one
             for one in self.good.each(r.EffectSeen)
@@ -155,7 +155,7 @@ class Edit:
         )
 
     def cancelled(self) -> Operation:
-        """A cancel of an execution without a key that was done and acknowledged."""
+        """Return an acknowledged cancellation of an execution without a concurrency key."""
         return first(
             one
             for one in self.good.operations
@@ -165,7 +165,7 @@ class Edit:
         )
 
     def register(self) -> tuple[str, list[Operation]]:
-        """A register and all that was done to it and acknowledged."""
+        """Return a register's name and its acknowledged operations."""
         name = "tables/prod/stock/a"
         return name, [
             one
@@ -176,23 +176,23 @@ class Edit:
         ]
 
     def shows(self, execution: str, state: ExecutionState) -> None:
-        """A client is told at the end that it is in a state."""
+        """Add a final read that reports the given state to a client."""
         show = r.Show(execution=execution)
         self.ask(show, at_us=FINAL_US + 5, outcome=Outcome.OK, state=state)
 
 
-class Unfit(Exception):
-    """This history has no place for this fault."""
+class CannotPlant(Exception):
+    """The violation cannot be planted in this history."""
 
 
 def fits(condition: object) -> None:
-    """Go on only when there is a place."""
+    """Raise `CannotPlant` unless the condition holds."""
     if not condition:
-        raise Unfit
+        raise CannotPlant
 
 
-def first(found: Iterable[_T]) -> _T:
-    """The first one, or Unfit."""
-    for one in found:
+def first(items: Iterable[_T]) -> _T:
+    """Return the first item, or raise `CannotPlant`."""
+    for one in items:
         return one
-    raise Unfit
+    raise CannotPlant

@@ -1,4 +1,4 @@
-"""Whole histories in which every promise is kept and enough happens, one for each seed."""
+"""Generate complete histories without violations or coverage gaps, one per seed."""
 
 import random
 from collections import Counter
@@ -36,7 +36,7 @@ _DAY_MS = 86_400_000
 
 @cache
 def good(seed: int, *, size: int = 12) -> History:
-    """A run in which nothing is wrong; the same for the same seed."""
+    """Return a valid history; the same seed gives the same history."""
     story = Story(random.Random(seed))
     header = Header(
         at_us=0,
@@ -63,14 +63,14 @@ def good(seed: int, *, size: int = 12) -> History:
 
 
 def written(header: Header, records: list[Record]) -> History:
-    """The records in the order of their instants, between a header and an end."""
+    """Sort the records by time, and add the header and the closing record."""
     ordered = sorted(records, key=lambda record: record.at_us)
     closed = r.Closed(at_us=9_999_999, wall_ms=0, records=len(ordered) + 1)
     return History.from_records([header, *ordered, closed])
 
 
 def executions(story: Story, size: int) -> list[Told]:
-    """Executions of all kinds, some of them alone and some in the lane of a key."""
+    """Add executions of all kinds, with and without a concurrency key."""
     found: list[Told] = []
     for number in range(size):
         at_us = 5_000 + number * 20_000
@@ -88,7 +88,7 @@ def executions(story: Story, size: int) -> list[Told]:
         found.append(told)
         if told.state is ExecutionState.FAILED and story.chance(0.5):
             found.append(stories.retried(story, told, told.ended_us + story.some()))
-    # At least one that moves and one whose answer never comes, whatever chance says.
+    # Every seed needs one execution that moves and one request without a response.
     found.append(at_once(story, "orders", 500_000, is_lost_first=True))
     given_up = r.Submit(process="orders", idempotency_key="given up", digest="x")
     story.ask(given_up, 510_000, 515_000, outcome=Outcome.UNKNOWN)
@@ -97,7 +97,7 @@ def executions(story: Story, size: int) -> list[Told]:
 
 
 def at_once(story: Story, process: str, at_us: int, *, is_lost_first: bool = False) -> Told:
-    """An execution that is acknowledged to the first who asks, and completes."""
+    """Add an execution that is acknowledged on its first request and completes."""
     told = stories.submitted(story, process, at_us, unknown=0.0)
     assert told is not None
     stories.run_through(story, told, told.accepted_us, moves=0.0, is_lost_first=is_lost_first)
@@ -105,7 +105,7 @@ def at_once(story: Story, process: str, at_us: int, *, is_lost_first: bool = Fal
 
 
 def lane(story: Story, order_key: str, count: int) -> list[Told]:
-    """Executions of one key: asked for at about the same time, run one after the other."""
+    """Add executions of one key that are submitted concurrently and run serially."""
     found: list[Told] = []
     for number in range(count):
         at_us = 20_000 + number * story.some(200, 3_000)
@@ -124,12 +124,12 @@ def lane(story: Story, order_key: str, count: int) -> list[Told]:
 
 
 def messages(story: Story, count: int) -> list[Told]:
-    """Messages of one key, given to a broker one after the other, some of them again."""
+    """Publish messages of one key in order, repeating some of them."""
     found: list[Told] = []
     free_us, at_us = 0, 30_000
     for _ in range(count):
         ask = Publish(process="relay", idempotency_key=story.name("message"), order_key="gate")
-        if story.chance(0.3):  # the answer was lost
+        if story.chance(0.3):  # the response was lost
             story.ask(ask, at_us, at_us + 300, outcome=Outcome.UNKNOWN)
             at_us += 400
         story.ask(ask, at_us, at_us + 300, outcome=Outcome.OK)
@@ -142,7 +142,7 @@ def messages(story: Story, count: int) -> list[Told]:
 
 
 def firings(story: Story) -> list[Told]:
-    """A schedule that fires each of its times, two of them at once after a pause."""
+    """Add a schedule that fires at every due time, catching up after a pause."""
     times = [_DAY_MS * (1 + number) for number in range(4)]
     edge = {"nominal_at_ms": tuple(times[:-1]), "may_fire_at_ms": (times[-1], times[-1] + _DAY_MS)}
     story.add(Due, FINAL_US + 1, schedule="daily", **edge)
@@ -158,7 +158,7 @@ def firings(story: Story) -> list[Told]:
 
 
 def faults(story: Story) -> list[Told]:
-    """Four faults, each seen to work, two of them at once; and what was asked for behind them."""
+    """Add four confirmed faults, two of them overlapping, and submissions after them."""
     plan = (
         ("kill", ("n1",), 100_000, 160_000, True),
         ("isolate", ("n2",), 200_000, 300_000, True),
@@ -176,7 +176,7 @@ def faults(story: Story) -> list[Told]:
 
 
 def raft(story: Story) -> None:
-    """Leaders, votes and copies of three nodes; the disk of the third is lost on purpose."""
+    """Add elections and replication of three nodes, and wipe the third node's disk."""
     for at_us, node, number in ((3, "n1", 1), (110_000, "n2", 2), (210_000, "n3", 4)):
         story.add(r.Led, at_us, node=node, term=number, epoch=number)
         for voter in NODES:
@@ -186,7 +186,7 @@ def raft(story: Story) -> None:
         for node in NODES:
             story.add(r.Promised, at_us, node=node, index=index)
             story.add(r.Applied, at_us, node=node, index=index, digest=f"hash {index}")
-    # A former leader's entries that nobody else has, promised and taken back.
+    # A former leader acknowledges entries that no other node has, and truncates them later.
     index = stories.log_index(120_000)
     story.add(r.Promised, 120_000, node="n1", index=index + 500)
     story.add(r.Cut, 121_000, node="n1", index=index + 10)
@@ -198,7 +198,7 @@ def raft(story: Story) -> None:
 
 
 def measured(story: Story, at_us: int, moment: str) -> None:
-    """What each node uses; a little more at the end, and another worker that needs a lot."""
+    """Add resource measurements with slight growth, and a replaced worker that uses far more."""
     for number, node in enumerate(NODES):
         more = story.rng.randint(0, 10)
         for life, memory_bytes in (("node 7", 100_000_000), (f"worker {moment}", 1_000 * at_us)):
@@ -217,7 +217,7 @@ def measured(story: Story, at_us: int, moment: str) -> None:
 
 
 def final(story: Story, told: list[Told]) -> None:
-    """Everything that is read when all is quiet."""
+    """Add the final reads."""
     at_us = FINAL_US
     story.add(r.PhaseBegan, at_us, phase=Phase.FINAL)
     counts = Counter(one.state for one in told)
@@ -248,7 +248,7 @@ def final(story: Story, told: list[Told]) -> None:
 
 
 def ending(story: Story, told: Told, node: str) -> None:
-    """What a node tells of an execution."""
+    """Add one node's report of the final state of an execution."""
     story.add(
         r.Ending,
         FINAL_US + 15,

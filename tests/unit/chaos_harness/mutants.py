@@ -1,7 +1,7 @@
-"""A mutant: one broken promise, planted into a good history, and what has to find it.
+"""Define a mutant: one violation planted in a valid history, and the rule that must find it.
 
-It changes as little as a real fault would, and its function returns an id that the evidence has to
-name. No other invariant than the one beside it may be found broken.
+A mutant changes as little as a real bug would, and returns an ID that the violation must name. It
+must violate no other invariant.
 """
 
 from collections.abc import Callable
@@ -14,7 +14,7 @@ Plant = Callable[[Edit], str]
 
 @dataclass(frozen=True)
 class Mutant:
-    """A fault of the product, as it would stand in a history."""
+    """A bug in the product, as it would appear in a history."""
 
     invariant: str
     rule: str
@@ -22,10 +22,10 @@ class Mutant:
 
 
 class Mutants(dict[str, Mutant]):
-    """Mutants by the names of the functions that plant them."""
+    """Mutants by the name of the function that plants them."""
 
     def of(self, invariant: str, rule: str) -> Callable[[Plant], Plant]:
-        """Take in the function below."""
+        """Return a decorator that registers a mutant."""
 
         def take(plant: Plant) -> Plant:
             self[plant.__name__] = Mutant(invariant, rule, plant)

@@ -1,4 +1,4 @@
-"""Mutants of I1: what was accepted is lost, ends twice, or was never asked for."""
+"""Mutants of I1: accepted work is lost, finishes twice, or was never requested."""
 
 from molecule.chaos.history import records as r
 from molecule.chaos.history.records import Outcome

@@ -1,4 +1,4 @@
-"""Mutants of I5: the order of those that share a concurrency key."""
+"""Mutants of I5: the order of executions that share a concurrency key."""
 
 from itertools import pairwise
 

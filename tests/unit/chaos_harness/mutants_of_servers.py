@@ -1,4 +1,4 @@
-"""Mutants of I10: what a real server holds, and of I1 and I5: what a broker was given."""
+"""Mutants of I10 (effects stored on real servers), and of I1 and I5 for broker messages."""
 
 from molecule.chaos.history.external_records import Held, Publish
 from molecule.chaos.history.records import Answered, Ending, Outcome

@@ -1,8 +1,9 @@
-"""Stories of single executions and registers in a run in which nothing is wrong.
+"""Generate the records of single executions and registers in a correct run.
 
-A story has its clients, its owners, its effects and its lines in the log; chance decides which of
-the allowed things happen: answers that never come, owners that die, zombies that speak, repeats.
-What must stay true: a story keeps every promise, whatever the seed.
+The seed decides which permitted events occur: lost responses, owners that die, stale commands from
+former owners, and repeated requests.
+
+Invariant: the generated records violate no guarantee, whatever the seed.
 """
 
 import random
@@ -39,17 +40,17 @@ PROCESSES = {
 }
 _PAUSE_US = 400
 _LOSSES = (("pending",), ("waiting", "pending"), ("in_doubt", "resolved", "pending"))
-"""What is told of an execution between two owners."""
+"""The timeline rows that can appear between two assignments."""
 
 
 def log_index(at_us: int) -> int:
-    """The log grows with the time; what is near each other stands in one entry."""
+    """Derive a log index from the time, so that close events share one entry."""
     return 1 + at_us // 100
 
 
 @dataclass
 class Story:
-    """One run as it is written down; only the functions of this file and `good_runs` change it."""
+    """Collects the records of one generated run."""
 
     rng: random.Random
     records: list[Record] = field(default_factory=list)
@@ -58,24 +59,24 @@ class Story:
     names: int = 0
 
     def add(self, kind: type[Record], at_us: int, **fields: Any) -> None:
-        """Write a record down; the order of the file is made at the end."""
+        """Add a record. Records are sorted by time at the end."""
         self.records.append(kind(at_us=at_us, wall_ms=BEGAN_WALL_MS + at_us // 1000, **fields))
 
     def some(self, low_us: int = 100, high_us: int = 900) -> int:
-        """A while."""
+        """Return a random duration in microseconds."""
         return self.rng.randint(low_us, high_us)
 
     def chance(self, share: float) -> bool:
-        """True in so many cases."""
+        """Return True with the given probability."""
         return self.rng.random() < share
 
     def name(self, of: str) -> str:
-        """A name that nothing else has."""
+        """Return a unique name with the given prefix."""
         self.names += 1
         return f"{of}{self.names}"
 
     def ask(self, ask: Any, began_us: int, ended_us: int, **answer: Any) -> None:
-        """A request and its answer."""
+        """Add a request and its response."""
         self.operations += 1
         number = self.operations
         self.add(r.Invoked, began_us, operation=number, client=f"c{number % 3}", ask=ask)
@@ -84,7 +85,7 @@ class Story:
 
 @dataclass
 class Told:
-    """How an execution went, for what is read at the end."""
+    """The course of one execution, from which the final reads are generated."""
 
     execution: str
     process: str
@@ -105,7 +106,7 @@ class Told:
         self.about = self.about or f"document of {self.key}"
 
     def row(self, kind: str, at_us: int, **fields: Any) -> None:
-        """A line of the timeline."""
+        """Add a timeline row."""
         at_ms = BEGAN_WALL_MS + at_us // 1000
         self.rows.append(r.TimelineRow(index=log_index(at_us), at_ms=at_ms, kind=kind, **fields))
 
@@ -113,7 +114,7 @@ class Told:
 def submitted(
     story: Story, process: str, at_us: int, *, order_key: str = "", unknown: float = 0.3
 ) -> Told | None:
-    """Ask for an execution until it is known or given up; None when it was never accepted."""
+    """Submit until acknowledged or abandoned; return None if it was never accepted."""
     key, digest = story.name("key"), story.name("body")
     ask = r.Submit(
         process=process,
@@ -122,7 +123,7 @@ def submitted(
         order_key=order_key,
         about=f"document of {key}",
     )
-    while story.chance(0.15):  # nobody could take it, and said so
+    while story.chance(0.15):  # definitely rejected
         ended_us = at_us + story.some()
         story.ask(ask, at_us, ended_us, outcome=Outcome.REFUSED, code="no_leader")
         at_us = ended_us + story.some()
@@ -137,7 +138,7 @@ def submitted(
         story.ask(ask, at_us, at_us + 5_000, outcome=Outcome.UNKNOWN)
         at_us += 6_000
         if story.chance(0.3):
-            return told  # nobody asks again, and it runs all the same
+            return told  # the client gives up, but the execution runs
         accepted_us = at_us + story.some()
     answer = {"outcome": Outcome.OK, "execution": told.execution}
     story.ask(ask, at_us, accepted_us + story.some(), **answer)
@@ -150,11 +151,11 @@ def submitted(
 def run_through(
     story: Story, told: Told, at_us: int, *, moves: float = 0.3, is_lost_first: bool = False
 ) -> int:
-    """Owners take it, lose it, and one of them brings it to its end; when that is."""
+    """Run an execution to its end through one or more owners; return the end time."""
     attempt, done, owner = 0, 0, ""
     steps = PROCESSES[told.process].steps
     while True:
-        # A hint may have it assigned in the entry of its acceptance.
+        # With a placement hint, the log entry that accepts an execution may also assign it.
         at_us += 0 if attempt == 0 and story.chance(0.3) else story.some()
         attempt += 1
         owner = story.rng.choice([node for node in NODES if node != owner])
@@ -190,7 +191,7 @@ def run_through(
 
 
 def cancelled(story: Story, told: Told, at_us: int, *, may_be_late: bool = True) -> int:
-    """Somebody cancels it under way; a request of its owner may arrive a little later."""
+    """Cancel a running execution. A request from its owner may arrive slightly later."""
     told.state = ExecutionState.CANCELLED
     story.tokens += 1
     holder = {"node": "n1", "token": story.tokens, "attempt": 1}
@@ -215,7 +216,7 @@ def cancelled(story: Story, told: Told, at_us: int, *, may_be_late: bool = True)
 
 
 def shown(story: Story, told: Told) -> None:
-    """Clients look at it; a copy that is old tells an earlier state."""
+    """Add client reads of the execution. A stale replica reports an earlier state."""
     for _ in range(story.rng.randint(0, 2)):
         at_us = told.accepted_us + story.some(1_000, 30_000)
         is_old = at_us < told.ended_us or story.chance(0.3)
@@ -231,7 +232,7 @@ def shown(story: Story, told: Told) -> None:
 
 
 def retried(story: Story, told: Told, at_us: int) -> Told:
-    """A person has it done again, as an execution of the same origin, with the same effect keys."""
+    """Add an operator's retry: a new execution with the same origin and effect keys."""
     again = submitted(story, told.process, at_us, unknown=0.0)
     assert again is not None
     again.origin, again.about = told.origin, told.about
@@ -240,7 +241,7 @@ def retried(story: Story, told: Told, at_us: int) -> Told:
 
 
 def _is_known(story: Story, told: Told, step: DeclaredStep) -> bool:
-    """The target has heard of it: `verify` says that it is done."""
+    """Return whether the target has seen the effect, in which case `verify` reports it as done."""
     return any(
         isinstance(one, r.EffectSeen) and (one.origin, one.step) == (told.origin, step.step)
         for one in story.records
@@ -278,21 +279,21 @@ def _word(
 
 
 def _zombie(story: Story, told: Told, at_us: int, *, holder: dict[str, Any]) -> None:
-    """Who lost it speaks once more, and is refused."""
+    """Add a stale command from a former owner, which is rejected."""
     facts = {"word": "checkpoint", "said_token": holder["token"], "reason": "stale_token"}
     told.row("refused", at_us, **holder, facts=facts)
     _word(story, told, at_us, word="checkpoint", token=holder["token"], accepted=False)
 
 
 def register(story: Story, name: str, at_us: int, *, operations: int) -> None:
-    """Clients read and change a register; each change is at one instant, known to them or not."""
+    """Add linearizable register operations, some of them with unknown outcomes."""
     value: int | None = None
     for point_us, number in _instants(story, at_us, operations):
         began_us, ended_us = point_us - story.some(0, 1500), point_us + story.some(0, 1500)
         is_unknown = story.chance(0.2)
         happens = not is_unknown or story.chance(0.5)
         if is_unknown and story.chance(0.5):
-            ended_us = max(began_us, point_us - 100)  # given up before it took effect
+            ended_us = max(began_us, point_us - 100)  # timed out before it took effect
         answer: dict[str, Any] = {"outcome": Outcome.UNKNOWN if is_unknown else Outcome.OK}
         ask: Any
         match story.rng.choice(("read", "write", "swap", "refused")):

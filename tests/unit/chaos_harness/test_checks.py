@@ -18,7 +18,7 @@ from tests.unit.chaos_harness import (
     mutants_of_the_cluster,
     mutants_of_work,
 )
-from tests.unit.chaos_harness.edits import Edit, Unfit
+from tests.unit.chaos_harness.edits import CannotPlant, Edit
 from tests.unit.chaos_harness.good_runs import good
 from tests.unit.chaos_harness.mutants import Mutant
 
@@ -39,7 +39,7 @@ def planted(mutant: Mutant) -> Iterator[tuple[History, str]]:
         edit = Edit(good(seed))
         try:
             named = mutant.plant(edit)
-        except Unfit:
+        except CannotPlant:
             continue
         yield edit.build(), named
 
