@@ -27,7 +27,7 @@ SOON_S = 0.2
 class _Nodes:
     """Two servers that echo, where nodes would be."""
 
-    place = SimpleNamespace(nodes=[SimpleNamespace(id=node) for node in NODES])
+    files = SimpleNamespace(nodes=[SimpleNamespace(id=node) for node in NODES])
 
     def __init__(self, dialled: dict[str, dict[str, str]]) -> None:
         self.dialled = dialled

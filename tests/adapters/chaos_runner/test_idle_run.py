@@ -106,15 +106,15 @@ def idle(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *made: FaultKind) -> N
 
     kinds = {kind.name: kind for kind in made}
     for module, name, value in (
-        (run, "open_site", opened),
+        (run, "open_cluster", opened),
         (run, "KINDS", kinds),
         (fault_plan, "KINDS", kinds),
-        (disk_inspection, "read", unread),
-        (run, "_BASE_S", 0.1),
+        (disk_inspection, "record_disks", unread),
+        (run, "_WARM_UP_S", 0.1),
         (run, "_CALM_S", 0.1),
         (run, "_BETWEEN_S", (0.0, 0.0)),
         (run, "_INTO_CHANGE_S", (0.0, 0.0)),
-        (resource_usage, "_LOOK_S", 0.01),
+        (resource_usage, "_POLL_S", 0.01),
     ):
         monkeypatch.setattr(module, name, value)
 

@@ -33,11 +33,11 @@ class _Node:
         self.local = SimpleNamespace()
 
     @property
-    def running_supervisor(self) -> ProcessIdentity:
+    def mark(self) -> ProcessIdentity:
         return self.marks[-1]
 
     def processes(self, _node: str, _role: str = "") -> list[SessionMember]:
-        found = process_sessions.processes(self.mark)
+        found = process_sessions.members(self.mark)
         self.seen += [member.state for member in found]
         return found
 

@@ -77,7 +77,7 @@ class Victim:
 
     def processes(self, node: str, role: str = "") -> list[SessionMember]:
         assert node == "n1"
-        found = process_sessions.processes(
+        found = process_sessions.members(
             ProcessIdentity(self.process.pid, _started(self.process.pid))
         )
         is_worker = [one.command.endswith(" worker") for one in found]

@@ -44,7 +44,7 @@ async def test_a_node_that_does_not_end_keeps_neither_links_nor_disks(
     async def unmount_all(disks: list[object]) -> None:
         unmounted.append(disks)
 
-    monkeypatch.setattr(ClusterUnderTest, "wait_until_exited", gone)
+    monkeypatch.setattr(ClusterUnderTest, "wait_until_exited", wait_until_exited)
     monkeypatch.setattr(volumes, "unmount_all", unmount_all)
     links = Links(("n1",))
     await links.listen()

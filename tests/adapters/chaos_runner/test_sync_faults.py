@@ -184,9 +184,9 @@ from molecule.cli.local.process_sessions import SessionMember
 
 class Site:
     def processes(self, node, role):
-        return [Member(int(sys.argv[1]), "", "S")]
+        return [SessionMember(int(sys.argv[1]), "", "S")]
 
-fault = Syncs("sync_fails", ("n1",), False, "error=EIO", "(INJECTED)", 0.0)
+fault = SyncFault("sync_fails", ("n1",), False, "error=EIO", "(INJECTED)", 0.0)
 
 async def begin():
     await fault.begin(Site())

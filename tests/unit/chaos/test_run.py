@@ -227,7 +227,7 @@ async def test_who_was_down_before_the_run_is_not_judged(
 
     await stage.execute()
 
-    assert [record.model_dump()["url"] for record in stage.told(Probed)] == ["https://a"]
+    assert [record.model_dump()["node"] for record in stage.told(Probed)] == ["https://a"]
 
 
 async def test_work_that_is_slow_to_begin_is_waited_for(

@@ -41,7 +41,7 @@ def test_it_lies_beside_the_context_and_is_ours_alone(path: Path) -> None:
 def test_what_was_healed_leaves_no_file(path: Path) -> None:
     with FaultFile(path) as sheet:
         sheet.add(FAULT)
-        sheet.healed(1)
+        sheet.remove(1)
 
     assert unhealed_faults.read_unhealed(path) is None
 

@@ -82,4 +82,4 @@ def test_on_a_busy_machine_a_false_verdict_is_told_and_fails_no_run() -> None:
 
     assert found["passed"]
     assert len(found["deaths"]["false"]) == 1
-    assert "not enforced on this machine: n2 was called lost" in render_page(found)
+    assert "not enforced on this machine: n2 was declared lost" in render_page(found)

@@ -70,7 +70,7 @@ def test_help_shows_commands_line_by_line_and_names_what_can_be_chosen(
 
     told = capsys.readouterr().out
     assert "\n    ./dev chaos smoke\n" in told
-    assert "some of kill, stop, " in " ".join(told.split())
+    assert "comma-separated list of kill, stop, " in " ".join(told.split())
 
 
 def test_a_run_of_which_no_fault_is_left_starts_nothing(
@@ -88,7 +88,7 @@ def test_faults_of_servers_are_left_out_where_no_process_uses_one(
     asked = ["--workload", "orders", "--faults", "server_killed"]
 
     assert main.run(asked) == main.INCONCLUSIVE
-    assert "left out: server_killed: it needs a process that uses" in capsys.readouterr().out
+    assert "skipped: server_killed: it needs a process that uses" in capsys.readouterr().out
 
 
 def test_a_workload_whose_server_is_not_installed_is_left_out_with_its_faults(
@@ -98,8 +98,8 @@ def test_a_workload_whose_server_is_not_installed_is_left_out_with_its_faults(
 
     assert main.run(["--workload", "messages", "--faults", "server_killed"]) == main.INCONCLUSIVE
     told = capsys.readouterr().out
-    assert "left out: messages: no broker here" in told
-    assert "left out: server_killed: " in told
+    assert "skipped: messages: no broker here" in told
+    assert "skipped: server_killed: " in told
 
 
 def test_rare_kinds_strike_both_clusters_and_their_figures_are_added(
@@ -165,11 +165,15 @@ async def test_whoever_stops_recording_before_the_end_is_trouble() -> None:
     for task in tasks:
         task.cancel()
 
-    assert await collect_failures(tasks, "a watcher") == ["a watcher broke off: KeyError: 'epoch'"]
+    assert await collect_failures(tasks, "a watcher") == ["a watcher failed: KeyError: 'epoch'"]
 
 
 def test_the_middle_of_two_is_between_them() -> None:
-    assert record._spread([184, 12_300]) == "6,242 / 12,300 ms"
+    row = {"kind": "kill", "aim": "leader", "moved_ms": [], "placed_ms": []}
+
+    table = record._recovery_table([{**row, "outage_ms": [184, 12_300]}])
+
+    assert "| 6,242 / 12,300 ms |" in table[-1]
 
 
 @pytest.mark.parametrize("scripts", [[], ["--script", "journal", "--script", "state"]])

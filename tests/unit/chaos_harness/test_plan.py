@@ -44,10 +44,10 @@ def test_what_was_not_seen_to_work_is_struck_again_but_not_for_ever() -> None:
     plan = FaultPlan(random.Random(1), tuple(KINDS))
     missed = plan.next()
     for _ in range(2):
-        plan.missed(missed)
+        plan.mark_unconfirmed(missed)
         assert plan.has_pending
         assert plan.next() == missed
-    plan.missed(missed)
+    plan.mark_unconfirmed(missed)
 
     assert not plan.has_pending
     assert plan.next() != missed

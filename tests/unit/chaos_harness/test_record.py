@@ -33,7 +33,7 @@ def stored() -> Any:
 
 def test_faults_are_counted_by_cluster_size_and_by_overlap() -> None:
     for seed, voters in enumerate((3, 5, 5)):
-        add("--runs", a_report(seed=seed, voters=voters))
+        add("--runs", a_report(seed=seed, voters=[f"n{number}" for number in range(voters)]))
 
     counts = {row["kind"]: (row["on_voters"], row["in_pairs"]) for row in stored()["kinds"]}
     assert counts["kill"] == ({"3": 1, "5": 2}, 0)

@@ -1,6 +1,5 @@
 """The verdict: what a run has to show, and that nothing which lacks is overlooked."""
 
-import io
 from collections.abc import Callable
 
 import pytest
@@ -12,6 +11,7 @@ from molecule.chaos.checks.coverage import kinds_never_injected
 from molecule.chaos.checks.recovery import recoveries
 from molecule.chaos.history import records as r
 from molecule.chaos.history.external_records import Trouble
+from molecule.chaos.history.files import parse_history, to_line
 from molecule.chaos.history.header import DeclaredProcess, Demands
 from molecule.chaos.history.model import History
 from tests.unit.chaos_harness.edits import Edit
@@ -55,11 +55,9 @@ def test_a_violation_or_a_lack_alone_fails_a_run() -> None:
 def test_trouble_fails_a_run_however_often_its_history_is_judged() -> None:
     trouble = Trouble(at_us=FINAL_US, wall_ms=0, what="fault 7 (kill) is not healed")
     closed = GOOD.records[-1].model_copy(update={"records": len(GOOD.records)})
-    file = io.StringIO()
-    History.from_records([*GOOD.records[:-1], trouble, closed]).write(file)
-    file.seek(0)
+    lines = [to_line(record) for record in (*GOOD.records[:-1], trouble, closed)]
 
-    found = checker.check_history(History.read(file))
+    found = checker.check_history(parse_history(lines))
 
     assert (found.violations, found.coverage_gaps, found.has_passed) == ((), (), False)
     assert found.trouble == (trouble.what,)

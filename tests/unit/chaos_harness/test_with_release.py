@@ -11,7 +11,7 @@ def test_no_version_is_changed_in_a_run_that_begins_with_todays(
 ) -> None:
     assert main.run(["--workload", "orders", "--faults", "other_version"]) == main.INCONCLUSIVE
     told = capsys.readouterr().out
-    assert "left out: other_version: it needs nodes that begin with the last release" in told
+    assert "skipped: other_version: it needs nodes that begin with the last release" in told
     assert last_release.OPTION in told
 
 
@@ -25,7 +25,7 @@ def test_what_the_last_release_is_not_known_to_run_is_left_out_by_name(
     assert main.run(asked) == main.INCONCLUSIVE
     told = capsys.readouterr().out
     for name in ("lanes", "certificate_renewed"):
-        assert f"left out: {name}: {last_release.LAST} is not known to support it" in told
+        assert f"skipped: {name}: {last_release.LAST} is not known to support it" in told
 
 
 def test_a_release_that_cannot_be_told_from_todays_source_starts_nothing(
