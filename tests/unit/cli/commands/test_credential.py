@@ -57,7 +57,7 @@ def test_without_a_terminal_or_a_file_nothing_is_sent(
     assert (said.code, "is empty" in said.stderr) == (2, True)
     (tmp_path / "binary").write_bytes(b"\xff\xfe")
     said = shell.run("credential", "set", "crm-token", "--file", str(tmp_path / "binary"))
-    assert (said.code, "is no text" in said.stderr) == (2, True)
+    assert (said.code, "is not UTF-8 text" in said.stderr) == (2, True)
     assert not service.calls
 
 
