@@ -69,7 +69,7 @@ def test_submit_that_is_not_over_in_time_ends_with_3_and_says_how_to_go_on(
     said = shell.run("execution", "submit", "echo", "--wait", "1s")
 
     assert said.code == 3
-    assert said.stderr == "still ASSIGNED: molecule execution follow e1\n"
+    assert said.stderr == "still ASSIGNED; keep waiting with: molecule execution follow e1\n"
 
 
 def test_long_wait_is_made_of_several_calls(shell: Shell, service: FakeDoor) -> None:
@@ -156,8 +156,9 @@ def test_cancel_needs_yes_when_nobody_can_be_asked(shell: Shell, service: FakeDo
 
     assert said.code == 2
     assert said.stderr == (
-        "error: Cancel e1? What it has done outside stays done. Nobody can be asked here\n"
-        "  next: add --yes to do it without asking\n"
+        "error: Cancel e1? Effects that already happened are not reverted. "
+        "Cannot ask for confirmation because stdin is not a terminal\n"
+        "  next: add --yes to skip the confirmation\n"
     )
     assert service.calls == []
 
@@ -249,7 +250,7 @@ def test_apply_sends_the_files_of_one_environment(shell: Shell, service: FakeDoo
     said = shell.run("apply", "-f", "repo", "--environment", "dev")
     assert said.stdout.splitlines()[2].split() == ["a", "abababababab", "off"]
     assert said.stderr.startswith("warning: processes/ops/a.yaml:3:1 no owner\n1 trigger off")
-    assert said.stderr.endswith("write in environments/dev.yaml: triggers: {a: on}\n")
+    assert said.stderr.endswith("add this to environments/dev.yaml: triggers: {a: on}\n")
     assert dict(service.calls[0].files) == {
         **{name: name.encode() for name in kept},
         "tables/latin.csv": b"\xe9",
@@ -279,7 +280,7 @@ def test_cluster_status_says_what_may_be_lost(shell: Shell, service: FakeDoor) -
         "cluster      local",
         "leader       n1",
         "voters       n1 n2 n3",
-        "may lose     1 voter",
+        "can lose     1 voter",
         "epoch        2",
         "log index    90",
         "accepted     3",
@@ -322,7 +323,7 @@ def test_drain_waits_until_the_node_holds_nothing(shell: Shell, service: FakeDoo
 
     assert said.code == 0
     assert json.loads(said.stdout)["drained"] is True
-    assert "n1 still holds 4 executions" in said.stderr
+    assert "n1 still has 4 executions" in said.stderr
 
 
 def test_drain_of_a_node_that_is_lost_meanwhile_fails(shell: Shell, service: FakeDoor) -> None:
@@ -330,7 +331,7 @@ def test_drain_of_a_node_that_is_lost_meanwhile_fails(shell: Shell, service: Fak
     said = shell.run("node", "drain", "n1")
 
     assert said.code == 1
-    assert "it is lost now" in said.stderr
+    assert "the node was lost during the drain" in said.stderr
 
 
 def test_plan_of_a_drain_is_a_table_of_moves(shell: Shell, service: FakeDoor) -> None:

@@ -47,18 +47,18 @@ def test_a_limit_for_which_zero_means_none_accepts_it(name: str) -> None:
 
 
 @pytest.mark.parametrize("command", ["release-key", "settle-key"])
-def test_a_key_is_released(shell: Shell, door: FakeDoor, command: str) -> None:
+def test_a_key_is_released(shell: Shell, service: FakeDoor, command: str) -> None:
     process = {"process": "echo", "deployments": [], "versions": [], "held_keys": []}
-    door.resources["settle_key/echo"] = process
+    service.resources["settle_key/echo"] = process
     assert shell.run("process", command, "echo", "N14228").code == 0
-    assert [json.loads(call.json)["concurrency_key"] for call in door.calls] == ["N14228"]
+    assert [json.loads(call.json)["concurrency_key"] for call in service.calls] == ["N14228"]
 
 
 @pytest.mark.parametrize("kind", ["override", "lever"])
-def test_changes_are_filtered_by_overrides(shell: Shell, door: FakeDoor, kind: str) -> None:
-    door.resources["changes"] = {"items": [], "next": None}
+def test_changes_are_filtered_by_overrides(shell: Shell, service: FakeDoor, kind: str) -> None:
+    service.resources["changes"] = {"items": [], "next": None}
     assert shell.run("cluster", "changes", "--kind", kind).code == 0
-    (call,) = door.calls
+    (call,) = service.calls
     assert call.query["kind"] == "lever"
 
 
@@ -79,6 +79,6 @@ def test_an_existing_cluster_is_left_alone(shell: Shell, tmp_path: Path, flag: s
     ],
 )
 def test_help_shows_only_the_current_name(shell: Shell, command: str, new: str, old: str) -> None:
-    text = shell.run(*command.split(), "--help").out
+    text = shell.run(*command.split(), "--help").stdout
     assert new in text
     assert old not in text

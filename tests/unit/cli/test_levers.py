@@ -181,7 +181,7 @@ def test_status_tells_why_no_voter_may_be_lost_and_that_the_cluster_rests(
     }
     said = shell.run("cluster", "status").stdout
     assert "0 voters: n3 is down" in said
-    assert "submissions are rejected, by token:admin: new switches" in said
+    assert "submissions are rejected, set by token:admin: new switches" in said
 
 
 @pytest.mark.parametrize(
