@@ -1,7 +1,7 @@
-"""Drivers of Oracle and SQL Server without a server: what they send is kept, answers are invented.
+"""Fake Oracle and SQL Server drivers that record statements and return scripted results.
 
-SQLAlchemy and everything of the connector above the driver are real. What a real server would say
-is the author's reading of the manual.
+SQLAlchemy and all connector code above the driver are real. The results are based on the vendors'
+manuals, not on a real server.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -11,7 +11,7 @@ from typing import Any, Self
 
 Rows = Sequence[Mapping[str, Any]]
 Answer = Callable[[str, Any], Rows | int | Exception | None]
-"""Rows, how many were changed, an error; None: nothing to tell."""
+"""Returns rows, the number of changed rows, an error to raise, or None for no result."""
 
 
 _GREETING: dict[str, Rows] = {
@@ -23,28 +23,28 @@ _GREETING: dict[str, Rows] = {
     "SELECT name FROM sys.system_views": [{"name": "dm_exec_sessions"}],
     "SELECT CASE transaction_isolation_level": [{"level": "READ COMMITTED"}],
 }
-"""What SQLAlchemy asks of a server that it meets."""
+"""The results of the queries that SQLAlchemy sends on its first connection."""
 
 
 @dataclass
 class Database:
-    """What all connections to it have sent, in order, and how it answers."""
+    """Records the statements of all connections in order, and scripts the results."""
 
     answer: Answer
     sent: list[str] = field(default_factory=list)
     values: list[Any] = field(default_factory=list)
     connected: list[dict[str, Any]] = field(default_factory=list)
-    """With which settings each connection was made."""
+    """The settings of each connection that was opened."""
     closed: Event = field(default_factory=Event)
-    """A connection was."""
+    """Set when a connection is closed."""
 
     def told(self, start: str) -> list[str]:
-        """What was sent and begins so."""
+        """Return the statements that start with this prefix."""
         return [statement for statement in self.sent if statement.startswith(start)]
 
 
 class Cursor:
-    """As the drivers have it, without waiting."""
+    """A synchronous DB-API cursor."""
 
     def __init__(self, database: Database) -> None:
         self._database = database
@@ -93,7 +93,7 @@ class Cursor:
 
 
 class Variable:
-    """Into which Oracle writes."""
+    """An Oracle output variable."""
 
     def __init__(self) -> None:
         self.values: list[Any] = [None]
@@ -106,7 +106,7 @@ class Variable:
 
 
 class Waiting:
-    """The same for a driver whose calls are awaited."""
+    """Wraps a cursor for an asynchronous driver."""
 
     def __init__(self, cursor: Cursor) -> None:
         self.__dict__["_cursor"] = cursor
@@ -132,7 +132,7 @@ class Waiting:
 
 
 class OracleConnection:
-    """Of `oracledb.connect_async`."""
+    """A fake result of `oracledb.connect_async`."""
 
     version = "19.3.0.0.0"
     max_identifier_length = 128
@@ -164,7 +164,7 @@ class OracleConnection:
 
 
 class SqlServerConnection:
-    """Of `mssql_python.connect`."""
+    """A fake result of `mssql_python.connect`."""
 
     autocommit = False
     timeout = 0

@@ -1,4 +1,4 @@
-"""What is found wrong in one step."""
+"""Collect the validation errors of a single step."""
 
 from collections.abc import Mapping
 
@@ -8,9 +8,9 @@ from tests.components.calls import REGISTRY
 
 
 def faults_of(step: str, connections: Mapping[str, str] | None = None) -> list[str]:
-    """The findings of a process with this one step, as people read them.
+    """Return the formatted findings of a process that has only this step.
 
-    `connections` are the connectors of those that there are, by name; None: nobody looks.
+    `connections` maps connection names to connector types. If it is None, they are not checked.
     """
     text = f"molecule: 1\nprocess: p\nsteps: [{step}]\n"
     parsed = parse_process(text.encode(), "p.yaml", REGISTRY, Limits(), connections=connections)

@@ -1,4 +1,4 @@
-"""A server on a free loopback port that does what one function of a test says."""
+"""Run a fake TCP server on a free loopback port, with a handler that the test provides."""
 
 import asyncio
 import contextlib
@@ -11,9 +11,9 @@ Meet = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 
 @asynccontextmanager
 async def serving(meet: Meet, tls: ssl.SSLContext | None = None) -> AsyncIterator[int]:
-    """Its port. Each client is met once, and may hang up or break off whenever it likes.
+    """Yield the server's port. The handler runs once per client, which may disconnect at any time.
 
-    Behind this block the server is gone with all its connections.
+    The server and all its connections are closed when the block ends.
     """
     tasks = []
 

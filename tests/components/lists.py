@@ -1,4 +1,4 @@
-"""Running a list step on values: documents get the ids 0, 1, 2 and so on."""
+"""Run a list step on values. The documents get the ids 0, 1, 2 and so on."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -11,12 +11,12 @@ from tests.components.calls import a_context, a_step
 def handed_on(
     config: str, *values: Any, tables: Mapping[str, str] | None = None
 ) -> list[tuple[str, Any]]:
-    """Id and value of each document that the step hands on."""
+    """Return the id and value of each output document."""
     documents = [Document(DocumentId(str(at)), value) for at, value in enumerate(values)]
     emitted = a_step(config).component.process_list(documents, a_context(tables=tables))
     return [(emit.document.id, emit.document.value) for emit in emitted]
 
 
 def values(config: str, *given: Any, tables: Mapping[str, str] | None = None) -> list[Any]:
-    """The values alone."""
+    """Return the value of each output document."""
     return [value for _, value in handed_on(config, *given, tables=tables)]

@@ -1,6 +1,6 @@
-"""A real PostgreSQL server in a folder of its own, on a free loopback port; ended by its pid.
+"""Run a real PostgreSQL server in a temporary directory, on a free loopback port.
 
-The server refuses to run as root, so a run as root uses the system's user `postgres`.
+PostgreSQL refuses to run as root, so a test run as root uses the system user `postgres`.
 """
 
 import asyncio
@@ -25,12 +25,12 @@ from tests.connectors.programs import require_account
 PASSWORD = "a-test-only-word"
 _AS_POSTGRES = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups")
 _WITH_US = ("--pdeathsig", "KILL")
-"""The kernel ends the server when whoever started it is killed."""
+"""Makes the kernel kill the server if its parent is killed."""
 
 
 @dataclass
 class Server:
-    """Where it listens, and the ways in which a test ends it."""
+    """A server that a test can query, freeze, kill and restart."""
 
     folder: Path
     port: int
@@ -47,7 +47,7 @@ class Server:
         return "{" + ", ".join(f"{name}: {value}" for name, value in fields.items()) + "}"
 
     async def start(self) -> None:
-        """Run it and wait until it answers."""
+        """Start the server and wait until it accepts queries."""
         settings = ("listen_addresses=127.0.0.1", f"unix_socket_directories={self.folder}")
         self.process = await asyncio.create_subprocess_exec(
             *_owner(),
@@ -59,20 +59,20 @@ class Server:
             *(word for setting in settings for word in ("-c", setting)),
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
-            # Who interrupts a run ends that, and the run its servers.
+            # Keep Ctrl-C from reaching the server; the test run stops it.
             start_new_session=True,
         )
         await poll_until(self._answers, what="PostgreSQL answers", within_s=servers.WITHIN_S)
 
     async def kill(self) -> None:
-        """As a power cut would: no goodbye to anybody."""
+        """Kill the server without closing its connections, as a power failure would."""
         if self.process is not None:
             await servers.kill(self.process)
             self.process = None
 
     @contextlib.contextmanager
     def frozen(self) -> Iterator[None]:
-        """It says nothing, and connections to it stay."""
+        """Suspend the server, so that connections stay open but get no response."""
         assert self.process is not None
         first = psutil.Process(self.process.pid)
         first.suspend()
@@ -86,13 +86,13 @@ class Server:
                 each.resume()
 
     async def run(self, *statements: str, database: str = "postgres") -> list[list[Any]]:
-        """Each statement's rows, as another client of the database."""
+        """Run the statements on a separate connection and return the rows of each."""
         async with self.client(database) as client:
             return [[tuple(row) for row in await client.fetch(each)] for each in statements]
 
     @asynccontextmanager
     async def client(self, database: str = "postgres") -> AsyncIterator[Any]:
-        """A connection of `asyncpg`."""
+        """Yield an `asyncpg` connection."""
         import asyncpg
 
         connection = await asyncpg.connect(
@@ -105,7 +105,7 @@ class Server:
 
     async def _answers(self) -> bool | None:
         assert self.process is not None
-        assert self.process.returncode is None, "it ended by itself"
+        assert self.process.returncode is None, "PostgreSQL exited unexpectedly"
         try:
             await self.run("SELECT 1")
         except Exception:  # noqa: BLE001 - it starts, in whatever state
@@ -115,7 +115,7 @@ class Server:
 
 @asynccontextmanager
 async def running() -> AsyncIterator[Server]:
-    """A fresh server; skips where there is none, which the judging run refuses."""
+    """Yield a new server. Skips the test if PostgreSQL is not installed."""
     programs = found()
     if programs is None:
         pytest.skip("PostgreSQL is not installed (Debian: postgresql)")
@@ -148,7 +148,7 @@ async def running() -> AsyncIterator[Server]:
 
 
 def found() -> Path | None:
-    """The folder of its programs; None when it is not installed."""
+    """Return the directory of the PostgreSQL programs, or None if it is not installed."""
     places = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"), reverse=True)
     on_path = shutil.which("initdb")
     return places[0].parent if places else Path(on_path).parent if on_path else None

@@ -1,4 +1,4 @@
-"""One of several processes that upsert the same rows under the same keys."""
+"""Several processes run this script at once, to upsert the same rows with the same effect keys."""
 
 import asyncio
 import sys
@@ -15,7 +15,7 @@ CONFIG = """
 
 
 async def main(path: str, rows: int) -> None:
-    """Write each row once, again when the database says it is locked."""
+    """Write each row once, waiting while the database is locked."""
     client = a_client("sql", f'{{url: "sqlite:///{path}", busy_timeout: 300s}}')
     await client.open()
     operation = a_step(CONFIG).component

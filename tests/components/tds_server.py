@@ -1,4 +1,4 @@
-"""As much of SQL Server as comes before a login: it offers TLS, hears the login and refuses it."""
+"""A fake SQL Server that negotiates TLS, records the login and rejects it."""
 
 import contextlib
 import socket
@@ -18,7 +18,7 @@ _TEXT = "Login failed for user 'u'."
 
 @dataclass
 class Heard:
-    """What came in."""
+    """The server's port and the login packets that it received."""
 
     port: int
     logins: list[bytes] = field(default_factory=list)
@@ -26,7 +26,7 @@ class Heard:
 
 @contextmanager
 def refusing(files: Files) -> Iterator[Heard]:
-    """Listens on loopback until the end of the block."""
+    """Listen on a loopback port until the block ends."""
     with socket.create_server(("127.0.0.1", 0)) as listening:
         heard = Heard(listening.getsockname()[1])
         thread = threading.Thread(target=_serve, args=(listening, files, heard), daemon=True)
@@ -58,7 +58,7 @@ def _meet(client: socket.socket, files: Files, heard: Heard) -> None:
     came, goes = ssl.MemoryBIO(), ssl.MemoryBIO()
     tls = context.wrap_bio(came, goes, server_side=True)
     is_done = False
-    while not is_done:  # the handshake travels inside of packets, what follows does not
+    while not is_done:  # Only the handshake is wrapped in TDS packets.
         try:
             tls.do_handshake()
             is_done = True
@@ -68,7 +68,7 @@ def _meet(client: socket.socket, files: Files, heard: Heard) -> None:
             _write(client, _PRELOGIN, answer)
         if not is_done:
             came.write(_read(client))
-    # A refusal that came before the login could be read with the end of the handshake, as its part.
+    # Wait for the login, or the client could read the rejection as part of the handshake.
     login = b""
     while not login:
         try:
@@ -80,7 +80,7 @@ def _meet(client: socket.socket, files: Files, heard: Heard) -> None:
     error = b"\xaa" + struct.pack("<H", len(told)) + told
     tls.write(_packet(_RESPONSE, error + b"\xfd" + struct.pack("<HHQ", 2, 0, 0)))
     client.sendall(goes.read())
-    client.recv(1)  # until the client has read it and goes
+    client.recv(1)  # Wait until the client disconnects.
 
 
 def _packet(kind: int, body: bytes) -> bytes:

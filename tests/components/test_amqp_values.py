@@ -1,4 +1,4 @@
-"""Whatever a sender wrote into the properties of a message, it holds up no other."""
+"""Malformed AMQP message properties do not block other messages."""
 
 import struct
 from datetime import UTC, datetime

@@ -32,7 +32,7 @@ def test_a_broken_contract_names_the_documents_that_break_it() -> None:
 
 
 def test_a_broken_contract_over_the_list_shows_its_beginning() -> None:
-    with pytest.raises(StepError, match="does not hold for the 4 documents, which begin 1, 2, 3"):
+    with pytest.raises(StepError, match="does not hold for the 4 documents, starting with 1, 2, 3"):
         handed_on("{type: assert, together: '$sum($) = 11'}", 1, 2, 3, 4)
 
 

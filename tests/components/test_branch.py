@@ -19,7 +19,7 @@ def test_paths_stand_in_the_order_written() -> None:
     ("fields", "told"),
     [
         (f"{PATHS}, take: c", "take: there is no path named c; the paths are a, b"),
-        ("paths: {}", "steps[0].paths: must name 1 to 50 paths"),
+        ("paths: {}", "steps[0].paths: must have from 1 to 50 paths"),
         ("paths: {a: {steps: [{id: x, type: stop}]}}", "paths.a: must be a list of steps"),
         ("paths: {a: [{id: x, type: stpo}]}", "paths.a[0].type: unknown step type stpo"),
         (f"{PATHS}, wait_for: any", "unknown field wait_for"),

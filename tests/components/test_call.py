@@ -70,12 +70,12 @@ REFUSED: tuple[tuple[str, dict[str, str], str], ...] = (
     (
         TO_Q,
         {"q": calling("q", "r", trigger="manual"), "r": called("r")},
-        "q cannot be called (give it trigger: {type: called})",
+        "q cannot be called, because its trigger is not `called` (set `trigger: {type: called}`",
     ),
     (
         TO_Q,
         {"q": called("q").replace("stop", "stpo")},
-        "the called process q has errors (such as processes/q.yaml:4:23",
+        "the called process q has errors (first error: processes/q.yaml:4:23",
     ),
     ("molecule: 1\nprocess: p\nsteps: [{id: c, type: call}]\n", {}, "process is missing"),
     (called("p") + "options: {timeout: 5s}\n", {}, "a called process cannot have options"),
@@ -159,4 +159,6 @@ def test_a_version_holds_what_it_calls_and_changes_with_it() -> None:
 def test_a_repository_of_called_processes_alone_has_nothing_to_run() -> None:
     alone = {"environments/test.yaml": ENVIRONMENT, "processes/a.yaml": called("a").encode()}
     told = [str(finding) for finding in build(alone, "test", REGISTRY).findings]
-    assert told == ["processes:1:1 there are only called processes"]
+    assert told == [
+        "processes:1:1 nothing to deploy: there are only called processes in this folder",
+    ]

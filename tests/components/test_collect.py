@@ -47,7 +47,7 @@ def test_a_document_goes_into_its_list_with_its_properties_and_ends_here() -> No
 def test_who_brings_the_last_one_hears_which_execution_goes_on() -> None:
     lists = Lists("e9")
     reply = perform(lists, a_document({"order": "a", "parts": 2, "last": True}))
-    assert (reply.ends, reply.detail) == (True, "add to a: complete, e9 goes on")
+    assert (reply.ends, reply.detail) == (True, "add to a: complete, continued by e9")
     assert lists.added[0].is_last
 
 

@@ -63,7 +63,7 @@ async def a_site(trust: ssl.SSLContext | None = None) -> AsyncIterator[int]:
 async def test_any_answer_of_an_http_service_shows_that_it_is_there() -> None:
     async with a_site() as port:
         url = f"http://127.0.0.1:{port}"
-        assert await seen("http", f'{{base_url: "{url}"}}') == f"answered 200 to HEAD {url}"
+        assert await seen("http", f'{{base_url: "{url}"}}') == f"responded with 200 to HEAD {url}"
         assert "answered 404" in await seen("http", f'{{base_url: "{url}/404"}}')
 
 
@@ -112,7 +112,7 @@ async def test_a_sqlite_file_is_looked_at_and_never_made(tmp_path: Path) -> None
 
 
 async def test_a_folder_tells_its_rights(tmp_path: Path) -> None:
-    assert await seen("file", f"{{root: {tmp_path}}}") == f"{tmp_path} can be read and written"
+    assert await seen("file", f"{{root: {tmp_path}}}") == f"{tmp_path} is readable and writable"
     assert (await refusal("file", f"{{root: {tmp_path}/none}}"))[0] == "not_found"
     (tmp_path / "file").touch()
     assert (await refusal("file", f"{{root: {tmp_path}/file}}"))[0] == "not_allowed"

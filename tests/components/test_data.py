@@ -72,7 +72,7 @@ def test_escapes_of_html_and_xml() -> None:
     ],
 )
 def test_what_is_written_otherwise_is_refused(form: str, wrong: str) -> None:
-    refused(f"decode, as: {form}", wrong, "as: not|not utf-8")
+    refused(f"decode, as: {form}", wrong, "as: not|not valid utf-8")
 
 
 def test_line_ends_inside_of_base64_are_passed_over() -> None:
@@ -95,7 +95,7 @@ def test_packing_is_undone_and_gives_the_same_bytes_each_time(form: str) -> None
 def test_damaged_or_cut_packages_are_refused(form: str) -> None:
     packed = made(f"compress, as: {form}", ANY_BYTES * 9)
     for wrong in (b"", b"nothing of it", packed[:-5], packed[: len(packed) // 2]):
-        refused(f"decompress, as: {form}", wrong, f"as: not {form}")
+        refused(f"decompress, as: {form}", wrong, f"as: not valid {form}")
     for at in range(len(packed)):
         damaged = packed[:at] + bytes([packed[at] ^ 0xFF]) + packed[at + 1 :]
         try:
@@ -124,7 +124,7 @@ def test_files_of_several_parts_are_unpacked_whole() -> None:
         assert made(f"decompress, as: {form}", packed + bytes(3)) == b"a" * 9 + b"b" * 9
         for at in (len(packed) // 2, len(packed) - 6):
             damaged = packed[:at] + bytes([packed[at] ^ 0xFF]) + packed[at + 1 :]
-            refused(f"decompress, as: {form}", damaged, f"not {form}")
+            refused(f"decompress, as: {form}", damaged, f"not valid {form}")
 
 
 def test_a_zip_has_one_file() -> None:
@@ -151,7 +151,7 @@ def test_charsets_are_read_and_written_without_a_loss() -> None:
         assert made(f"charset, read: {charset}", "\ufeffa".encode(charset)) == "a"
     assert made("charset, write: utf-16", "a") == b"\xff\xfea\x00"
     assert made("charset, read: ibm273, write: utf-8", b"\xc1\x81") == b"Aa"
-    refused("charset, read: utf-8", b"ab\xff", "not utf-8: byte 2")
+    refused("charset, read: utf-8", b"ab\xff", "not valid utf-8 at byte 2")
     refused("charset, write: ascii", "5 €", "ascii has no '€'")
     assert made("charset, write: ascii, lacking: replace", "5 €") == b"5 ?"
 

@@ -134,9 +134,9 @@ async def test_a_packed_bomb_is_an_error_before_it_fills_the_memory(
 @pytest.mark.parametrize(
     ("format_", "content", "told"),
     [
-        ("csv", b"a,b\n1,2\n3\n", "a:3: 1 fields, the header has 2"),
-        ("json", b"{", "not valid JSON"),
-        ("text", b"\xff", "not valid utf-8"),
+        ("csv", b"a,b\n1,2\n3\n", "a:3: the row has 1 fields, but the header has 2"),
+        ("json", b"{", "invalid JSON"),
+        ("text", b"\xff", "invalid utf-8"),
         ("csv", b"", "must give every column a unique"),
     ],
 )

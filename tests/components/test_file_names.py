@@ -78,7 +78,7 @@ async def test_more_files_than_the_bound_are_an_error_and_so_is_no_folder(tmp_pa
 
 async def test_a_name_that_no_document_can_hold_is_told(tmp_path: Path) -> None:
     Path(os.fsdecode(os.fsencode(tmp_path) + b"/\xff.csv")).touch()
-    with pytest.raises(StepError, match="is not valid UTF-8") as raised:
+    with pytest.raises(StepError, match="is not UTF-8") as raised:
         await perform(tmp_path, LIST)
     assert raised.value.error_class is ErrorClass.DATA
 

@@ -204,8 +204,8 @@ async def test_bad_rows_are_kept_apart_with_line_and_reason_and_the_rest_goes_on
         "flights-1.csv:5",
     ]
     assert [reason.split(":")[0] for _, reason in cluster.bad] == [
-        "1 fields, the header has 2",
-        "not valid utf-8",
+        "the row has 1 fields, but the header has 2",
+        "invalid utf-8 at byte 0",
         "invalid CSV",
     ]
     assert names(tmp_path) == ["done/flights-1.csv"]
@@ -340,7 +340,7 @@ async def test_a_folder_that_is_not_there_is_no_folder_without_files(tmp_path: P
         ({"after": "{completed: {move: /x}, failed: {move: y}}"}, "relative to the root"),
         ({"after": "{completed: {move: ../x}, failed: {move: y}}"}, "must stay inside the root"),
         ({"after": "{completed: {delete: true}, failed: {move: y}}"}, "needs {move"),
-        ({"pattern": "in/flights.csv"}, "must not be empty, contain `/`"),
+        ({"pattern": "in/flights.csv"}, "without folders"),
         ({"every": "0s"}, "must be greater than 0"),
         ({"per": "batch"}, "must be one of document, event"),
     ],

@@ -1,4 +1,4 @@
-"""Watched files that must hide or hold up no others, with a cluster in memory."""
+"""One watched file neither hides nor blocks the others."""
 
 import errno
 from collections.abc import Sequence

@@ -1,4 +1,4 @@
-"""Lists of FTP servers that tell no facts: as ever, no two of them are alike."""
+"""Parse the directory listings of FTP servers that do not support MLSD."""
 
 import pytest
 

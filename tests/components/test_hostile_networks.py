@@ -1,4 +1,4 @@
-"""Somebody between a client and its server, names that lead out of a folder, slips with secrets."""
+"""Connectors withstand TLS injection, path traversal and misplaced passwords."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -100,10 +100,10 @@ class Windows:
 async def test_no_name_climbs_on_a_server_that_runs_windows(name: str) -> None:
     login = Login(cast("Session", Windows()), "/upload")
     with pytest.raises(StepError, match="not a valid path on a server"):
-        await login.place(name)
+        await login.resolve_file(name)
     with pytest.raises(StepError, match="not a valid path on a server"):
-        await login.folder(name)
-    assert await login.place(r".in\a..b") == r"/upload/.in\a..b"
+        await login.resolve_folder(name)
+    assert await login.resolve_file(r".in\a..b") == r"/upload/.in\a..b"
 
 
 @pytest.mark.parametrize(("more", "tls"), [("", "prefer"), (", ca: /ca.pem", "verify")])

@@ -322,7 +322,7 @@ async def test_the_secret_does_not_follow_a_redirect_to_another_server(
 async def test_a_text_is_read_in_the_charset_that_it_names(client: Http) -> None:
     for charset in ("iso-8859-1", "utf-8", "utf-16"):
         assert (await send(client, get(f"/latin?of={charset}"))).values == ("Zürich",)
-    with pytest.raises(StepError, match="not the utf-8 text it says") as raised:
+    with pytest.raises(StepError, match="not valid utf-8 text") as raised:
         await send(client, get("/mistaken"))
     assert raised.value.error_class is ErrorClass.DATA
     assert (await send(client, POST.replace("/late", "/mistaken"))).values == ("Z\ufffdrich",)
@@ -366,7 +366,7 @@ async def test_query_headers_and_body_are_made_from_the_document(desk: Desk, cli
 
 def test_a_header_value_with_a_line_end_is_an_error_of_the_document() -> None:
     step = a_step("{type: http.request, connection: d, headers: {X-A: '${x}'}}").component
-    with pytest.raises(StepError, match="is no header") as raised:
+    with pytest.raises(StepError, match="has an invalid name or value") as raised:
         step.prepare(a_document({"x": "a\r\nX-B: c"}), a_context())
     assert raised.value.error_class is ErrorClass.DATA
 

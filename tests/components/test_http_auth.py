@@ -158,8 +158,8 @@ async def test_a_token_is_renewed_ahead_and_serves_to_its_end_while_that_fails()
         site.status = 503
         await performed(desk, POST, {})
         assert (site.applied, len(site.asked)) == (["t1", "t1"], 2)
-        tokens._token = replace(tokens._token, renew_at=now, ends_at=now)
-        with pytest.raises(StepError, match="answered 503") as raised:
+        tokens._token = replace(tokens._token, renew_at=now, expires_at=now)
+        with pytest.raises(StepError, match="responded with 503") as raised:
             await performed(desk, POST, {})
         assert raised.value.error_class is ErrorClass.TRANSIENT_DEFINITE
         site.status = 200
@@ -181,7 +181,7 @@ async def test_without_a_token_nothing_is_sent_and_no_secret_is_told(
     async with a_site() as site, a_desk(site) as desk:
         site.status, site.said = status, said
         fence = Fence()
-        with pytest.raises(StepError, match=f"answered {status}: {told}$") as raised:
+        with pytest.raises(StepError, match=f"responded with {status}: {told}$") as raised:
             await performed(desk, POST, {}, fence=fence)
         assert raised.value.error_class is ErrorClass.PERMANENT
         assert fence.asked == 0
@@ -254,7 +254,7 @@ async def test_method_and_path_can_be_signed() -> None:
     ("more", "told"),
     [
         ({}, "auth.signature is missing"),
-        ({"signature": "x-s", "written": "octal"}, "auth.written: must be"),
+        ({"signature": "x-s", "written": "octal"}, "auth.encoding: must be"),
         (
             {"signature": "x-s", "signed": "{x-id}{body}"},
             "the timestamp is the only header that can be signed",

@@ -210,7 +210,10 @@ async def test_a_server_may_give_less_than_was_asked_for(shelf: Shelf, tmp_path:
     await fails(shelf, tmp_path)
     shelf.most = 100_000
     error = await fails(shelf, tmp_path)
-    assert (error.error_code, str(error)) == ("cut_off", "200000 of 256000 bytes came")
+    assert (error.error_code, str(error)) == (
+        "cut_off",
+        "incomplete download: 200000 of 256000 bytes arrived",
+    )
     assert (await fetch(shelf, tmp_path))["sha256"] == SUM
 
 

@@ -1,4 +1,4 @@
-"""What answers of HTTP services mean."""
+"""Interpret HTTP responses."""
 
 import asyncio
 import threading
@@ -77,7 +77,7 @@ async def test_a_delete_that_finds_nothing_is_done_only_where_it_may_have_happen
 def test_a_charset_that_no_text_can_have_spoils_no_answer_to_a_write() -> None:
     headers = {"content-type": "text/plain; charset=undefined"}
     assert parse_body(b"taken", headers, strict=False) == "taken"
-    with pytest.raises(StepError, match="not the undefined text"):
+    with pytest.raises(StepError, match="not valid undefined text"):
         parse_body(b"taken", headers, strict=True)
 
 

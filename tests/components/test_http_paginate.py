@@ -124,7 +124,7 @@ async def test_a_service_that_breaks_in_the_middle_gives_nothing_until_it_is_ask
 
 async def test_a_service_that_always_has_more_ends_at_the_bound(shelf: Shelf, client: Http) -> None:
     config = "{type: http.paginate, connection: d, path: /endless, pages_max: 7}"
-    with pytest.raises(StepError, match="pages_max, 7 pages") as raised:
+    with pytest.raises(StepError, match=r"7 pages \(pages_max\)") as raised:
         await performed(client, config, {})
     assert (raised.value.error_class, raised.value.error_code) == (ErrorClass.LIMIT, "pages_max")
     assert len(shelf.asked) == 7
@@ -161,7 +161,7 @@ async def test_a_next_page_cannot_climb_by_an_encoded_way(shelf: Shelf, client: 
 @pytest.mark.parametrize(
     ("config", "told"),
     [
-        (NEXT.replace("items: list", "items: lost"), "lost gives nothing"),
+        (NEXT.replace("items: list", "items: lost"), "lost returned no value"),
         (NEXT.replace(", items: list", ""), "the page is not a list"),
         (NEXT.replace("more.at", "more"), "must return a string"),
         (NEXT.replace("more.at", "true"), "must return a string"),
@@ -179,7 +179,7 @@ async def test_pages_are_bounded_in_size_together(
     shelf: Shelf, client: Http, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("molecule.connectors.http.paginate._BYTES_MAX", 30)
-    with pytest.raises(StepError, match="larger than 30 bytes") as raised:
+    with pytest.raises(StepError, match="total more than 30 bytes") as raised:
         await performed(client, PAGE, {})
     assert raised.value.error_class is ErrorClass.LIMIT
     assert len(shelf.asked) == 2

@@ -43,7 +43,7 @@ def test_all_matches_are_seen_together_when_told_so() -> None:
 
 
 def test_one_match_means_one() -> None:
-    with pytest.raises(StepError, match="rows: document 0: 2 match 'EUR', not one"):
+    with pytest.raises(StepError, match="rows: document 0: expected one match for 'EUR', found 2"):
         handed_on(f"{{{BY_CURRENCY}, rows: one}}", {"currency": "EUR"}, tables=RATES)
 
 

@@ -194,7 +194,7 @@ REMOVE = "{type: cache.remove, cache: c, key: id}"
 def test_a_cache_remembers_for_a_while_and_for_one_environment() -> None:
     now = [0.0]
     caches = Caches(Limits(), lambda: now[0])
-    test, prod = caches.of("test"), caches.of("prod")
+    test, prod = caches.for_environment("test"), caches.for_environment("prod")
     given = {"id": "x", "list": [1]}
     perform(PUT, test, given)
     given["list"].append(2)  # type: ignore[attr-defined]  # it is a list
@@ -209,7 +209,7 @@ def test_a_cache_remembers_for_a_while_and_for_one_environment() -> None:
 
 
 def test_a_cache_forgets_the_least_used_when_it_is_full() -> None:
-    cache = Caches(Limits(cache_entries_max=2, cache_bytes_max=100)).of("test")
+    cache = Caches(Limits(cache_entries_max=2, cache_bytes_max=100)).for_environment("test")
     for key in ("a", "b"):
         cache.put("c", key, key, for_ms=1_000)
     cache.get("c", "a")

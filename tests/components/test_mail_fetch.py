@@ -1,4 +1,4 @@
-"""Mails are read beside the loop: a stranger's one may take long."""
+"""Emails are parsed off the event loop, because an untrusted one may be slow."""
 
 import threading
 from typing import Any, Self

@@ -95,7 +95,7 @@ def test_what_is_no_address_is_refused(who: Any) -> None:
         (", attachments: [photo]", "must be a list of"),
         (", attachments: [{from: photo, media_type: jpeg}]", "invalid name or media type"),
         (', answers: "a\\r\\nBcc: b@example.com"', "single line"),
-        (", cc: 'a@example.com', recipients_max: 1", "at most 1"),
+        (", cc: 'a@example.com', recipients_max: 1", "exceed the limit of 1"),
     ],
 )
 def test_what_no_mail_can_say_is_refused(more: str, what: str) -> None:
@@ -190,7 +190,7 @@ def test_a_header_that_is_made_to_hold_up_who_reads_it_is_refused(head: bytes) -
 
 def test_a_mail_of_very_many_parts_is_refused() -> None:
     head = b'Content-Type: multipart/mixed; boundary="b"\r\n\r\n'
-    with pytest.raises(UnreadableInput, match="more than 1000 parts"):
+    with pytest.raises(UnreadableInput, match="more than 1000 MIME parts"):
         parse(head + b"--b\r\n\r\nx\r\n" * 1_001 + b"--b--\r\n")
 
 

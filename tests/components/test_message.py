@@ -31,5 +31,5 @@ def test_the_media_type_can_be_told() -> None:
 
 
 def test_what_yields_nothing_is_an_error_of_the_document() -> None:
-    with pytest.raises(StepError, match="yields nothing"):
+    with pytest.raises(StepError, match="returned no value"):
         made('{type: message, value: "Dear ${name}"}', {})

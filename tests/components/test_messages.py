@@ -193,13 +193,13 @@ async def test_the_records_of_a_message_are_its_documents() -> None:
 @pytest.mark.parametrize(
     ("content", "fields", "reason"),
     [
-        (b"{", {}, "line 1: not JSON"),
+        (b"{", {}, "line 1: invalid JSON"),
         (b"name\n", {"format": "csv"}, "the message contains no records"),
         (b"a,b\n1,2\n3\n", {"format": "csv"}, "line 3"),
         (b"1", {"compression": "gzip"}, "gzip"),
         (b"{}", {"dedup": "no"}, "dedup"),
         (b"[" * 300 + b"]" * 300, {}, "nested more than 200 levels deep"),
-        (b"a,b\n1,2\n", {"format": "csv", "charset": "utf-16"}, "not valid utf-16"),
+        (b"a,b\n1,2\n", {"format": "csv", "charset": "utf-16"}, "invalid utf-16"),
     ],
 )
 async def test_what_is_no_input_is_kept_whole_and_the_rest_goes_on(

@@ -1,4 +1,4 @@
-"""What an MQTT broker sends without waiting for anybody fills no memory."""
+"""Unsolicited MQTT messages cannot exhaust memory."""
 
 import pytest
 from paho.mqtt.client import MQTTMessage
@@ -21,15 +21,15 @@ async def test_more_than_there_is_room_for_is_dropped_at_qos_0_alone(
     session = Session("127.0.0.1", 1, tls_context=None)
 
     def come(count: int, qos: int) -> int:
-        before = session.arrived.qsize()
+        before = session.inbox.qsize()
         for number in range(count):
             session._on_message(None, None, a_message(number, qos))
-        return session.arrived.qsize() - before
+        return session.inbox.qsize() - before
 
     assert come(100, qos=0) == 5
     assert come(100, qos=1) == 100, "the broker itself bounds these"
-    while session.arrived.qsize():
-        session.arrived.get_nowait()
+    while session.inbox.qsize():
+        session.inbox.get_nowait()
     assert come(100, qos=0) == 5
 
 
@@ -42,5 +42,5 @@ async def test_that_messages_are_dropped_is_said_once_and_not_for_each_that_leav
         for number in range(50):
             for qos in (0, 0, 1):
                 session._on_message(None, None, a_message(number, qos))
-            session.arrived.get_nowait()
+            session.inbox.get_nowait()
     assert [line["event"] for line in lines] == ["mqtt_messages_dropped"]

@@ -56,7 +56,7 @@ def place(tmp_path: Path) -> Iterator[Path]:
         )
     )
     with pytest.MonkeyPatch.context() as patch:
-        for name in ("_own", "_places"):
+        for name in ("_protected_paths", "_resolved_paths"):
             patch.setattr(NODE, name, getattr(kept, name))
         yield tmp_path
 

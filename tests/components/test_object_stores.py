@@ -82,7 +82,9 @@ def test_settings_that_contradict_each_other_are_refused(
 async def test_a_credential_that_cannot_be_one_is_refused_and_not_repeated(url: str) -> None:
     settings = json.dumps({"url": url, "credential": "env:WORD"})
     client = a_client("object", settings, {"env:WORD": '{"private_key": "hidden!"}'})
-    with pytest.raises(InvalidConfig, match="credential: must be a service account key") as raised:
+    with pytest.raises(
+        InvalidConfig, match=r"credential: must be (a service account key|the key of the storage)"
+    ) as raised:
         await client.open()
     assert "hidden" not in raised.value.message
 

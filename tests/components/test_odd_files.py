@@ -1,4 +1,4 @@
-"""`file.watch` over files that somebody made odd, by chance or on purpose: nothing is held up."""
+"""Unusual or malformed files do not block `file.watch`."""
 
 import gzip
 import hashlib

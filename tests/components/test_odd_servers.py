@@ -1,4 +1,4 @@
-"""Servers that keep to their protocol and are odd all the same: they harm nobody but themselves."""
+"""Connectors cope with servers that follow their protocol in unusual ways."""
 
 import asyncio
 import os
@@ -53,7 +53,7 @@ class Forgetful:
         content = b"Subject: late\r\n\r\nUA15\r\n"
         return [FetchedMail(uid, len(content), content) for uid in uids if self._gives]
 
-    async def settle(self, _uids: Sequence[int], *, move_to: str) -> None:
+    async def mark_processed(self, _uids: Sequence[int], *, move_to: str) -> None:
         """Said, and forgotten."""
 
 
@@ -115,7 +115,7 @@ async def test_a_message_for_which_a_broker_would_hang_up_on_all_is_not_sent() -
         await performed(client, send, "x" * 200, fence=fence)
     assert (caught.value.error_class, caught.value.error_code) == (ErrorClass.LIMIT, "too_large")
     assert fence.asked == 0, "nothing was to leave"
-    assert session.takes("late", b"x" * 80, {"ContentType": "application/json"})
+    assert session.fits("late", b"x" * 80, {"ContentType": "application/json"})
 
 
 def test_what_a_server_says_in_another_charset_is_told() -> None:
@@ -177,7 +177,7 @@ async def test_who_leaves_a_mailbox_that_went_silent_holds_up_nobody() -> None:
     async with serving(silent) as port:
         at = Address("127.0.0.1", port, "u", "", is_encrypted=False, ca=None)
         async with Mailbox(MailServer(at, uses_starttls=False), "word") as box:
-            asking = asyncio.create_task(box._ask(ask))
+            asking = asyncio.create_task(box._run(ask))
             await asked.wait()
             asking.cancel()
         # The thread was woken; nobody waited until it gave up by itself.

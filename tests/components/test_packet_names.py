@@ -1,4 +1,4 @@
-"""Names by packet numbers: a repeat gets the name of the first time, and nothing else does."""
+"""MQTT message ids: only a redelivery gets the id of an earlier message."""
 
 from dataclasses import dataclass
 
@@ -34,7 +34,7 @@ class Receiver:
                 found += [eras.name(packet) for packet in left[:count]]
                 left = left[count:]
             else:
-                eras.begin(self.committed + 1)
+                eras.start(self.committed + 1)
                 self.committed, self.is_reused = eras.current, eras.is_reused
         return found
 
@@ -61,7 +61,7 @@ def test_what_is_sent_once_takes_no_number() -> None:
     """Else each would be committed alone, and more would come than leaves."""
     eras = EraTracker(before=5)
     assert eras.covers([Sent(0, qos=0)] * 100) == 100
-    eras.begin(6)
+    eras.start(6)
     assert eras.covers([Sent(1), Sent(0, qos=0), Sent(0, qos=0), Sent(2)]) == 4
 
 

@@ -19,8 +19,8 @@ def test_it_waits_for_all_any_or_a_number(wait_for: str, wanted: int) -> None:
     [
         ("wait_for: 3", "wait_for: cannot wait for 3 paths, because there are only 2"),
         ("wait_for: 0", "steps[0].wait_for: must be from 1 to 1000, got 0"),
-        ("wait_for: some", "steps[0].wait_for: must be one of all, any; is some"),
-        ("wait_for: true", "steps[0].wait_for: must be one of all, any; is true"),
+        ("wait_for: some", "steps[0].wait_for: must be one of all, any; got some"),
+        ("wait_for: true", "steps[0].wait_for: must be one of all, any; got true"),
         ("take: c", "take: there is no path named c; the paths are a, b"),
         ("take: a, wait_for: any", "take: requires wait_for: all"),
     ],

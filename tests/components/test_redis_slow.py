@@ -1,4 +1,4 @@
-"""A stream whose entries are too large to come together in time."""
+"""The `redis` trigger shrinks its batches when entries are too large to arrive in time."""
 
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
@@ -18,7 +18,7 @@ class SlowServer:
         self.given: list[bytes] = []
 
     @asynccontextmanager
-    async def reading(self) -> AsyncIterator["SlowServer"]:
+    async def open_reader(self) -> AsyncIterator["SlowServer"]:
         yield self
 
     async def __call__(self, *command: Any, within_s: float = 0) -> Any:

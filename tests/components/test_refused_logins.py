@@ -1,4 +1,4 @@
-"""Who is refused at the door is told so for good, and whoever only lost the connection is not.
+"""A rejected login is a permanent error, and a lost connection is not.
 
 A credential that is tried again and again may lock its account; a broken connection that counts as
 a refusal ends what would have gone on a second later.

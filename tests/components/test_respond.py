@@ -53,10 +53,10 @@ def test_status_without_a_body_sends_none() -> None:
         ('{type: respond, status: "${s}"}', {"s": True}, "status"),
         ('{type: respond, headers: {x-a: "${v}"}}', {"v": "a\r\nset-cookie: b"}, "printable"),
         ('{type: respond, headers: {x-a: "${v}"}}', {"v": "é"}, "printable"),
-        ("{type: respond, headers: {'x a': b}}", None, "no name"),
+        ("{type: respond, headers: {'x a': b}}", None, "not a valid header name"),
         ("{type: respond, headers: {Content-Length: 5}}", None, "gateway"),
         ("{type: respond, headers: {transfer-encoding: chunked}}", None, "gateway"),
-        ("{type: respond}", "x" * 70_000, "at most"),
+        ("{type: respond}", "x" * 70_000, "the limit is 65536"),
     ],
 )
 def test_what_could_not_be_sent_safely_is_an_error_of_the_document(

@@ -6,7 +6,6 @@ import re
 import signal
 import subprocess
 import sys
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -22,6 +21,7 @@ from molecule.steps.transform import script, script_sandbox
 from molecule.steps.transform.script_sandbox import SandboxLost, SandboxPool, ScriptError
 from molecule.worker.runtime.step_executor import StepExecutor
 from tests.components.calls import REGISTRY, a_context, a_document, a_step
+from tests.tidy.source import ROOT
 
 SMALL = SandboxPool(
     Limits(
@@ -63,7 +63,7 @@ def test_the_code_sees_document_and_properties_and_changes_neither() -> None:
 
 
 def test_the_example_of_the_reference_runs() -> None:
-    page = (Path(__file__).parents[2] / "docs/reference/expressions.md").read_text()
+    page = (ROOT / "docs/reference/expressions.md").read_text()
     config = page.partition("```yaml\n- id: weigh\n")[2].partition("```")[0]
     step = a_step(config).component
     found = step.process(a_document({"lines": [{"kg": "0.1"}, {"kg": "0.2"}]}), a_context())
@@ -179,7 +179,7 @@ def test_code_reaches_nothing_outside(code: str) -> None:
 
 def test_a_sandbox_that_was_killed_is_replaced() -> None:
     boxes = SandboxPool()
-    pool = boxes._opened(__import__("pydantic_monty"))
+    pool = boxes._get_pool(__import__("pydantic_monty"))
     with pool.checkout() as session:
         victim = session.worker_pid
     assert victim is not None
@@ -237,7 +237,7 @@ def test_a_sandbox_ends_with_its_worker_also_when_that_is_killed() -> None:
         "import os, signal, threading\n"
         "from molecule.config import Limits\n"
         "from molecule.steps.transform.script_sandbox import SandboxPool\n"
-        "boxes = Sandboxes(Limits(script_ms_max=600_000, script_printed_bytes_max=10**9))\n"
+        "boxes = SandboxPool(Limits(script_ms_max=600_000, script_printed_bytes_max=10**9))\n"
         "boxes.run('return 1', '[null, {}]', now_ms=0, seed=0)\n"
         "code = \"while True: print('x' * 5000)\"\n"
         "threading.Thread(target=boxes.run, args=(code, '[null, {}]'), "

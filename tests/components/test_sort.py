@@ -39,7 +39,9 @@ def test_kinds_are_not_compared_with_each_other(mixed: tuple[Any, ...]) -> None:
 
 
 def test_a_list_is_no_key_and_a_word_is_no_number() -> None:
-    with pytest.raises(StepError, match=r"must give a text or number, gave \[1,2\] for document 0"):
+    with pytest.raises(
+        StepError, match=r"must return a text or number, but returned \[1,2\] for document 0"
+    ):
         handed_on("{type: sort, by: k}", {"k": [1, 2]})
     with pytest.raises(StepError, match='must return a number, but returned "n/a" for document 1'):
         handed_on("{type: sort, by: {by: k, as: number}}", {"k": "1"}, {"k": "n/a"})
@@ -54,7 +56,7 @@ def test_documents_keep_their_ids() -> None:
     [
         ("[]", "must contain at least one sort key"),
         ("{order: descending}", "by is missing"),
-        ("{by: a, order: down}", "must be one of ascending, descending; is down"),
+        ("{by: a, order: down}", "must be one of ascending, descending; got down"),
         ("{by: a, of: b}", "unknown field of"),
     ],
 )

@@ -64,10 +64,10 @@ def test_more_parts_than_max_are_refused_before_any_is_handed_on() -> None:
 @pytest.mark.parametrize(
     ("format_", "content", "told"),
     [
-        ("csv", b"a,b\n1\n", "line 2: 1 fields, the header has 2"),
-        ("json_lines", b"{}\nzzz\n", "line 2: not JSON"),
+        ("csv", b"a,b\n1\n", "line 2: the row has 1 fields, but the header has 2"),
+        ("json_lines", b"{}\nzzz\n", "line 2: invalid JSON"),
         ("csv", {"a": 1}, "the document must be a string or bytes"),
-        ("lines", b"\xff", "not valid utf-8"),
+        ("lines", b"\xff", "invalid utf-8"),
     ],
 )
 def test_what_is_no_record_is_a_data_error(format_: str, content: Any, told: str) -> None:

@@ -16,8 +16,8 @@ from molecule.connectors.sql.dialects._sqlite_file import BEGIN_WRITING, SqliteF
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StaleToken, StepError
 from tests.components.calls import Fence, a_call, a_client, a_context, a_document, a_step
+from tests.tidy.source import ROOT
 
-ROOT = Path(__file__).parents[2]
 UPSERT = """
     type: sql.upsert
     connection: w
@@ -69,13 +69,13 @@ async def test_libraries_are_loaded_beside_the_loop_which_renews_the_lease(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     made: Sql = a_client("sql", f'{{url: "sqlite:///{path}"}}')
-    engine, threads = made.dialect.engine, []
+    engine, threads = made.dialect.create_engine, []
 
     def loading() -> Any:
         threads.append(threading.get_ident())
         return engine()
 
-    monkeypatch.setattr(made.dialect, "engine", loading)
+    monkeypatch.setattr(made.dialect, "create_engine", loading)
     await made.open()
     await made.close()
 
@@ -188,7 +188,7 @@ async def test_a_time_out_while_waiting_for_the_lock_is_definite(path: Path) -> 
 @pytest.mark.parametrize(
     ("change", "told"),
     [
-        ({"minutes": "NA"}, "minutes: 'NA' is no number"),
+        ({"minutes": "NA"}, "minutes: 'NA' is not a number"),
         ({"minutes": [1]}, "minutes: a list cannot be stored"),
         ({"note": {"a": 1}}, "note: an object cannot be stored"),
         ({"colour": "red"}, "colour: the table has no such column"),
@@ -322,7 +322,7 @@ async def test_a_statement_runs_once_with_its_key(client: Sql, path: Path) -> No
     for _ in range(2):
         await perform(client, once, ROW, key="e1/count/0")
     assert len(rows(path)) == 1
-    with pytest.raises(StepError, match=r"parameters\.minutes: yields nothing"):
+    with pytest.raises(StepError, match=r"parameters\.minutes: the expression returned no value"):
         await perform(client, once, {"flight": "A"})
 
 

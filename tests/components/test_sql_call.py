@@ -112,7 +112,7 @@ async def test_a_procedure_hands_on_what_it_puts_out(client: Sql, server: Server
     [
         (BOOK, {**ADA, "amount": "-1"}, (ErrorClass.DATA, "check constraint")),
         (BOOK, {**ADA, "amount": "much"}, (ErrorClass.DATA, "much")),
-        (BOOK, {"account": "Ada"}, (ErrorClass.DATA, "amount: yields nothing")),
+        (BOOK, {"account": "Ada"}, (ErrorClass.DATA, "amount: the expression returned no value")),
         (BOOK.replace("{account", "{x: 1, account"), ADA, (ErrorClass.DATA, "no such parameter")),
         (
             BOOK.replace("public.book", "nowhere"),

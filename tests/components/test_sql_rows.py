@@ -147,7 +147,7 @@ async def test_an_answer_lost_after_the_commit_is_unknown_and_the_repeat_changes
         (INSERT, {"colour": "red"}, "colour: the table has no such column"),
         (INSERT, {}, "no fields to write"),
         (INSERT, [ADA, 1], "no fields to write"),
-        (INSERT, {"quantity": "many"}, "quantity: 'many' is no number"),
+        (INSERT, {"quantity": "many"}, "quantity: 'many' is not a number"),
         (INSERT + LINES, ADA, "no fields to write"),
         (INSERT + "    returning: number\n", ADA, "number: the table has no such column"),
         (DELETE, {"article": None}, "article: this match column has no value"),

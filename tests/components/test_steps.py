@@ -1,4 +1,4 @@
-"""Steps beyond their examples: what they refuse, and what they hand on."""
+"""Inputs that steps reject and outputs that they produce, beyond their examples."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Answers of targets that sound like a refusal, and after which it may have happened all the same.
+"""Responses that look like a rejection although the effect may have happened.
 
 A `transient.definite` too much repeats an effect; one too few only asks a person.
 """

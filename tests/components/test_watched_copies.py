@@ -1,4 +1,4 @@
-"""Copies of watched files that lie elsewhere."""
+"""Local copies of watched remote files."""
 
 import resource
 import signal

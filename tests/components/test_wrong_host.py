@@ -1,4 +1,4 @@
-"""A server whose certificate is sound, but of another name, hears nothing from any connector."""
+"""No connector sends data to a server whose certificate is for another host."""
 
 import asyncio
 import re
