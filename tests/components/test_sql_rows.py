@@ -228,7 +228,7 @@ async def test_very_many_rows_leave_the_loop_of_the_worker_its_turns(client: Sql
             await asyncio.sleep(0)
             turns += 1
 
-    async with client.reading(a_call()) as connection:
+    async with client.read_only(a_call()) as connection:
         from sqlalchemy import text
 
         result = await connection.execute(text(counted))

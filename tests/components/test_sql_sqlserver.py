@@ -75,7 +75,7 @@ async def test_a_key_that_is_there_changes_nothing(monkeypatch: pytest.MonkeyPat
         return 0 if is_key else answers(statement, values)
 
     client, database = await a_database(monkeypatch, known)
-    assert (await performed(client, UPSERT, {"flight": "A"})).detail.endswith("there already")
+    assert (await performed(client, UPSERT, {"flight": "A"})).detail.endswith("already done")
     assert not database.told("UPDATE")
     await client.close()
 

@@ -95,7 +95,7 @@ def test_declared_columns_are_there_whatever_documents_hold() -> None:
     assert asked(total, *given, more=more) == [{"total": "3.30", "n": "9007199254740993"}]
     assert asked(total, {"x": 1}, more=more) == [{"total": None, "n": None}]
     for wrong in ({"price": 0.125}, {"price": "n/a"}, {"n": 1.5}, {"n": True}):
-        refused(total, r"columns\.\w+: .* is no ", ErrorClass.DATA, wrong, more=more)
+        refused(total, r"columns\.\w+: .* is not a valid ", ErrorClass.DATA, wrong, more=more)
 
 
 def test_documents_without_fields_are_values() -> None:
@@ -132,7 +132,7 @@ def test_values_come_back_without_a_loss(expression: str, expected: Any) -> None
     ["INTERVAL 1 MONTH", "[TIMESTAMP_NS '2026-01-02 03:04:05.123456789']", "'nan'::DOUBLE"],
 )
 def test_what_would_be_lost_is_refused(expression: str) -> None:
-    refused(f"SELECT {expression} AS it", "it of type|it is nan", ErrorClass.DATA)
+    refused(f"SELECT {expression} AS it", "it has type|it contains nan", ErrorClass.DATA)
 
 
 def test_a_repeat_sees_the_same_time_and_chance() -> None:

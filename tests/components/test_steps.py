@@ -54,7 +54,7 @@ def test_map_merges_when_asked_and_replaces_otherwise() -> None:
 
 def test_map_takes_one_expression_for_the_whole() -> None:
     assert handed_on("{type: map, to: lines}", {"lines": [1, 2]}) == [1, 2]
-    with pytest.raises(StepError, match="yields nothing"):
+    with pytest.raises(StepError, match="returned no value"):
         handed_on("{type: map, to: lines}", {})
 
 

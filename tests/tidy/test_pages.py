@@ -125,4 +125,5 @@ def test_the_component_reference_leads_to_every_field_description() -> None:
         assert {name for name in listed if ".NAME." not in name} == set(component.spec.fields)
         for name, field in component.spec.fields.items():
             expected = component_reference.describe_field(name, field)
-            assert listed[name].endswith(f"{expected.default}): {field.doc}"), component.type
+            assert listed[name].endswith(f"{expected.default}): {expected.description}"), name
+            assert expected.description.startswith(field.doc)

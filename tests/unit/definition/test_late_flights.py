@@ -48,7 +48,7 @@ def test_it_opens_with_each_step_as_it_is_written() -> None:
 def test_its_door_gives_key_and_business_keys() -> None:
     built = build(FILES, "dev", REGISTRY)
     opened = open_package(built.versions[0].package, built.environment_settings, REGISTRY)
-    stamp = opened.door.stamp([Document(DocumentId("0"), ROW)], now_ms=0)
+    stamp = opened.stamper.stamp([Document(DocumentId("0"), ROW)], now_ms=0)
     assert stamp.concurrency_key == "N14228"
     assert stamp.track == {"flight": "UA1545", "plane": "N14228"}
 

@@ -228,7 +228,7 @@ def test_bytes_that_are_no_package_are_damaged_data(garbage: bytes) -> None:
 
 def test_a_door_refuses_a_document_without_the_key() -> None:
     built = build(FILES, "dev", REGISTRY)
-    door = open_package(built.versions[0].package, built.environment_settings, REGISTRY).door
+    door = open_package(built.versions[0].package, built.environment_settings, REGISTRY).stamper
     with pytest.raises(
         StepError, match=r"options\.concurrency\.by: tailnum must return a non-empty string"
     ) as e:
@@ -260,7 +260,7 @@ def test_a_door_refuses_keys_over_their_limit(limits: Limits, said: str) -> None
     opened = open_package(built.versions[0].package, built.environment_settings, REGISTRY, limits)
     document = Document(DocumentId("0"), {"flight": "1", "carrier": "UA", "tailnum": "N14228"})
     with pytest.raises(StepError, match=re.escape(said)) as refused:
-        opened.door.stamp([document], now_ms=0)
+        opened.stamper.stamp([document], now_ms=0)
     assert refused.value.error_class is ErrorClass.LIMIT
 
 

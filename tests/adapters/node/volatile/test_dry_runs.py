@@ -229,7 +229,7 @@ steps:
 async def test_a_step_in_a_guard_is_not_called(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(StepNode, "guard", GatePolicy("guard:g", rate_limit=1, rate_per_ms=1_000))
     with pytest.raises(
-        InvalidInput, match="its guard has a circuit breaker, rate limit or `at_once`"
+        InvalidInput, match="its guard has a circuit breaker, rate limit or `concurrency`"
     ):
         await node.run({"n": 1})
     assert node.target.reads == 0
@@ -240,7 +240,7 @@ async def test_a_connection_with_a_rate_is_not_called(
 ) -> None:
     gate = GatePolicy("shop", rate_limit=1, rate_per_ms=1_000)
     monkeypatch.setattr(OpenedProcess, "gate", lambda *_: gate)
-    with pytest.raises(InvalidInput, match="has a circuit breaker, rate limit or `at_once`"):
+    with pytest.raises(InvalidInput, match="has a circuit breaker, rate limit or `concurrency`"):
         await node.run({"n": 1})
     assert node.target.reads == 0
     told = await node.run({"n": 1}, answers={"read": {"n": 2}})

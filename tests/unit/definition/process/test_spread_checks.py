@@ -18,7 +18,7 @@ def test_rounds_are_spread_when_several_may_run_at_once() -> None:
     definition = sound(with_steps(f"  [{EACH % LOG}]"))
     assert definition.steps[0].component.spread
     alone = with_steps(f"  [{{id: each, type: foreach, spread: true, steps: [{LOG}]}}]")
-    assert "set at_once to 2 or more" in told(alone.findings)[0]
+    assert "set concurrency to 2 or more" in told(alone.findings)[0]
 
 
 @pytest.mark.parametrize(

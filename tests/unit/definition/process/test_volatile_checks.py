@@ -140,4 +140,4 @@ def test_a_connection_with_a_breaker_is_refused() -> None:
         build({path: text.encode() for path, text in files.items()}, "dev", REGISTRY).findings
     )
     assert len(found) == 1
-    assert "the connection d sets `breaker`, `rate` or `at_once`" in found[0]
+    assert "the connection d sets `breaker`, `rate` or `concurrency`" in found[0]
