@@ -104,7 +104,7 @@ def test_option_that_people_try_for_json_leads_to_the_right_one(shell: Shell) ->
     said = shell.run("execution", "list", "--json")
 
     assert said.code == 2
-    assert said.stderr == "error: unknown option --json\n  next: add: -o json\n"
+    assert said.stderr == "error: unknown option --json\n  next: use: -o json\n"
 
 
 def test_argument_that_is_no_text_is_wrong_usage(shell: Shell) -> None:

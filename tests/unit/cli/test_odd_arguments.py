@@ -97,7 +97,7 @@ def test_value_that_begins_like_an_option_is_told_how_to_write(shell: Shell) -> 
     said = shell.run("execution", "cancel", "e1", "--reason", "- a list")
 
     assert said.code == 2
-    assert "stands behind =, like --reason='- so'" in said.stderr
+    assert "using =, as in --reason='-value'" in said.stderr
 
 
 def test_key_that_no_header_can_carry_is_wrong_usage(shell: Shell) -> None:
