@@ -1,8 +1,6 @@
-"""Virtual time: one queue of future events, and the crooked clock that each member reads.
+"""Simulated time: one queue of future events, and a drifting clock for each member.
 
-Who does what at which instant is left to the world, the network and the faults. What must stay
-true: events at the same instant run in the order in which they were put in, so that a seed replays
-event for event.
+Invariant: events at the same instant run in insertion order, so a seed replays exactly.
 """
 
 from collections.abc import Callable
@@ -13,18 +11,18 @@ from typing import Protocol
 
 
 class Watcher(Protocol):
-    """Who looks at each event."""
+    """An observer that can stop the run after any event."""
 
     now_s: float
-    """The instant of the last event that is over."""
+    """The time of the last completed event."""
 
     @property
     def violation(self) -> object | None:
-        """What is wrong, if anything."""
+        """The violation that was found, if any."""
 
 
 class EventQueue:
-    """Future events by instant; `now_s` is the only true time in a simulation."""
+    """Future events ordered by time. `now_s` is the true time of the simulation."""
 
     __slots__ = ("_heap", "_sequence", "now_s")
 
@@ -34,20 +32,20 @@ class EventQueue:
         self.now_s = 0.0
 
     def at(self, when_s: float, action: Callable[..., None], *args: object) -> None:
-        """Run `action(*args)` at an instant; an instant in the past means now."""
+        """Schedule `action(*args)` at a time. A time in the past means now."""
         self._sequence = number = self._sequence + 1
         if when_s < self.now_s:  # noqa: PLR1730 - for each event, and `max` is a call
             when_s = self.now_s
         _push(self._heap, (when_s, number, action, args))
 
     def after(self, delay_s: float, action: Callable[..., None], *args: object) -> None:
-        """Run `action(*args)` after a delay."""
+        """Schedule `action(*args)` after a delay."""
         self._sequence = number = self._sequence + 1
         when_s = self.now_s + delay_s if delay_s > 0 else self.now_s
         _push(self._heap, (when_s, number, action, args))
 
     def run_next(self, until_s: float) -> bool:
-        """Run the next event if it lies before `until_s`; otherwise move time there and say no."""
+        """Run the next event up to `until_s`. If there is none, advance time and return False."""
         heap = self._heap
         if not heap or heap[0][0] > until_s:
             self.now_s = max(self.now_s, until_s)
@@ -57,7 +55,7 @@ class EventQueue:
         return True
 
     def run(self, until_s: float, watcher: Watcher) -> bool:
-        """Run all events up to an instant and move time there; no once the watcher saw enough."""
+        """Run all events up to `until_s`. Return False as soon as there is a violation."""
         heap = self._heap
         while watcher.violation is None:
             if not heap or heap[0][0] > until_s:
@@ -72,10 +70,7 @@ class EventQueue:
 
 @dataclass(slots=True)
 class MemberClock:
-    """The monotonic clock of one machine: it starts anywhere and runs too fast or too slow.
-
-    Changed only by `drift_to`; it never goes back, as a monotonic clock does not.
-    """
+    """The monotonic clock of one machine, with an arbitrary offset and rate."""
 
     queue: EventQueue
     offset_s: float
@@ -83,15 +78,15 @@ class MemberClock:
     _since_s: float = 0.0
 
     def now_s(self) -> float:
-        """What this machine believes the time is."""
+        """Return the local time of this machine."""
         return self.offset_s + (self.queue.now_s - self._since_s) * self.rate
 
     def true_s(self, local_s: float) -> float:
-        """The true instant at which this clock will show `local_s`, at its present rate."""
+        """Return the true time at which this clock will show `local_s` at its current rate."""
         return self._since_s + (local_s - self.offset_s) / self.rate
 
     def drift_to(self, rate: float) -> None:
-        """Run at another rate from now on."""
+        """Change the rate from now on, without making the clock jump."""
         self.offset_s = self.now_s()
         self._since_s = self.queue.now_s
         self.rate = rate

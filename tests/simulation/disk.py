@@ -1,9 +1,7 @@
-"""The disk of one machine: what processes see (page cache) and what would survive a power loss.
+"""A simulated disk that separates the page cache from what survives a power loss.
 
-Which faults happen is left to `faults.py`; what a process makes of them is its own affair. What
-must stay true: after a power loss a file holds what was synced, plus whatever part of the later
-writes the kernel happened to write back, and the folder holds its names as of some moment not
-before the last folder sync.
+Invariant: after a power loss, a file contains what was synced plus any part of the later writes. A
+directory has its entries as of some moment at or after its last sync.
 """
 
 import enum
@@ -18,26 +16,26 @@ _SECTOR_BYTES = 512
 
 
 class Killed(BaseException):
-    """The process died inside a disk operation; raised through the code that called the disk."""
+    """Raised through the calling code when the process dies during a disk operation."""
 
 
 class Survival(enum.Enum):
-    """How much of what was never synced a power loss leaves behind."""
+    """How much unsynced data survives a power loss."""
 
     NOTHING = "nothing"
     PREFIX = "prefix"
     SOME = "some"
     SECTORS = "sectors"
-    """Any part of a single write, too: its end without its beginning."""
+    """Any sectors of a write survive, for example its end without its start."""
 
 
 DRAWN = (Survival.NOTHING, Survival.PREFIX, Survival.SOME)
-"""What seeds draw from; with one more of them each seed would be another run."""
+"""The values that random runs choose from. Adding one would change the run of every seed."""
 
 
 @dataclass(slots=True)
 class _Change:
-    """One write that is not durable yet; `data` None cuts or extends the file to `offset` bytes."""
+    """A write that is not durable yet. If `data` is None, it resizes the file to `offset` bytes."""
 
     offset: int
     data: bytes | None
@@ -45,7 +43,7 @@ class _Change:
 
 @dataclass(slots=True)
 class Inode:
-    """One file; only its disk may change it."""
+    """One file. Only its disk may change it."""
 
     data: bytearray = field(default_factory=bytearray)
     durable: bytearray = field(default_factory=bytearray)
@@ -53,13 +51,13 @@ class Inode:
     settled: int = 0
 
     def written(self) -> int:
-        """Number of changes ever made to the file."""
+        """Return the number of changes ever made to the file."""
         return self.settled + len(self.pending)
 
 
 @dataclass(slots=True)
 class _NameChange:
-    """A name set to an inode or taken away (None)."""
+    """A directory change that links a path to an inode, or unlinks it if the inode is None."""
 
     path: str
     inode: Inode | None
@@ -68,7 +66,7 @@ class _NameChange:
 
 @dataclass(frozen=True, slots=True)
 class Syncing:
-    """A sync under way: it covers the first `written` changes of the file."""
+    """A sync in progress, which covers the first `written` changes of the file."""
 
     inode: Inode
     written: int
@@ -76,14 +74,14 @@ class Syncing:
 
 @dataclass(slots=True)
 class DiskProfile:
-    """How fast this disk syncs; a fault may change it for a while."""
+    """The range of sync times of a disk. A fault may change it temporarily."""
 
     sync_min_s: float = 0.0002
     sync_max_s: float = 0.002
 
 
 class Disk:
-    """Files by absolute path: what is written is visible at once and durable when synced."""
+    """Files by absolute path. A write is visible immediately and durable once synced."""
 
     def __init__(self, rng: random.Random, profile: DiskProfile) -> None:
         self._rng = rng
@@ -94,28 +92,28 @@ class Disk:
         self.is_full = False
         self.is_failing = False
         self.forgets_failed = False
-        """What a failed sync was to keep is seen, and no later sync keeps it, as on Linux."""
+        """As on Linux, the data of a failed sync stays readable but no later sync persists it."""
         self.dies_after: int | None = None
         self.is_dead = False
         self.errors: Counter[int] = Counter()
-        """Those that were returned, by their number."""
+        """The errors raised so far, counted by errno."""
         self.deaths = 0
-        """How often a process died inside an operation."""
+        """How often a process died during an operation."""
 
-    # Reading never fails in this model: damage is planted in the bytes instead.
+    # Reads never fail in this model. Corruption is injected into the bytes instead.
 
     def exists(self, path: str) -> bool:
         return path in self._names
 
     def is_durable(self, path: str) -> bool:
-        """True when a loss of power leaves this name and all that was written to the file."""
+        """Return whether this path and all writes to it would survive a power loss."""
         inode = self._durable_names.get(path)
         if inode is None or inode.pending:
             return False
         return not self.forgets_failed or inode.data == inode.durable
 
     def paths(self, folder: str) -> list[str]:
-        """Every file below a folder, sorted."""
+        """Return the sorted paths of all files below a directory."""
         prefix = folder.rstrip("/") + "/"
         return sorted(path for path in self._names if path.startswith(prefix))
 
@@ -126,7 +124,7 @@ class Disk:
         return len(self._inode(path).data)
 
     def create(self, path: str) -> None:
-        """A new empty file; an old one of that name is emptied (as with mode "wb")."""
+        """Create an empty file, or truncate an existing one as mode "wb" does."""
         self._step()
         if path in self._names:
             self._change(self._names[path], _Change(0, None))
@@ -134,7 +132,7 @@ class Disk:
             self._rename(path, Inode())
 
     def write(self, path: str, offset: int, data: bytes) -> None:
-        """Overwrite or extend; a kill in the middle leaves the first part of the bytes."""
+        """Overwrite or extend a file. If the process is killed, a prefix of the data is written."""
         inode = self._inode(path)
         if self.is_full and offset + len(data) > len(inode.data):
             self._fail(errno.ENOSPC)
@@ -147,7 +145,7 @@ class Disk:
         self._change(inode, _Change(offset, data))
 
     def truncate(self, path: str, size: int) -> None:
-        """Cut to a size, or extend with zeros."""
+        """Truncate a file to `size`, or extend it with zeros."""
         inode = self._inode(path)
         if self.is_full and size > len(inode.data):
             self._fail(errno.ENOSPC)
@@ -155,7 +153,7 @@ class Disk:
         self._change(inode, _Change(size, None))
 
     def rename(self, source: str, target: str) -> None:
-        """Give a file another name in one step, in place of what had it."""
+        """Rename a file atomically, replacing any file at `target`."""
         self._step()
         inode = self._inode(source)
         self._rename(source, None, first_of_two=True)
@@ -167,21 +165,21 @@ class Disk:
         self._rename(path, None)
 
     def sync(self, path: str) -> None:
-        """All writes to this file become durable, though not its name."""
+        """Make all writes to this file durable, but not its directory entry."""
         self.finish_sync(self.begin_sync(path))
 
     def begin_sync(self, path: str) -> Syncing:
-        """Note what a sync that starts now will cover."""
+        """Start a sync, recording which changes it covers."""
         inode = self._inode(path)
         return Syncing(inode, inode.written())
 
     def finish_sync(self, syncing: Syncing) -> None:
-        """The sync returns: what it covered is durable, or it fails and nothing is known."""
+        """Make the changes that a sync covers durable, or raise EIO if the disk is failing."""
         self._step()
         if self.is_failing and not self.forgets_failed:
             self._fail(errno.EIO)
         inode = syncing.inode
-        # Another sync of the same file may have finished meanwhile.
+        # Another sync of the same file may have finished in the meantime.
         count = max(0, syncing.written - inode.settled)
         done, inode.pending = inode.pending[:count], inode.pending[count:]
         inode.settled += len(done)
@@ -191,7 +189,7 @@ class Disk:
             _write(inode.durable, change)
 
     def sync_folder(self, folder: str) -> None:
-        """Names in this folder become durable, and all name changes before them, as journalled."""
+        """Make this directory's entries durable, along with all earlier directory changes."""
         self._step()
         if self.is_failing:
             self._fail(errno.EIO)
@@ -205,14 +203,14 @@ class Disk:
         self._settle_names(last + 1)
 
     def sync_delay_s(self) -> float:
-        """How long the next sync will take."""
+        """Return how long the next sync takes."""
         profile = self.profile
         return profile.sync_min_s + (profile.sync_max_s - profile.sync_min_s) * self._rng.random()
 
-    # What faults do to the disk.
+    # Fault injection.
 
     def lose_power(self, survival: Survival) -> None:
-        """Forget what was not synced, but for what the kernel had written back by itself."""
+        """Discard unsynced changes, except those that the kernel had already written back."""
         names = self._pending_names
         keep = 0 if survival is Survival.NOTHING else self._rng.randrange(len(names) + 1)
         if keep and names[keep - 1].first_of_two:
@@ -224,23 +222,23 @@ class Disk:
             self._lose_writes(self._names[path], survival)
 
     def revive(self) -> None:
-        """The process is started again on this disk."""
+        """Make the disk usable by a restarted process."""
         self.is_dead = False
         self.dies_after = None
 
     def flip(self, path: str, offset: int) -> None:
-        """Damage one byte, durably."""
+        """Corrupt one byte durably."""
         inode = self._inode(path)
         for content in (inode.data, inode.durable):
             if offset < len(content):
                 content[offset] ^= _FLIP
 
     def image(self) -> dict[str, bytes]:
-        """A copy of everything that processes see, for `restore`."""
+        """Return a copy of all visible file contents, for `restore`."""
         return {path: bytes(inode.data) for path, inode in self._names.items()}
 
     def restore(self, image: dict[str, bytes]) -> None:
-        """Put a copy in place of everything, durably."""
+        """Durably replace the contents of the disk with an image."""
         self._names = {
             path: Inode(bytearray(data), bytearray(data)) for path, data in image.items()
         }
@@ -305,7 +303,7 @@ class Disk:
             _name(self._durable_names, change)
 
     def _step(self) -> None:
-        """One operation that changes something; the armed kill strikes in front of it."""
+        """Count one mutating operation, and raise `Killed` before it if a kill is due."""
         if self.is_dead:
             raise Killed
         if self.dies_after is not None:

@@ -25,7 +25,7 @@ _GENERATIONS = f"{_ROOT}/generations"
 
 @dataclass(frozen=True, slots=True)
 class DiskFiles:
-    """One folder of a simulated disk as `molecule.raft.model.ports.Files`."""
+    """One directory of a simulated disk, as an implementation of `Files`."""
 
     disk: Disk
     folder: str

@@ -1,8 +1,7 @@
-"""One simulated machine: a disk, a clock, and at most one living process with a member in it.
+"""One simulated machine: a disk, a clock and a process that runs a Raft member.
 
-Which member, and what happens to the machine, is left to the world and the faults. What must stay
-true: a stopped process sees nothing until it is woken, then everything in order; what a dead
-process had asked for never happens.
+Invariant: a stopped process receives nothing until it resumes, and then receives everything in
+order. Actions that a dead process had scheduled never run.
 """
 
 import enum
@@ -20,17 +19,17 @@ from tests.simulation.member import Member, MemberStopped, Port, View
 from tests.simulation.network import Network
 from tests.simulation.register import Outcome, Register
 
-# A member that asks to be woken in the past would turn the simulation in place.
+# Without a minimum delay, a wake-up time in the past would stop simulated time.
 _WAKE_MIN_S = 0.0005
 
 
-# Inputs that arrive so close together share a round, as in one turn of an event loop.
+# Inputs this close together are handled in one round, as in one event loop iteration.
 _GATHERING_S = 0.0002
 _REMEMBERED = 8
 
 
 class ProcessState(enum.Enum):
-    """What the kernel knows of the process."""
+    """The state of the process as the kernel sees it."""
 
     RUNNING = "running"
     STOPPED = "stopped"
@@ -38,19 +37,22 @@ class ProcessState(enum.Enum):
 
 
 class Events(Protocol):
-    """What a host tells the world."""
+    """The events that a host reports to the world."""
 
     def settled(self, member: str, ticket: int, index: int | None, *, definite: bool) -> None: ...
 
     def read_from(self, member: str, ticket: int, index: int | None) -> None: ...
 
-    def on_configuration(self, host: "Host") -> None:
-        """A round ended and the member's view may be another."""
+    def round_ended(self, host: "Host") -> None:
+        """Handle the end of a round, after which the member's view may have changed."""
 
     def applied(self, host: "Host", outcome: Outcome) -> None: ...
 
     def ended(self, host: "Host", reason: str, *, restart_s: float | None) -> None:
-        """The process ended by itself; None leaves the restart to the operator's patience."""
+        """Handle a process that exited by itself.
+
+        If `restart_s` is None, an operator restarts it.
+        """
 
     def note(self, *facts: object) -> None: ...
 
@@ -59,7 +61,7 @@ MemberFactory = Callable[[Port], Member]
 
 
 class Host:
-    """One machine. Changed by the world and the faults through its methods only."""
+    """One machine. The world and the faults change it only through its methods."""
 
     gathering_s = _GATHERING_S
 
@@ -82,9 +84,9 @@ class Host:
         self.name = name
         self.voters = voters
         self.birth = f"{rng.randrange(1 << 60):x}"
-        # A machine that takes part, or wants to; others lie about, switched off.
+        # Whether the machine is a member or is joining. Other machines are switched off.
         self.is_enrolled = True
-        # What was in force here, and since when; the last ones.
+        # The most recent configurations of this member, each with the time it took effect.
         self.configurations: list[tuple[float, Configuration]] = []
         self.disk = disk
         self.clock = clock
@@ -101,16 +103,16 @@ class Host:
         self._factory = factory
         self._make_register = make_register
         self._forgives = forgives
-        self._round_is_due = False
+        self._tick_is_due = False
         self._backlog: list[Callable[[], None]] = []
         self._wake_local_s = 0.0
         self._wake_event_s = -1.0
         self.now_s = clock.now_s
 
-    # The life of the process.
+    # Process lifecycle.
 
     def start(self) -> None:
-        """Start a process on what the disk holds; it may refuse."""
+        """Start a process from the contents of the disk. The process may refuse to start."""
         self.disk.revive()
         self.state = ProcessState.RUNNING
         self.life += 1
@@ -124,7 +126,7 @@ class Host:
             self._network.start(self.name)
 
     def kill(self, *, silently: bool = False) -> None:
-        """The process is gone; `silently` when the machine went with it."""
+        """Kill the process. With `silently` the machine dies too, so peers are not notified."""
         self.state = ProcessState.DOWN
         self.member = None
         self.view = None
@@ -132,17 +134,17 @@ class Host:
         self._network.stop(self.name, silently=silently)
 
     def stop(self) -> None:
-        """SIGSTOP."""
+        """Pause the process, like SIGSTOP."""
         if self.state is ProcessState.RUNNING:
             self.state = ProcessState.STOPPED
 
     def resume(self) -> None:
-        """SIGCONT: everything that arrived meanwhile is there at once."""
+        """Resume the process, like SIGCONT, and deliver everything that arrived in the meantime."""
         if self.state is not ProcessState.STOPPED:
             return
         self.state = ProcessState.RUNNING
         backlog, self._backlog = self._backlog, []
-        # Whether the timer or the sockets are looked at first differs from loop to loop.
+        # Event loops differ in whether they handle timers or sockets first.
         if self.rng.random() < 0.5:
             self._guarded(self._wake)
         for action in backlog:
@@ -151,10 +153,10 @@ class Host:
             self._guarded(action)
         self._guarded(self._wake)
 
-    # Inputs, from the world.
+    # Inputs from the world.
 
     def call(self, action: Callable[[Member], None]) -> None:
-        """Give the member one input, now or when the process is awake again."""
+        """Deliver one input to the member, now or when its process resumes."""
         if self.state is ProcessState.RUNNING:
             try:
                 if self.member is not None:
@@ -193,7 +195,7 @@ class Host:
             self.member.wake()
 
     def _guarded(self, action: Callable[[], None]) -> None:
-        """Let the member do something and end its round; its death in it is part of the game."""
+        """Run an action and finish the round, handling the case that the member dies in it."""
         life = self.life
         try:
             action()
@@ -211,7 +213,7 @@ class Host:
                 self.view = view
                 self._follow(view)
                 self._checker.seen(self.name, view)
-            self._events.on_configuration(self)
+            self._events.round_ended(self)
 
     def _raised(self, error: BaseException) -> None:
         match error:
@@ -222,7 +224,7 @@ class Host:
             case BrokenInvariant():
                 self._broken(error)
             case _:
-                # Whatever a member raises is a finding.
+                # Any other exception from a member is a bug.
                 detail = "".join(traceback.format_exception(error)[-5:])
                 self._checker.missed("a member does not fail by itself", f"{self.name}: {detail}")
 
@@ -232,9 +234,9 @@ class Host:
             self.configurations = [*self.configurations[-_REMEMBERED:], (self._queue.now_s, now)]
 
     def voters_since(self, since_s: float, otherwise: tuple[str, ...]) -> list[tuple[str, ...]]:
-        """The voters of each configuration that was in force here at an instant or later."""
+        """Return the voters of every configuration that was in effect here since `since_s`."""
         if self.member is not None:
-            # A change counts from the moment it is in the log.
+            # A configuration takes effect as soon as it is in the log.
             self._follow(self.member.view())
         known = self.configurations
         in_force = [
@@ -245,14 +247,14 @@ class Host:
         return in_force or [otherwise]
 
     def empty_disk(self) -> None:
-        """Everything that the machine knew is gone; it may come back only as a newcomer."""
+        """Erase the disk. The machine can return only as a joining node."""
         self.disk.restore({})
         self.birth = f"{self.rng.randrange(1 << 60):x}"
         self.voters = ()
         self._checker.damaged(self.name)
 
     def _broken(self, broken: BrokenInvariant) -> None:
-        """The member noticed by itself; with a guard off it just stops, for others to notice."""
+        """Handle a failed internal check. In a mutation test the member only stops."""
         if self._forgives:
             self._end(str(broken), restart_s=None)
         else:
@@ -261,7 +263,7 @@ class Host:
     def _end(self, reason: str, *, restart_s: float | None) -> None:
         self._events.ended(self, reason, restart_s=restart_s)
 
-    # The port: what the member may do.
+    # The `Port` interface that the member uses.
 
     def send(self, peer: str, connection: int, frame: object, size_bytes: int) -> None:
         self._network.send(self.name, peer, connection, frame, size_bytes)
@@ -285,7 +287,7 @@ class Host:
             return
         self._guarded(self._wake)
 
-    def deferred_roots(self, delay_s: float, action: Callable[[], None]) -> None:
+    def run_later(self, delay_s: float, action: Callable[[], None]) -> None:
         self._queue.after(delay_s, self._later_due, self.life, action)
 
     def _later_due(self, life: int, action: Callable[[], None]) -> None:
@@ -325,4 +327,4 @@ class Host:
 
 
 def _nothing() -> None:
-    """No input; the round is what matters."""
+    """Do nothing, so that a round runs without an input."""

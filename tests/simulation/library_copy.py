@@ -1,9 +1,7 @@
-"""A private copy of the unmodified library whose clock, chance, files and poller belong to the
-simulation.
+"""A private copy of unmodified PySyncObj with a simulated clock, RNG, files and poller.
 
-The product uses its own copy of the library in the same process, so this one is imported apart
-from it. No line of the library is changed: only module globals that reach outside are replaced.
-What must stay true: the copy never touches the real clock, disk or network.
+The product uses PySyncObj in the same process, so this copy is imported separately. Invariant: the
+copy never uses the real clock, disk or network.
 """
 
 import functools
@@ -22,23 +20,23 @@ from tests.simulation.member import Port
 _NAMES = ("pysyncobj.syncobj", "pysyncobj.journal", "pysyncobj.serializer", "pysyncobj.node")
 
 
-# Each look at the clock costs a little, because the library has loops that only time ends.
+# Each clock read advances time slightly, because PySyncObj has loops that end only with time.
 _LOOK_S = 0.00002
 
 
 class Stage:
-    """The member whose turn it is; the library's globals lead to its port."""
+    """The member that is currently running. The patched globals of PySyncObj use its port."""
 
     port: Port
     looks = 0
 
     def enter(self, port: Port) -> None:
-        """It is this member's turn now."""
+        """Make this member the running one."""
         self.port = port
         self.looks = 0
 
     def now_s(self) -> float:
-        """The member's clock, moved on by what was spent in this turn."""
+        """Return the member's time, plus the cost of the clock reads in this turn."""
         self.looks += 1
         return self.port.now_s() + self.looks * _LOOK_S
 
@@ -52,14 +50,14 @@ class _Chance:
 
 
 class _Poller:
-    """Nothing to poll: the world delivers."""
+    """A poller that does nothing, because the world delivers the messages."""
 
     def poll(self, timeout: float) -> None:
-        """Return at once."""
+        """Return immediately."""
 
 
 class _MappedFile:
-    """The library's memory-mapped file: every write is visible at once and never synced."""
+    """A simulated memory-mapped file. Writes are visible immediately and never synced."""
 
     def __init__(self, name: str, *_: object, defaultContent: bytes = b"") -> None:  # noqa: N803
         self._name = name
@@ -109,7 +107,7 @@ def _is_file(name: str) -> bool:
 
 
 def _import_apart() -> dict[str, Any]:
-    """Import the library anew, leaving what others imported or use in place."""
+    """Import a new copy of PySyncObj without affecting the one that is already imported."""
     write_address = socket.inet_ntop
     others = {name: sys.modules.pop(name) for name in list(sys.modules) if _is_library(name)}
     try:
@@ -127,7 +125,7 @@ def _is_library(name: str) -> bool:
 
 @functools.cache
 def library() -> types.SimpleNamespace:
-    """The copy's modules: `syncobj`, `journal`, `serializer`, `node`."""
+    """Return the modules of the copy: `syncobj`, `journal`, `serializer` and `node`."""
     modules = types.SimpleNamespace(**_import_apart())
     silent = logging.getLogger("tests.simulation.library")
     silent.addHandler(logging.NullHandler())
@@ -147,7 +145,7 @@ def library() -> types.SimpleNamespace:
     modules.serializer.open = _open
     modules.serializer.atomicReplace = _rename
     modules.serializer.logger = silent
-    # The time of day in the header would differ between two runs of one seed.
+    # The timestamp in the gzip header would differ between two runs of one seed.
     modules.serializer.gzip = types.SimpleNamespace(
         GzipFile=functools.partial(gzip.GzipFile, mtime=0)
     )

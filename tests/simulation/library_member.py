@@ -1,8 +1,7 @@
-"""The unmodified library as a member: ticked by hand, nothing mended.
+"""Run unmodified PySyncObj as a simulated member, ticked manually.
 
-It shows that the simulator finds the library's known faults, and so that it would find them again.
-Files and clock are left to `library_copy.py`. What must stay true: observing it changes nothing in
-it.
+This shows that the simulator detects the known bugs of PySyncObj, and would therefore detect them
+in our replica. Invariant: observing the library does not change its state.
 """
 
 import struct
@@ -20,12 +19,12 @@ _TICK_S = 0.05
 _PLAIN_BYTES = 120
 _SNAPSHOT_PADDING_BYTES = 8_000
 
-# What the library promises about an entry that it answers with each of its reasons.
+# The failure reasons of PySyncObj after which an entry may still be committed.
 _INDEFINITE = (5, 7)
 
 
 def make_library_factory(*, changes: bool) -> Callable[[Port], Member]:
-    """Members of the unmodified library, with or without its changes of members."""
+    """Return a factory for PySyncObj members, with or without membership changes."""
 
     def factory(port: Port) -> Member:
         try:
@@ -37,7 +36,7 @@ def make_library_factory(*, changes: bool) -> Callable[[Port], Member]:
 
 
 class _LibraryMember:
-    """Adapter: world inputs to library callbacks, library effects to the port."""
+    """Passes the world's inputs to PySyncObj, and its outputs to the port."""
 
     def __init__(self, port: Port, *, changes: bool) -> None:
         STAGE.enter(port)
@@ -86,13 +85,13 @@ class _LibraryMember:
 
     def receive(self, peer: str, connection: int, frame: object) -> None:
         if self._connections.get(peer) != connection:
-            # The library's transport reads from its newest connection only.
+            # The PySyncObj transport reads only from its newest connection.
             return
         STAGE.enter(self._port)
         self._transport._onMessageReceived(self._nodes[peer], frame)
 
     def wake(self) -> None:
-        """Nothing but the tick that `settle` does."""
+        """Do nothing, because `settle` runs the tick."""
 
     def settle(self) -> None:
         STAGE.enter(self._port)
@@ -109,12 +108,12 @@ class _LibraryMember:
         self._register.put(data, callback=ended)
 
     def barrier(self, ticket: int) -> None:
-        """The library has no fresh reads; its users read on whoever believes to lead."""
+        """Read from any member that believes it leads, as PySyncObj has no read barrier."""
         leads = self._core._isLeader()
         self._port.read_from(ticket, self._core.raftLastApplied if leads else None)
 
     def change(self, change: Change, ticket: int) -> None:
-        """The library knows neither learners nor addresses that change; voters can leave."""
+        """Remove a voter. PySyncObj supports neither learners nor address changes."""
         STAGE.enter(self._port)
         if isinstance(change, Remove) and change.node in self._nodes:
             self._core.removeNodeFromCluster(self._nodes[change.node])
@@ -186,7 +185,7 @@ def _size_bytes(message: dict[str, Any]) -> int:
 
 
 class _Parts:
-    """Subclasses of the copy's classes, made once."""
+    """Subclasses of the private copy's classes, created once."""
 
     def __init__(self) -> None:
         modules = library()
@@ -208,7 +207,7 @@ def _parts() -> _Parts:
 
 
 class Node(library().node.Node):  # type: ignore[misc] # the copy of the library has no types
-    """A voter; its hash is its number, so that sets of voters have one order in every run."""
+    """A voter that hashes to its number, so that sets of voters iterate deterministically."""
 
     def __init__(self, name: str, number: int) -> None:
         super().__init__(name)
@@ -220,7 +219,7 @@ class Node(library().node.Node):  # type: ignore[misc] # the copy of the library
 
 def _make_transport(modules: Any) -> Any:
     class Transport(modules.syncobj.Transport):  # type: ignore[misc] # as above
-        """Gives each message to the member and forgets it."""
+        """A transport that passes each message to the member."""
 
         def __init__(self, send: Callable[[Any, dict[str, Any]], bool]) -> None:
             super().__init__(None, None, ())
@@ -234,7 +233,7 @@ def _make_transport(modules: Any) -> Any:
 
 def _make_register(modules: Any) -> Any:
     class Consumer(modules.syncobj.SyncObjConsumer):  # type: ignore[misc] # as above
-        """The register as the library's replicated object."""
+        """The register as a PySyncObj replicated object."""
 
         def __init__(self, port: Port) -> None:
             self.port = port
@@ -260,7 +259,7 @@ def _make_register(modules: Any) -> Any:
 
 def _make_journal(modules: Any) -> Any:
     class Journal(modules.journal.FileJournal):  # type: ignore[misc] # as above
-        """The library's own file journal, which tells what it cuts."""
+        """The PySyncObj file journal, extended to report truncations."""
 
         def deleteEntriesFrom(self, entryFrom: int) -> None:  # noqa: N803
             for _, index, term in self[entryFrom:]:

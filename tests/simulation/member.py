@@ -1,8 +1,7 @@
-"""The seam between the simulated world and a consensus implementation under test.
+"""The interface between the simulated world and the Raft implementation under test.
 
-Adapters (`library_member.py`, `replica_member.py`) implement `Member` and speak through `Port`;
-the world implements `Port`. What must stay true: a member reaches time, network, disk and chance
-through its port only.
+Adapters implement `Member`, and the world implements `Port`. Invariant: a member accesses time, the
+network, the disk and randomness only through its port.
 """
 
 import enum
@@ -17,7 +16,7 @@ from tests.simulation.register import Register
 
 
 class Role(enum.Enum):
-    """What a member believes itself to be."""
+    """The role that a member believes it has."""
 
     FOLLOWER = "follower"
     CANDIDATE = "candidate"
@@ -25,41 +24,41 @@ class Role(enum.Enum):
 
 
 class View(NamedTuple):
-    """What an observer may see of a member at one moment. Made and compared after each round."""
+    """The observable state of a member. It is built and compared after every round."""
 
     role: Role
     term: int
     leader: str | None
     log_first: int
     log_last: int
-    # It lost a part of its log that may have mattered, and needs all others to vote with it.
+    # The member lost part of its log that may have mattered, so it needs every other vote.
     has_doubts: bool = False
-    # As leader: how far each other voter's log is known to be equal.
+    # On a leader, the match index of each other voter.
     matched: tuple[tuple[str, int], ...] = ()
-    # Who belongs to the cluster as far as it knows, and the newest that it knows committed.
+    # The member's current configuration, and the latest one that it knows is committed.
     configuration: Configuration | None = None
     committed: Configuration | None = None
-    # As leader: learners that may become voters.
+    # On a leader, the learners that can be promoted.
     ready: tuple[str, ...] = ()
 
 
 class MemberStopped(Exception):
-    """The member refuses to go on and says why; its process ends."""
+    """Raised when a member refuses to continue, which ends its process."""
 
 
 class Port(Protocol):
-    """What the world offers to one life of a member."""
+    """The services that the world provides to one incarnation of a member."""
 
     @property
     def name(self) -> str: ...
 
     @property
     def voters(self) -> tuple[str, ...]:
-        """Those that form the cluster; this one is not among them when it joins one."""
+        """The founding voters. A joining member is not among them."""
 
     @property
     def birth(self) -> str:
-        """The name that an empty data folder gets."""
+        """The ID that a new data directory gets."""
 
     @property
     def disk(self) -> Disk: ...
@@ -71,46 +70,46 @@ class Port(Protocol):
     def register(self) -> Register: ...
 
     def now_s(self) -> float:
-        """The member's own monotonic clock."""
+        """Return the time of the member's monotonic clock."""
 
     def send(self, peer: str, connection: int, frame: object, size_bytes: int) -> None: ...
 
     def wake_at(self, local_s: float) -> None:
-        """Call `wake` at this instant of the member's clock, in place of what was asked before."""
+        """Schedule `wake` at this local time, replacing the previous wake-up time."""
 
-    def deferred_roots(self, delay_s: float, action: Callable[[], None]) -> None:
-        """Run something of this life after a true delay (a disk, a thread)."""
+    def run_later(self, delay_s: float, action: Callable[[], None]) -> None:
+        """Run an action after a delay in true time, unless this incarnation has ended."""
 
     def applied(self, index: int, term: int, data: bytes, *, in_term: int) -> None:
-        """A committed entry reached the state machine, while the member was in a term."""
+        """Report that a committed entry was applied while the member was in term `in_term`."""
 
     def loaded(self, index: int) -> None:
-        """The register now holds the state of a snapshot."""
+        """Report that the register was loaded from a snapshot."""
 
     def settled(self, ticket: int, index: int | None, *, definite: bool) -> None:
-        """A proposal ended: committed at an index, or failed with or without certainty."""
+        """Report a proposal as committed at `index`, or as failed, definitely or not."""
 
     def read_from(self, ticket: int, index: int | None) -> None:
-        """A barrier ended: the state at `index` is fresh enough, or nothing is known."""
+        """Report the index at which a read barrier completed, or None if it failed."""
 
     def spoke(self, term: int) -> None:
-        """Something of this term left the process."""
+        """Report that the process sent a message in this term."""
 
     def voted(self, term: int, candidate: str) -> None:
-        """A vote left the process."""
+        """Report that the process sent a vote."""
 
     def promised(self, term: int, index: int) -> None:
-        """An acknowledgement of the log up to `index` left the process."""
+        """Report that the process acknowledged the log up to `index`."""
 
     def cut(self, index: int, term: int, *, in_term: int) -> None:
-        """An entry was taken off the end of the log, while the member was in a term."""
+        """Report that an entry was truncated while the member was in term `in_term`."""
 
     def restart(self) -> None:
-        """End this life; the supervisor starts the next at once (after an installed snapshot)."""
+        """End this incarnation and start the next at once, as after installing a snapshot."""
 
 
 class Member(Protocol):
-    """One life of a consensus implementation."""
+    """One incarnation of a Raft implementation."""
 
     def link_up(self, peer: str, connection: int) -> None: ...
 
@@ -121,24 +120,24 @@ class Member(Protocol):
     def wake(self) -> None: ...
 
     def settle(self) -> None:
-        """All inputs of this instant are in: do what follows from them."""
+        """Run one round after all inputs of this instant have been delivered."""
 
     def propose(self, data: bytes, ticket: int) -> None:
-        """Offer an entry; the answer comes through `Port.settled`."""
+        """Propose an entry. The result is reported through `Port.settled`."""
 
     def barrier(self, ticket: int) -> None:
-        """Ask for a fresh read; the answer comes through `Port.read_from`."""
+        """Request a read barrier. The result is reported through `Port.read_from`."""
 
     def change(self, change: Change, ticket: int) -> None:
-        """Offer a change of the members; the answer comes through `Port.settled`."""
+        """Propose a membership change. The result is reported through `Port.settled`."""
 
     def transfer_leadership(self, to: str) -> None:
-        """As leader: let another one lead."""
+        """Transfer leadership to another member."""
 
     def snapshot(self) -> None:
-        """Save the state and cut the journal below it, when that is possible now."""
+        """Save the state and compact the journal, if that is possible now."""
 
     def view(self) -> View: ...
 
     def log_term(self, index: int) -> int | None:
-        """Term of the entry at an index of the log in memory, None when it is not there."""
+        """Return the term of the entry at `index`, or None if it is not in the in-memory log."""

@@ -1,9 +1,10 @@
-"""A network of TCP-like connections, one between each pair of members.
+"""A simulated network with one TCP-like connection between each pair of members.
 
-Inside a connection frames arrive in the order in which they were sent or not at all; a cut holds
-them, a reset drops them, and each direction has latency and bandwidth. Which faults happen is left
-to `faults.py`. What must stay true: nothing is reordered or repeated inside one connection; what
-an old connection still delivers after a new one was opened carries the old one's number.
+Frames on a connection arrive in order or not at all. A partition delays them and a reset drops
+them. Each direction has its own latency and bandwidth.
+
+Invariant: a connection never reorders or duplicates frames. Frames that an old connection delivers
+after a new one was opened carry the old connection's number.
 """
 
 import random
@@ -17,7 +18,7 @@ Pair: TypeAlias = tuple[str, str]
 
 
 class Listener(Protocol):
-    """What the network tells the world."""
+    """The events that the network reports to the world."""
 
     def link_up(self, member: str, peer: str, connection: int) -> None: ...
 
@@ -26,33 +27,33 @@ class Listener(Protocol):
     def frame(self, member: str, peer: str, connection: int, frame: object) -> None: ...
 
     def is_alive(self, member: str) -> bool:
-        """Is there a process that holds connections (running or stopped by a signal)."""
+        """Return whether the member's process exists, running or stopped."""
 
     def is_answering(self, member: str) -> bool:
-        """Would the process finish a handshake now."""
+        """Return whether the process would complete a handshake now."""
 
 
 @dataclass(frozen=True, slots=True)
 class NetworkProfile:
-    """How the links of one run behave while nobody breaks them."""
+    """The behaviour of healthy links in one run."""
 
     latency_s: float = 0.0005
     jitter_s: float = 0.0005
     bandwidth_bytes_s: float = 10_000_000.0
     redial_s: float = 0.05
-    # A connection that carried nothing for this long because of a cut is given up by both ends.
+    # Both ends close a connection that has been partitioned for this long.
     dead_after_s: float = 2.5
 
 
 class _Close:
-    """Marks the end of a stream inside it."""
+    """An in-band marker for the end of a stream."""
 
 
 _CLOSE = _Close()
 
 
 class _Direction:
-    """Frames on their way to one end, oldest first."""
+    """The frames in flight to one end, oldest first."""
 
     __slots__ = ("flight", "free_at_s", "last_at_s", "stalled")
 
@@ -64,7 +65,7 @@ class _Direction:
 
 
 class _Connection:
-    """One TCP connection; each end learns of its end at a time of its own."""
+    """One TCP connection. Each end notices separately that it was closed."""
 
     __slots__ = ("numbers", "open", "other", "to")
 
@@ -77,7 +78,7 @@ class _Connection:
 
 
 class Network:
-    """All links of one run. `block` and `unblock` count, so overlapping cuts heal one by one."""
+    """All links of one run. Blocks are counted, so overlapping partitions heal separately."""
 
     def __init__(
         self,
@@ -96,20 +97,20 @@ class Network:
         self._replaced: list[_Connection] = []
         self._dialling: dict[Pair, bool] = {}
         self.blocked: dict[Pair, int] = {}
-        """How often each way is cut at the moment; to be read only."""
+        """The number of active blocks on each direction. Callers must not modify it."""
         self._block_epoch: dict[Pair, int] = {}
         self._slow: dict[Pair, float] = {}
         self._numbers = {(a, b): rng.randrange(1000) for a in members for b in members if a != b}
         self.bytes_sent = 0
 
     def start(self, member: str) -> None:
-        """A process came up: it dials everybody and everybody may reach it."""
+        """Connect a newly started process to all other members."""
         for peer in self._members:
             if peer != member:
                 self._dial_later(_pair(member, peer), self._rng.random() * self._profile.redial_s)
 
     def stop(self, member: str, *, silently: bool = False) -> None:
-        """A process ended; its connections are closed unless the machine died (`silently`)."""
+        """Close the connections of a dead process. With `silently`, peers have to time out."""
         if silently:
             self._lose_held(member)
         for old in self._replaced:
@@ -128,7 +129,7 @@ class Network:
                 self._transmit(connection, peer, _CLOSE, 0)
 
     def _lose_held(self, member: str) -> None:
-        """What a cut held back was kept by the machine that sent it, for another attempt."""
+        """Drop a dead machine's blocked frames, which were waiting in its retransmission queue."""
         for connection in (*self._replaced, *self._connections.values()):
             if member in connection.to:
                 peer = connection.other[member]
@@ -137,7 +138,7 @@ class Network:
                     connection.to[peer].stalled = 0
 
     def is_carrying(self, source: str, target: str) -> bool:
-        """Is anything on its way that may still arrive, whether `source` still lives or not."""
+        """Return whether frames from `source` may still arrive, even if it has died."""
         return any(
             connection.to[target].flight
             for connection in (*self._replaced, *self._connections.values())
@@ -145,7 +146,7 @@ class Network:
         )
 
     def send(self, source: str, target: str, number: int, frame: object, size_bytes: int) -> None:
-        """Put a frame on the stream that `source` calls `number`; dropped when that is over."""
+        """Send a frame on the connection that `source` calls `number`, unless it is closed."""
         connection = self._connections.get(_pair(source, target))
         if connection is None or connection.numbers[source] != number:
             return
@@ -154,7 +155,7 @@ class Network:
             self._transmit(connection, target, frame, size_bytes)
 
     def block(self, source: str, target: str) -> None:
-        """Let nothing pass from `source` to `target`; what is on its way is held."""
+        """Block traffic from `source` to `target`. Frames in flight are held back."""
         way = (source, target)
         self.blocked[way] = self.blocked.get(way, 0) + 1
         if self.blocked[way] > 1:
@@ -165,7 +166,7 @@ class Network:
             self._queue.after(patience_s, self._give_up_blocked, way, epoch, end)
 
     def unblock(self, source: str, target: str) -> None:
-        """Undo one `block`; with the last one the held frames travel on."""
+        """Undo one `block`. After the last one, the held frames are delivered."""
         way = (source, target)
         self.blocked[way] -= 1
         if self.blocked[way]:
@@ -180,13 +181,13 @@ class Network:
             self._schedule_arrival(connection, target, source, 0)
 
     def is_blocked(self, source: str, target: str) -> bool:
-        """Is this direction cut at the moment."""
+        """Return whether this direction is blocked."""
         return bool(self.blocked.get((source, target)))
 
     def reset(self, a: str, b: str) -> bool:
-        """Break a connection; both ends learn at once, frames under way are lost.
+        """Reset a connection at both ends, losing the frames in flight.
 
-        No when there was none.
+        Return False if there was no open connection.
         """
         connection = self._connections.get(_pair(a, b))
         if connection is None:
@@ -199,9 +200,9 @@ class Network:
         return was_open
 
     def abandon(self, a: str, b: str) -> bool:
-        """`a` gives up its connection and dials anew; `b` still reads what was on its way.
+        """Make `a` close its connection and redial, while `b` still reads the frames in flight.
 
-        No when it had none.
+        Return False if `a` had no open connection.
         """
         connection = self._connections.get(_pair(a, b))
         if connection is None:
@@ -211,11 +212,11 @@ class Network:
         return was_open
 
     def slow(self, a: str, b: str, extra_s: float) -> None:
-        """Add latency to both directions of a link, on average; 0 makes it normal again."""
+        """Add `extra_s` of mean latency to both directions of a link, or remove it with 0."""
         self._slow[a, b] = self._slow[b, a] = extra_s
 
     def is_linked(self, a: str, b: str) -> bool:
-        """Do both ends hold the same open connection and may frames pass both ways."""
+        """Return whether the connection is open at both ends and unblocked in both directions."""
         connection = self._connections.get(_pair(a, b))
         return (
             connection is not None
@@ -298,7 +299,7 @@ class Network:
             return
         listener = self._listener
         if not (listener.is_alive(a) and listener.is_alive(b)):
-            # Whoever starts dials anew.
+            # A process dials again when it starts.
             return
         cut = self.is_blocked(a, b) or self.is_blocked(b, a)
         if cut or not (listener.is_answering(a) and listener.is_answering(b)):
@@ -309,7 +310,7 @@ class Network:
             self._numbers[end, peer] += 1
             numbers[end] = self._numbers[end, peer]
         if current is not None and any(current.open.values()):
-            # One end has not yet noticed that the old stream died, and may still read from it.
+            # One end has not noticed yet that the old connection died, and may still read from it.
             self._replaced.append(current)
         self._connections[pair] = _Connection(numbers)
         for end, peer in ((a, b), (b, a)):

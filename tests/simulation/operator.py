@@ -1,8 +1,8 @@
-"""Who changes the members of a run: lets machines join, promotes, removes, replaces, moves leaders.
+"""A simulated operator who adds, promotes, removes and replaces members and moves leaders.
 
-Asks whoever claims to lead, as people do, and knows only answers; what machines are switched off or
-emptied is decided by what was ever seen committed. Faults and clients are left to others. What must
-stay true: a disk is emptied only where the others keep a majority of theirs.
+Like a real operator, it sends requests to a member that claims to be the leader and sees only the
+responses. It switches off or erases machines based on committed configurations. Invariant: a disk
+is erased only if a majority of disks stays intact.
 """
 
 import random
@@ -24,7 +24,7 @@ _HASTY_LEAVES = 0.1
 
 
 class Site(Protocol):
-    """The parts of a world that the operator touches."""
+    """The parts of the world that the operator uses."""
 
     queue: EventQueue
     hosts: dict[str, Host]
@@ -37,7 +37,7 @@ class Site(Protocol):
 
 @dataclass(slots=True)
 class _Asked:
-    """A change on its way; over when it is answered or its member died."""
+    """A pending membership change. It ends when it is answered or its member dies."""
 
     ticket: int
     host: Host
@@ -45,7 +45,7 @@ class _Asked:
 
 
 class Operator:
-    """One run's changes of the members."""
+    """Makes the membership changes of one run."""
 
     def __init__(self, site: Site, rng: random.Random, founders: tuple[str, ...]) -> None:
         self._site = site
@@ -55,40 +55,43 @@ class Operator:
         self._every_s = 0.0
         self._waits = True
         self.committed = Configuration.initial(founders)
-        """The newest that any member ever knew to be committed."""
+        """The latest configuration that any member has seen committed."""
         self.emptied: str | None = None
-        """A voter that lost its disk and was not removed yet."""
+        """A voter that lost its disk and has not been removed yet."""
         self.is_finishing = False
         self.changes = 0
 
     def start(self, every_s: float, *, waits: bool) -> None:
-        """Do something now and then, one change after the other, or without waiting for answers."""
+        """Make changes periodically.
+
+        With `waits`, each waits for the response to the previous one.
+        """
         self._every_s, self._waits = every_s, waits
         self._later()
 
     def saw(self, host: Host) -> None:
-        """A member as it stands after a round."""
+        """Observe a member after a round."""
         committed = None if host.view is None else host.view.committed
         if committed is not None and committed.index > self.committed.index:
             self.committed = committed
             self.changes += 1
 
     def settled(self, ticket: int) -> None:
-        """A change was answered."""
+        """Handle the response to a change."""
         if self._asked is not None and self._asked.ticket == ticket:
             self._asked = None
 
     def is_expelled(self, host: Host) -> bool:
-        """Was this machine, with the disk it has, removed for good."""
+        """Return whether this machine was permanently removed with its current data directory."""
         return self.committed.is_removed(host.name, self._birth(host))
 
     def is_done(self) -> bool:
-        """Nothing is on its way, and everybody left is a voter that is here."""
+        """Return whether no change is pending and every remaining member is a present voter."""
         site, committed = self._site, self.committed
         in_force = [self._in_force(site.hosts[name]) for name in committed.voter_ids]
         return (
             self.emptied is None
-            # What a leader takes up later would change who is a majority.
+            # A change that a leader starts later would alter the majority.
             and (self._asked is None or not self._is_under_way(self._asked))
             and not committed.learners
             and all(known is not None and known.index == committed.index for known in in_force)
@@ -96,12 +99,12 @@ class Operator:
         )
 
     def retire_others(self) -> None:
-        """Switch off all machines that do not belong to the cluster."""
+        """Switch off all machines that are not members of the cluster."""
         for host in self._site.hosts.values():
             if not self.committed.is_voter(host.name):
                 self._retire(host)
 
-    # Inside.
+    # Internals.
 
     def _later(self) -> None:
         pause_s = min(self._every_s, 0.3) if self.is_finishing else self._every_s
@@ -119,8 +122,8 @@ class Operator:
             return
         now_in = leader.view.configuration
         if self.is_finishing:
-            # Snapshots are a matter of chance here, and a leader that had no turn in the whole run
-            # refuses further changes for lack of room.
+            # Snapshots happen at random, and a leader that never took one rejects further changes
+            # because its configuration history is full.
             leader.call(lambda member: member.snapshot())
         if self.emptied is not None and not now_in.is_voter(self.emptied):
             self._forget_emptied()
@@ -141,7 +144,7 @@ class Operator:
         return self._rng.choice(leading) if leading else None
 
     def _tidy_up(self, leader: Host, now_in: Configuration) -> bool:
-        """Go on with what was begun: learners, newcomers, those that left."""
+        """Continue unfinished changes for learners, joining nodes and removed nodes."""
         ready = leader.view.ready if leader.view is not None else ()
         for learner in now_in.learners:
             if not self._is_here(learner):
@@ -166,7 +169,7 @@ class Operator:
         kind = self._rng.choice(_KINDS if self._waits else _HASTY_KINDS)
         some = self._rng.choice(voters)
         if not self._waits and kind == "leave":
-            # Hasty people remove whoever does not answer.
+            # A hasty operator removes any voter that does not respond.
             silent = [v for v in voters if not self._reaches(leader, v)]
             some = self._rng.choice(silent) if silent else some
             kind = kind if silent or self._rng.random() < _HASTY_LEAVES else "join"
@@ -196,7 +199,7 @@ class Operator:
             self._ask(leader, AddLearner(self._member(host)))
 
     def _lose_disk(self, host: Host) -> None:
-        """A machine burns down, if that leaves a majority of every configuration that may count."""
+        """Destroy a machine's disk, if every configuration that may apply keeps a majority."""
         everybody = [other for other in self._site.hosts.values() if other.configurations]
         others = [other for other in everybody if other is not host and other.is_enrolled]
         is_settled = all(

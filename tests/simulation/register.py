@@ -1,8 +1,8 @@
-"""The replicated state of a simulated member: the product's state machine, and what a leader needs.
+"""The replicated state of a simulated member, built on the product's state machine.
 
-Leadership is a committed claim, and what a leader says carries the epoch of its claim; a leader's
-commands stand for jobs here, each to be given once. Who proposes what is left to `clients.py`. What
-must stay true: `apply` depends on nothing but the state and the bytes.
+Leadership is a committed claim, and each leader command carries the epoch of that claim. Here a
+leader command represents a job that must be assigned only once. Invariant: `apply` depends only on
+the state and the entry.
 """
 
 import json
@@ -19,7 +19,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 
 def put(identifier: str, padding: int = 0) -> bytes:
-    """A client's write; `padding` makes it as large as real ones are."""
+    """Return a client write, padded to a realistic size."""
     return _entry(
         submit_execution=wire.SubmitExecution(
             execution=identifier, idempotency_key=identifier, body_digest="x" * padding
@@ -28,13 +28,13 @@ def put(identifier: str, padding: int = 0) -> bytes:
 
 
 def claim(member: str, life: str) -> bytes:
-    """A member that won an election asks for the next epoch."""
+    """Return the entry with which an elected member claims the next epoch."""
     return _entry(claim_leadership=wire.ClaimLeadership(node=member, life=life))
 
 
 def give_job(member: str, epoch: int, job: int, nonce: str) -> bytes:
-    """A leader gives a job away, in the epoch that it believes to hold."""
-    # A trigger that runs nowhere is taken away: applied if the epoch is the current one.
+    """Return the entry with which a leader assigns a job in the epoch it believes it holds."""
+    # This unassigns a trigger that runs nowhere, so it applies exactly if the epoch is current.
     return _entry(
         assign_trigger=wire.AssignTrigger(
             epoch=epoch, environment=member, process=str(job), reason=nonce
@@ -47,7 +47,7 @@ def _entry(**kind: Any) -> bytes:
 
 
 def show(data: bytes) -> str:
-    """What an entry says, for people."""
+    """Return a readable summary of an entry."""
     try:
         return " ".join(str(wire.Entry.FromString(data)).split())[:120]
     except DecodeError:
@@ -56,7 +56,7 @@ def show(data: bytes) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """What one entry did: the epoch it minted, or the job given out, by whom and when."""
+    """The effect of one entry: the epoch it created, or the job it assigned and by which leader."""
 
     epoch: int | None = None
     leader: str | None = None
@@ -68,7 +68,7 @@ NOTHING = Outcome()
 
 @lru_cache(maxsize=1024)
 def _said(data: bytes) -> Outcome:
-    """What an entry would do, but for the epoch; each member applies the same ones."""
+    """Return the effect of an entry without its epoch. Cached, as all members apply it."""
     command = wire.Entry.FromString(data).commands[0]
     match command.WhichOneof("kind"):
         case "claim_leadership":
@@ -81,14 +81,14 @@ def _said(data: bytes) -> Outcome:
 
 
 class StateCopy:
-    """What the world asks of a copy of the state, whatever is built on it."""
+    """The read-only view that the world needs of a replica's state."""
 
     __slots__ = ("_machine",)
     _machine: StateMachine
 
     @property
     def applied(self) -> int:
-        """Index of the last entry applied."""
+        """The index of the last applied entry."""
         return self._machine.index
 
     @property
@@ -98,16 +98,16 @@ class StateCopy:
 
     @property
     def chain(self) -> bytes:
-        """The rolling hash over all entries and outcomes so far."""
+        """The rolling hash of all entries and outcomes so far."""
         return self._machine.rolling_hash
 
     def state_hash(self) -> bytes:
-        """The hash of the whole state."""
+        """Return the hash of the whole state."""
         return self._machine.state_hash()
 
 
 class Register(StateCopy):
-    """One member's copy of the state; changed by `apply` and replaced by `load` only."""
+    """One member's replica of the state. Only `apply` and `load` change it."""
 
     __slots__ = ("_checks_epoch", "job", "minted")
 
@@ -115,14 +115,14 @@ class Register(StateCopy):
         self._checks_epoch = checks_epoch
         self._machine = StateMachine()
         self.job = 0
-        # Epochs minted in this life, by the index of their claim.
+        # The epochs created during this incarnation, by the index of their claim.
         self.minted: dict[int, int] = {}
 
     def apply(self, index: int, term: int, data: bytes) -> Outcome:
         """Apply one committed entry."""
         said = _said(data)
         if said.job is not None and not self._checks_epoch:
-            # As if nobody looked at the epoch: whatever was said counts as said now.
+            # Disable the epoch check by rewriting the command to carry the current epoch.
             command = wire.Entry.FromString(data).commands[0]
             command.assign_trigger.epoch = self.epoch
             data = wire.Entry(commands=[command]).SerializeToString()
@@ -136,13 +136,13 @@ class Register(StateCopy):
         return replace(said, epoch=self.epoch)
 
     def dump(self) -> bytes:
-        """The state as bytes, for a snapshot."""
+        """Serialize the state for a snapshot."""
         machine = self._machine
         rows = [(table, key, (value or b"").hex()) for table, key, value in machine.rows()]
         return json.dumps([machine.index, machine.term, self.chain.hex(), self.job, rows]).encode()
 
     def load(self, content: bytes) -> None:
-        """Become the state that `dump` wrote; padding spaces after it do not matter."""
+        """Load a state written by `dump`, ignoring trailing padding."""
         index, term, chain, self.job, rows = json.loads(content)
         self._machine = StateMachine.restore(
             ((table, key, bytes.fromhex(value)) for table, key, value in rows),

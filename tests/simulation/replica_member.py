@@ -1,7 +1,6 @@
-"""`molecule.raft.Replica` as a member: the driver's duties, on simulated disk and time.
+"""Run Molecule's Raft replica as a simulated member, doing the driver's work on a fake disk.
 
-Snapshots travel in `snapshot_transfer.py`, folders are laid out in `generations.py`. What must
-stay true: nothing is decided here that the product's driver would not decide the same way.
+Invariant: this adapter makes no decision that the real driver would make differently.
 """
 
 import contextlib
@@ -21,7 +20,7 @@ from tests.simulation.generations import Generation
 from tests.simulation.member import Member, MemberStopped, Port, Role, View
 from tests.simulation.snapshot_transfer import Transfers, Word
 
-# Small, so that segments, cuts and snapshots happen all the time.
+# Small limits make segment changes, compactions and snapshots frequent.
 BOUNDS = RaftLimits(
     append_bytes_max=8_192,
     append_entries_max=32,
@@ -35,7 +34,7 @@ _FRAME_BYTES = 60
 def make_replica_factory(
     guards: Guards | None = None, timing: Timing | None = None
 ) -> Callable[[Port], Member]:
-    """Members with these guards, most of the time all of them."""
+    """Return a factory for members with these safety checks, by default all of them."""
 
     def factory(port: Port) -> Member:
         return ReplicaMember(port, guards or Guards(), timing or Timing())
@@ -44,7 +43,7 @@ def make_replica_factory(
 
 
 class ReplicaMember:
-    """One life of a replica and its shell."""
+    """One incarnation of a replica, with a simulated driver."""
 
     bounds = BOUNDS
 
@@ -106,7 +105,7 @@ class ReplicaMember:
             self._transfers.hear(peer, connection, frame)
 
     def wake(self) -> None:
-        """Nothing but the round that `settle` does."""
+        """Do nothing, because `settle` runs the round."""
 
     def propose(self, data: bytes, ticket: int) -> None:
         try:
@@ -116,7 +115,7 @@ class ReplicaMember:
 
     def barrier(self, ticket: int) -> None:
         try:
-            # Half of the reads can wait for the round that is due next.
+            # Half of the reads wait for the next scheduled heartbeat round.
             self._replica.barrier(ticket, self._port.now_s(), at_once=ticket % 2 == 0)
         except NoLeader:
             self._port.read_from(ticket, None)
@@ -134,16 +133,12 @@ class ReplicaMember:
             self._replica.transfer_leadership(self._port.now_s(), to)
 
     def snapshot(self) -> None:
-        """Save the state as it is now; the journal is cut a little later, as by a thread."""
-        if (
-            self._is_saving
-            or self._is_ended
-            or self._inherited_server.index <= self._wait_for_flush.index
-        ):
+        """Save the state now, and compact the journal a little later, as a thread would."""
+        if self._is_saving or self._is_ended or self._handed.index <= self._saved.index:
             return
         self._is_saving = True
-        mark, content = self._inherited_server, self._port.register.dump()
-        self._port.deferred_roots(self._port.disk.sync_delay_s(), lambda: self._save(mark, content))
+        mark, content = self._handed, self._port.register.dump()
+        self._port.run_later(self._port.disk.sync_delay_s(), lambda: self._save(mark, content))
 
     def view(self) -> View:
         parts = self._parts
@@ -157,7 +152,10 @@ class ReplicaMember:
         committed: Configuration | None = None,
         ready: tuple[str, ...] = (),
     ) -> View:
-        """Its role and its log, with the members that are told; asked for after each round."""
+        """Build the view of this member with the given configurations.
+
+        This runs after every round.
+        """
         core, journal = self._parts.core, self._journal
         log = journal.log
         return View(
@@ -177,7 +175,7 @@ class ReplicaMember:
         return self._journal.log.term_at(index)
 
     def _ready(self) -> tuple[str, ...]:
-        """Learners that may become voters."""
+        """Return the learners that can be promoted."""
         learners = self._replica.learners(self._port.now_s())
         return tuple(learner.node for learner in learners if learner.answers_in_time)
 
@@ -229,7 +227,7 @@ class ReplicaMember:
         for entry in out.committed:
             if entry.data:
                 port.applied(entry.index, entry.term, entry.data, in_term=self._replica.term)
-            self._inherited_server = SnapshotMark(entry.index, entry.term)
+            self._handed = SnapshotMark(entry.index, entry.term)
         for settled in out.proposal_results:
             port.settled(settled.ticket, settled.index, definite=settled.failure == "definite")
         for answer in out.barriers:
@@ -238,9 +236,9 @@ class ReplicaMember:
             else:
                 self._reads.append((answer.ticket, answer.index))
         if self._reads:
-            # A read looks at the state once the index of its barrier is applied here.
-            ready = [read for read in self._reads if read[1] <= self._inherited_server.index]
-            self._reads = [read for read in self._reads if read[1] > self._inherited_server.index]
+            # A read is served once the index of its barrier has been applied here.
+            ready = [read for read in self._reads if read[1] <= self._handed.index]
+            self._reads = [read for read in self._reads if read[1] > self._handed.index]
             for ticket, index in ready:
                 port.read_from(ticket, index)
 
@@ -255,7 +253,7 @@ class ReplicaMember:
         except OSError as error:
             self._replica.sync_failed(str(error), self._port.now_s())
         else:
-            self._port.deferred_roots(took_s, lambda: self._end_write(write))
+            self._port.run_later(took_s, lambda: self._end_write(write))
 
     def _end_write(self, write: Write) -> None:
         try:
@@ -268,7 +266,7 @@ class ReplicaMember:
     def _begin_allocation(self, allocation: Allocation | None) -> None:
         if allocation is not None:
             delay_s = self._port.disk.sync_delay_s()
-            self._port.deferred_roots(delay_s, lambda: self._end_allocation(allocation))
+            self._port.run_later(delay_s, lambda: self._end_allocation(allocation))
 
     def _end_allocation(self, allocation: Allocation) -> None:
         try:
@@ -288,7 +286,7 @@ class ReplicaMember:
                 raise MemberStopped(f"cannot keep the formation: {error}") from error
             self._replica.formation_saved(self._port.now_s())
 
-        self._port.deferred_roots(self._port.disk.sync_delay_s(), save)
+        self._port.run_later(self._port.disk.sync_delay_s(), save)
 
     def _save(self, mark: SnapshotMark, content: bytes) -> None:
         self._is_saving = False
@@ -297,11 +295,11 @@ class ReplicaMember:
         try:
             self._generation.save(mark, content)
         except OSError:
-            # The old snapshot is still there and the journal was not cut: try again another time.
+            # The old snapshot and the journal are intact, so a later attempt can succeed.
             return
-        self._wait_for_flush = mark
+        self._saved = mark
         delay_s = self._port.disk.sync_delay_s()
-        self._port.deferred_roots(
+        self._port.run_later(
             delay_s, lambda: self._replica.snapshot_saved(mark, self._port.now_s())
         )
 
@@ -316,19 +314,19 @@ class ReplicaMember:
     # --- snapshots from and to others (`snapshot_transfer.Owner`) ------------------------------
 
     def wants_snapshot(self, mark: SnapshotMark) -> bool:
-        """Would this snapshot bring us on."""
+        """Return whether this snapshot is ahead of our state."""
         return not self._is_ended and self._replica.snapshot_offered(mark)
 
     def snapshot_ended(self, peer: str, *, arrived: bool) -> None:
-        """A transfer to a peer is over."""
+        """Handle the end of a transfer to a peer."""
         self._replica.snapshot_sent(peer, arrived, self._port.now_s())
 
     def install(self, mark: SnapshotMark, content: bytes, done: Callable[[], None]) -> None:
-        """Put a received snapshot in place of everything here, say so, begin a new life."""
+        """Replace the local state with a received snapshot, acknowledge it and restart."""
         self._replica.freeze(self._port.now_s())
         self._is_ended = True
         if self._journal.log.term_at(mark.index) != mark.term:
-            # What contradicts the snapshot goes with the old generation.
+            # Entries that conflict with the snapshot are discarded with the old generation.
             self._tell_cut(mark.index + 1)
 
         def put_in_place() -> None:
@@ -339,10 +337,10 @@ class ReplicaMember:
             done()
             self._port.restart()
 
-        self._port.deferred_roots(self._port.disk.sync_delay_s(), put_in_place)
+        self._port.run_later(self._port.disk.sync_delay_s(), put_in_place)
 
     def _watch_cuts(self) -> None:
-        """Tell the checker each entry that leaves the end of the log, before it does."""
+        """Report each entry to the checker just before it is truncated."""
         journal, cut_from = self._journal, self._journal.truncate_from
 
         def watched(index: int) -> None:
@@ -355,5 +353,5 @@ class ReplicaMember:
         journal = self._journal
         for lost in range(max(index, journal.head.index + 1), journal.last_index + 1):
             term = journal.log.term_at(lost) or 0
-            # The replica is in the middle of a step; its journal knows of a new term first.
+            # The replica is in the middle of a step, and its journal learns of a new term first.
             self._port.cut(lost, term, in_term=journal.term)

@@ -1,8 +1,7 @@
-"""Snapshots on their way between members: an offer, chunks one at a time, and word of the end.
+"""Simulated snapshot transfers: an offer, chunks one at a time, and an acknowledgement.
 
-What a snapshot holds and when it is worth having is left to the owner. What must stay true: one
-chunk of a transfer is under way at a time, so a transfer takes the time that the link's bandwidth
-asks for without delaying other frames.
+Invariant: each transfer has only one chunk in flight, so it takes as long as the link's bandwidth
+requires without delaying other frames.
 """
 
 from collections.abc import Callable
@@ -13,14 +12,14 @@ from molecule.raft.model.outbox import SnapshotMark
 from tests.simulation.member import Port
 
 _CHUNK_BYTES = 2_000
-# What a snapshot weighs on the wire; the register itself is tiny.
+# The simulated size of a snapshot on the wire. The real register is tiny.
 _SNAPSHOT_BYTES = 12_000
 _WORD_BYTES = 60
 
 
 @dataclass(frozen=True, slots=True)
 class Word:
-    """One word about one transfer."""
+    """A message that belongs to one transfer."""
 
     transfer: int
 
@@ -32,7 +31,7 @@ class Offer(Word):
 
 @dataclass(frozen=True, slots=True)
 class Next(Word):
-    """The receiver has everything so far and wants this chunk."""
+    """The receiver has all earlier chunks and requests this one."""
 
     chunk: int
 
@@ -46,11 +45,11 @@ class Chunk(Word):
 
 @dataclass(frozen=True, slots=True)
 class Arrived(Word):
-    """The receiver has the snapshot's state durably, from us or from elsewhere."""
+    """The receiver durably has the snapshot's state, from this transfer or another source."""
 
 
 class Owner(Protocol):
-    """The member on whose behalf snapshots travel."""
+    """The member that sends and receives the snapshots."""
 
     def wants_snapshot(self, mark: SnapshotMark) -> bool: ...
 
@@ -67,7 +66,7 @@ class _Sending:
 
 
 class Transfers:
-    """All transfers from and to one member."""
+    """All snapshot transfers from and to one member."""
 
     def __init__(self, port: Port, owner: Owner) -> None:
         self._port = port
@@ -101,7 +100,7 @@ class Transfers:
         self._say(peer, Offer(self._last, mark))
 
     def hear(self, peer: str, connection: int, word: Word) -> None:
-        """A word about a transfer, on the link that is open now."""
+        """Handle a transfer message, ignoring it unless it came on the current connection."""
         if self._connections.get(peer) != connection:
             return
         match word:

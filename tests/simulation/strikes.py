@@ -1,7 +1,7 @@
-"""How each kind of fault is done to a world, and undone.
+"""Inject each kind of fault into a world, and heal it.
 
-Which faults strike, and when runs end, is left to `faults.py` and the world. What must stay true: a
-fault counts only when it found something to break, and all that it does follows from its salt.
+Invariant: a fault is counted only if it had an effect, and all its random choices derive from its
+salt.
 """
 
 import errno
@@ -18,12 +18,12 @@ from tests.simulation.member import Role
 from tests.simulation.network import Network
 
 SLOWEST_SYNC_S = 2.0
-# How long one voice stays unheard: long enough for two elections.
+# How long one member's messages are delayed. This is enough for two elections.
 _HELD_S = 3.0
 
 
 class Scene(Protocol):
-    """The parts of a world that faults may touch."""
+    """The parts of the world that faults may change."""
 
     queue: EventQueue
     network: Network
@@ -31,35 +31,35 @@ class Scene(Protocol):
     survivals: tuple[Survival, ...]
     is_calm: bool
     met: int
-    """Faults that lie in wait, and which something met until they were over."""
+    """The number of latent faults, such as a full disk, that an operation ran into."""
 
     def undo_after(self, seconds: float, undo: Callable[..., None], *args: object) -> None:
-        """End a fault later, or at once when the faults of this run are over."""
+        """Heal a fault after `seconds`, or earlier if the fault phase ends."""
 
     def crash(self, host: Host, *, power: Survival | None, restart_s: float) -> None:
-        """End a process, and with `power` its machine; it comes back after `restart_s`."""
+        """Kill a process, and with `power` its machine. It restarts after `restart_s`."""
 
     def burst(self, host: Host, count: int) -> None:
-        """Many clients at once ask this member to write."""
+        """Send a burst of writes to this member."""
 
     def damage(self, host: Host, path: str, offset: int) -> None:
-        """Flip a byte; the operator puts a copy back when the member refuses to start."""
+        """Flip a byte. If the member refuses to start, the operator restores a disk image."""
 
     def is_damaged(self, host: Host) -> bool:
-        """Was its disk damaged and not made good yet."""
+        """Return whether the host's disk was corrupted and has not been repaired yet."""
 
     def reach_changed(self) -> None:
-        """Who can talk with whom is different now."""
+        """Report that the connectivity between members has changed."""
 
     def sync_normal(self, host: Host) -> None:
-        """The disk is as fast as this run's disks are."""
+        """Restore the normal sync time of the host's disk."""
 
 
 Strike = Callable[[Scene, Fault, random.Random], bool]
 
 
 def strike(scene: Scene, fault: Fault) -> bool:
-    """Do a fault to the world and plan its end; no when it found nothing to break, or not yet."""
+    """Inject a fault and schedule its healing. Return False if it has had no effect yet."""
     did = _STRIKES[fault.kind](scene, fault, random.Random(fault.salt))
     scene.reach_changed()
     return did
@@ -89,7 +89,7 @@ def _kill_in_write(scene: Scene, fault: Fault, rng: random.Random) -> bool:
     if host is None or host.disk.dies_after is not None:
         return False
     host.disk.dies_after = rng.choice((0, 1, 2, 3, 5, 8, 20, 60))
-    # The disk counts the death, if one comes of it.
+    # The disk counts this fault if the process actually dies.
     return False
 
 
@@ -102,7 +102,7 @@ def _power_loss(scene: Scene, fault: Fault, rng: random.Random) -> bool:
 
 
 def _power_loss_many(scene: Scene, fault: Fault, rng: random.Random) -> bool:
-    """One rack, or the whole room."""
+    """Cut the power to a majority of the machines or to all of them."""
     awake = [host for host in scene.hosts.values() if host.state is not ProcessState.DOWN]
     rng.shuffle(awake)
     struck = awake if rng.random() < 0.5 else awake[: len(scene.hosts) // 2 + 1]
@@ -158,7 +158,7 @@ def _halves(scene: Scene, fault: Fault, rng: random.Random) -> bool:
 
 
 def _bridge(scene: Scene, fault: Fault, rng: random.Random) -> bool:
-    """Two sides that both reach one member in the middle but not each other."""
+    """Partition the cluster into two sides that can both reach one middle member."""
     names = list(scene.hosts)
     rng.shuffle(names)
     sides = names[1:]
@@ -183,7 +183,7 @@ def _one_way(scene: Scene, fault: Fault, rng: random.Random) -> bool:
 
 
 def _flap(scene: Scene, fault: Fault, rng: random.Random) -> bool:
-    """A link that comes and goes."""
+    """Block and unblock one link repeatedly."""
     if len(scene.hosts) < 2:
         return False
     a, b = rng.sample(list(scene.hosts), 2)
@@ -204,7 +204,7 @@ def _reset(scene: Scene, fault: Fault, rng: random.Random) -> bool:
 
 
 def _held_words(scene: Scene, fault: Fault, rng: random.Random) -> bool:
-    """A leader's only follower is heard late, after others led and perhaps it again."""
+    """Delay the replies of a leader's only follower until after further elections."""
     host = choose(scene, replace(fault, target="leader"), rng)
     if host is None or len(scene.hosts) < 2:
         return False
@@ -212,7 +212,7 @@ def _held_words(scene: Scene, fault: Fault, rng: random.Random) -> bool:
     held = rng.choice(peers)
     others = [way for peer in peers if peer != held for way in _both(host.name, peer)]
     _cut(scene, others, _HELD_S * (0.2 + 0.2 * rng.random()))
-    # The leader gets much to do that only this follower hears of.
+    # Give the leader many entries that only this follower receives.
     scene.burst(host, rng.choice((5, 40)))
     soon_s = 0.2 * rng.random()
     scene.queue.after(
@@ -253,7 +253,7 @@ def _slow_disk(scene: Scene, fault: Fault, rng: random.Random) -> bool:
 
 
 def _sync_error(scene: Scene, fault: Fault, rng: random.Random) -> bool:
-    """The disk refuses to sync; mended after a while, when the operator has seen to it."""
+    """Make syncs fail until an operator repairs the disk."""
     host = choose(scene, fault, rng)
     if host is None or host.disk.is_failing:
         return False
@@ -272,7 +272,7 @@ def _disk_full(scene: Scene, fault: Fault, rng: random.Random) -> bool:
 
 
 def _flipped_byte(scene: Scene, fault: Fault, rng: random.Random) -> bool:
-    """A journal is damaged while its machine is off; a majority keeps sound disks."""
+    """Corrupt a journal while its process is down, keeping a majority of disks intact."""
     host = choose(scene, fault, rng)
     damaged = sum(scene.is_damaged(other) for other in scene.hosts.values() if other is not host)
     if host is None or damaged >= (len(scene.hosts) - 1) // 2:

@@ -1,8 +1,8 @@
-"""One simulated run: machines, network, traffic and faults from one seed, first unsafe, then calm.
+"""One simulated run: machines, network, traffic and faults, all derived from one seed.
 
-The parts do their own work; the world wires them, keeps the phases and hands every observation to
-the checker. What must stay true: a run is a function of its seed, its options and its fault list,
-down to the last event.
+The world connects these parts, runs the fault phase and then the recovery phases, and passes every
+observation to the checker. Invariant: every event of a run is determined by its seed, options and
+fault list.
 """
 
 import random
@@ -31,7 +31,7 @@ _TRACE_LINES = 400
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """What became of one run."""
+    """The result of one run."""
 
     seed: int
     options: Options
@@ -51,7 +51,7 @@ class Report:
 
 @dataclass(slots=True)
 class _Undo:
-    """The end of a fault, carried out once."""
+    """The action that heals a fault. It runs only once."""
 
     action: Callable[..., None]
     args: tuple[object, ...]
@@ -59,7 +59,7 @@ class _Undo:
 
 
 class World:
-    """One run. Built, run once, thrown away."""
+    """One run. An instance can be run only once."""
 
     draining_max_s = 30.0
     steady_elections = 4
@@ -97,7 +97,7 @@ class World:
         self._calm = CalmPhases(self, election_s, self._rng("calm"))
         self._chance = self._rng("world")
         self._undos: list[_Undo] = []
-        # By member and way: since when nothing could pass between it and that awake peer.
+        # By member and direction: the time since which no message can pass to or from that peer.
         self._closed_since: dict[tuple[str, tuple[str, str]], float] = {}
         self._ways = {
             peer: [((one, (one, peer)), (one, (peer, one))) for one in names if one != peer]
@@ -117,7 +117,7 @@ class World:
         return self.queue.now_s
 
     def run(self) -> Report:
-        """All phases, up to the first violation."""
+        """Run all phases, stopping at the first violation."""
         for host in self.hosts.values():
             if host.is_enrolled:
                 host.start()
@@ -136,11 +136,11 @@ class World:
         return self._report()
 
     def advance(self, until_s: float) -> bool:
-        """Let events happen up to an instant; no as soon as an invariant is broken."""
+        """Run events up to `until_s`. Return False as soon as an invariant is violated."""
         return self.queue.run(until_s, self.checker)
 
     def heal_all(self) -> None:
-        """End every fault that still lasts."""
+        """Heal every active fault."""
         self.is_calm = True
         undos, self._undos = self._undos, []
         for undo in undos:
@@ -153,12 +153,12 @@ class World:
 
     @property
     def members(self) -> list[str]:
-        """Those that count, once changes of the members are over."""
+        """The members of the cluster, once membership changes have finished."""
         if not self.options.changes_every_s:
             return list(self.hosts)
         return list(self.operator.committed.voter_ids)
 
-    # What faults may do (`strikes.Scene`).
+    # The `Scene` interface for fault injection.
 
     def undo_after(self, seconds: float, undo: Callable[..., None], *args: object) -> None:
         pending = _Undo(undo, args)
@@ -169,7 +169,7 @@ class World:
         host.kill(silently=power is not None)
         if power is not None:
             host.disk.lose_power(power)
-        # A process that ends again before it was to be started is waited for anew.
+        # If the process dies again before its restart, only the latest restart applies.
         self._starts[host.name] = turn = self._starts.get(host.name, 0) + 1
         self.undo_after(restart_s, self._start_of, host, turn)
         self.reach_changed()
@@ -185,7 +185,7 @@ class World:
 
     def damage(self, host: Host, path: str, offset: int) -> None:
         if self._damages.get(host.name) is None:
-            # Damaged again before anybody looked: the copy is still from before.
+            # If the disk is corrupted again before a restart, keep the earlier, intact image.
             self._damages[host.name] = host.disk.image()
         host.disk.flip(path, offset)
         self.checker.damaged(host.name)
@@ -202,7 +202,7 @@ class World:
         closed_since, now_s = self._closed_since, self.queue.now_s
         blocked = self.network.blocked
         for peer, host in self.hosts.items():
-            # A stopped one hears what came later.
+            # A stopped process still receives messages once it resumes.
             hears, talks = host.state is not ProcessState.DOWN, host.state is ProcessState.RUNNING
             for to_peer, from_peer in self._ways[peer]:
                 if hears and not blocked.get(to_peer[1]):
@@ -210,7 +210,7 @@ class World:
                 else:
                     closed_since.setdefault(to_peer, now_s)
                 way = from_peer[1]
-                # What one said before it stopped or died may arrive.
+                # Messages sent before the peer stopped or died may still arrive.
                 if not blocked.get(way) and (talks or self.network.is_carrying(*way)):
                     closed_since.pop(from_peer, None)
                 else:
@@ -225,7 +225,7 @@ class World:
     def _has_met(self, member: str, since_s: float, voters: tuple[str, ...]) -> bool:
         met = 0
         for peer in voters:
-            # A question and its answer may pass at different times.
+            # A request and its response may pass at different times.
             closed_s = [
                 self._closed_since.get((member, way), since_s)
                 for way in ((member, peer), (peer, member))
@@ -233,7 +233,7 @@ class World:
             met += peer == member or min(closed_s) >= since_s
         return met > len(voters) // 2
 
-    # What the network tells (`network.Listener`).
+    # The network's `Listener` interface.
 
     def link_up(self, member: str, peer: str, connection: int) -> None:
         self.note("link_up", member, peer)
@@ -253,7 +253,7 @@ class World:
     def is_answering(self, member: str) -> bool:
         return self.hosts[member].state is ProcessState.RUNNING
 
-    # What hosts tell (`host.Events`).
+    # The hosts' `Events` interface.
 
     def settled(self, member: str, ticket: int, index: int | None, *, definite: bool) -> None:
         self.note("settled", member, ticket, index, definite)
@@ -264,12 +264,13 @@ class World:
         self.note("read", member, ticket, index)
         self.traffic.read_from(member, ticket, index)
 
-    def on_configuration(self, host: Host) -> None:
+    def round_ended(self, host: Host) -> None:
         self._rounds += 1
         self.operator.saw(host)
         view = host.view
         if host.name in self._damages and view is not None:
-            # It came up without some of its tail, and is sound again once others gave it back.
+            # The member started without part of its log, and is intact again once that is
+            # replicated.
             self._damages[host.name] = None
             if not view.has_doubts:
                 del self._damages[host.name]
@@ -294,12 +295,13 @@ class World:
         power = None
         before = self._damages.get(host.name)
         if before is not None and restart_s is None:
-            # It refused, as it may: the operator has a copy from before the damage.
+            # The member refused to start, so the operator restores the image from before the
+            # damage.
             host.disk.restore(before)
-            # The copy itself may lack what an earlier damage took, and nobody gave back yet.
+            # The image may itself lack entries that an earlier corruption destroyed.
             self._damages[host.name] = None
         if restart_s is None:
-            # Nobody knows what a disk that failed holds: the operator restarts the machine.
+            # The contents of a failed disk are unknown, so the operator reboots the machine.
             power = None if self.options.disks_forget else self._chance.choice(self.survivals)
             restart_s = _OPERATOR_S
         self.crash(host, power=power, restart_s=restart_s + 0.01)
@@ -311,16 +313,16 @@ class World:
         if len(self._trace) > 2 * _TRACE_LINES:
             del self._trace[:_TRACE_LINES]
 
-    # Inside.
+    # Internals.
 
     def _check_matched(self, host: Host, view: View) -> None:
-        """What a leader counts on must be so at every follower of its term."""
+        """Check the leader's match indexes against every follower in its term."""
         for peer, index in view.matched:
             theirs, member = self.hosts[peer], host.member
-            # A disk that was damaged lost what it had said; the leader hears of that later.
+            # A corrupted disk lost acknowledged entries, which the leader learns only later.
             if theirs.view is None or theirs.member is None or peer in self._damages or not member:
                 continue
-            now = theirs.member.view()  # it may have gone on since it was last seen
+            now = theirs.member.view()  # newer than `theirs.view`
             if index and now.term == view.term and index > now.log_first:
                 terms = member.log_term(index), theirs.member.log_term(index)
                 self.checker.active_configuration(
@@ -369,7 +371,7 @@ class World:
         )
 
     def _host_parts(self, name: str) -> dict[str, Any]:
-        """What every kind of machine consists of."""
+        """Return the constructor arguments that all kinds of host share."""
         options, rng = self.options, self._rng(f"machine {name}")
         clock = MemberClock(self.queue, rng.random() * 1000.0)
         clock.rate = 1.0 + options.drift * rng.choice(options.drifts)

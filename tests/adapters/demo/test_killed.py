@@ -17,7 +17,7 @@ START_AND_END = """
 import os, sys
 from pathlib import Path
 from molecule.demo.external_systems import ExternalSystems
-world = Outside(Path(sys.argv[1]), dict(os.environ))
+world = ExternalSystems(Path(sys.argv[1]), dict(os.environ))
 print(world.start_desk().pid, world.desk_url, flush=True)
 sys.stdin.read()
 """

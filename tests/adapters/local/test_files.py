@@ -93,7 +93,7 @@ def test_a_newcomer_gets_a_name_that_no_folder_has(tmp_path: Path) -> None:
     assert [node.id for node in cluster_folder.load(tmp_path).nodes] == ["n2", "n3"]
     place = cluster_folder.next_node(tmp_path, node="", host="127.0.0.1", first_port=None)
     assert place.id == "n4"
-    with pytest.raises(ValueError, match="n2 is there already"):
+    with pytest.raises(ValueError, match="n2 already exists"):
         cluster_folder.next_node(tmp_path, node="n2", host="127.0.0.1", first_port=None)
 
 
@@ -240,7 +240,9 @@ async def test_a_node_that_ends_again_and_again_is_told_at_once_with_its_last_re
         assert not node_log.is_crash_looping(node.log, since=0)
         log.write("\n" + json.dumps(ends))
     cluster = LocalCluster(place)
-    monkeypatch.setattr(cluster, "mark", lambda _node: process_sessions.current_process())
+    monkeypatch.setattr(
+        cluster, "running_supervisor", lambda _node: process_sessions.current_process()
+    )
     monkeypatch.setattr(node_log, "size", lambda _log: 0)
     with pytest.raises(LocalClusterError, match="n1 cannot run") as refused:
         await cluster.ready(node, within_s=60)

@@ -104,10 +104,10 @@ async def test_the_log_is_written_also_where_whoever_asks_has_no_input(tmp_path:
     code = f"""
 import os, sys
 from pathlib import Path
-from molecule.cli import local_process
+from molecule.cli.local import process_sessions
 os.close(0)
 command = [sys.executable, "-c", "print(1)"]
-local_process.start(command, log=Path({str(tmp_path / "log")!r}), environ=os.environ)
+process_sessions.start(command, log=Path({str(tmp_path / "log")!r}), environ=os.environ)
 """
     asking = await asyncio.create_subprocess_exec(sys.executable, "-c", code)
     assert await asking.wait() == 0

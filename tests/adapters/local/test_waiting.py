@@ -18,5 +18,5 @@ async def test_waiting_gives_up_and_says_for_what() -> None:
     async def look() -> int | None:
         return None
 
-    with pytest.raises(PollTimeout, match="the moon: not within 0 s"):
+    with pytest.raises(PollTimeout, match="timed out after 0 s waiting for the moon"):
         await poll_until(look, what="the moon", within_s=0.01, pause_s=0.001)

@@ -157,7 +157,10 @@ async def test_the_log_of_others_is_not_followed(tmp_path: Path) -> None:
     piece.unlink()
     await archive(replica, file.parent, index - 1, index=index + 9)  # renamed by somebody
     told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
-    assert (told["index"], "renamed" in told["log_ends_because"]) == (index, True)
+    assert (told["index"], "name does not match its content" in told["log_ends_because"]) == (
+        index,
+        True,
+    )
 
 
 async def test_a_log_that_leads_to_another_state_is_refused(tmp_path: Path) -> None:

@@ -34,5 +34,5 @@ def test_a_case_that_fails_and_a_fault_end_with_one(capsys: pytest.CaptureFixtur
     assert '+{"greeting":"Hello Ada"}' in capsys.readouterr().out
     cases.write_text("process: great\ncases: [{name: a, expect: {}}]\n")
     assert main.main(["process", "test"]) == 1
-    assert "unknown process great (did you mean greet?)" in capsys.readouterr().err
+    assert "the process great does not exist (did you mean greet?)" in capsys.readouterr().err
     assert main.main(["process", "test", "--case", "nobody"]) == 1

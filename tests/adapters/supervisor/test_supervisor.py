@@ -156,7 +156,7 @@ async def test_no_child_costs_a_thread() -> None:
         "import asyncio, threading\n"
         "from molecule.supervisor.child_programs import use_pidfd_child_watcher\n"
         "async def main():\n"
-        "    watch_without_threads()\n"
+        "    use_pidfd_child_watcher()\n"
         "    child = await asyncio.create_subprocess_exec('cat', stdin=-1)\n"
         "    print(threading.active_count())\n"
         "    child.stdin.close()\n"

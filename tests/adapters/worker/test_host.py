@@ -205,7 +205,7 @@ async def test_a_trigger_that_fails_is_told_with_the_status() -> None:
         )
         (told,) = said.status.triggers
         assert (told.environment, told.process, told.token) == ("test", "story", 4)
-        assert "was not given" in told.health.error
+        assert "has not received" in told.health.error
         assert told.health.failed_at_ms >= 1_000
 
 

@@ -100,7 +100,7 @@ class NodeMember(MembershipApi, ReplicaMember):
 
     @property
     def applied_index(self) -> int:
-        return max(self._applied_last, self._inherited_server.index)
+        return max(self._applied_last, self._handed.index)
 
     @property
     def is_leader(self) -> bool:
@@ -171,7 +171,7 @@ class NodeMember(MembershipApi, ReplicaMember):
             if entry.data:
                 port.applied(entry.index, entry.term, entry.data, in_term=self._replica.term)
                 result = (entry.index, self.copy.said)
-            self._inherited_server = SnapshotMark(entry.index, entry.term)
+            self._handed = SnapshotMark(entry.index, entry.term)
             self._applied_last = entry.index
             waiting.applied(entry.index, result)
         if out.committed:

@@ -40,14 +40,14 @@ class Places:
         self.voters = tuple(voters)
         self.learners: tuple[str, ...] = ()
 
-    def of(self, node: str) -> str:
+    def address_of(self, node: str) -> str:
         """Where a node is."""
         return f"{node}:1"
 
     def add_if_unknown(self, node: str, address: str) -> None:
         """Each is where its name says."""
 
-    def follow(self, configuration: Configuration) -> None:
+    def update(self, configuration: Configuration) -> None:
         """These are the members now."""
         if configuration.voters:
             self.voters, self.learners = configuration.voter_ids, configuration.learner_ids
@@ -79,7 +79,9 @@ class Members:
         self._limits = limits
         self._live = live
         self._places = places
-        config: Any = SimpleNamespace(id=name, join=joins, limits=limits, rpc=places.of(name))
+        config: Any = SimpleNamespace(
+            id=name, join=joins, limits=limits, rpc=places.address_of(name)
+        )
         addresses: Any = places
         self._parts = MembershipComponents(
             config,
@@ -185,7 +187,9 @@ class Members:
     async def _answer_members(self, peer: str, content: bytes) -> bytes:
         del peer, content
         places = self._places
-        voters = [p.MembersReply.Voter(node=one, address=places.of(one)) for one in places.voters]
+        voters = [
+            p.MembersReply.Voter(node=one, address=places.address_of(one)) for one in places.voters
+        ]
         return p.MembersReply(voters=voters).SerializeToString()
 
     async def _answer_change(self, peer: str, content: bytes) -> bytes:

@@ -133,8 +133,8 @@ connections:
     def tell(self) -> None:
         """As the worker does each second."""
         self.now_s += 1
-        self.metrics.look(self.packages)
-        self.metrics.tell()
+        self.counting.sample_clients(self.packages)
+        self.counting.report()
 
     def figure(self, name: str, **labels: str) -> float | None:
         return figure(self.metrics.registry, name, **labels)
@@ -177,7 +177,7 @@ async def test_steps_documents_and_requests_are_counted_and_told_seldom(worker: 
 async def test_what_a_worker_of_its_own_did_last_is_not_lost_with_it(worker: Counted) -> None:
     """It is ended as soon as its execution is over, and may have told something just before."""
     worker.counting.tally.count(metric_families.SCHEDULE_MISSED, "orders")
-    worker.counting.tell()
+    worker.counting.report()
     order = w.RunExecution(execution="e1", process="orders", environment="test", alone=True)
     done = Finish(ExecutionState.COMPLETED, tuple(documents(1)), None, (), (), ())
     AttemptMetrics(worker.counting, order).record_finish(done)

@@ -152,7 +152,7 @@ async def test_an_order_that_was_held_up_does_not_bring_an_old_value_back(
     ("master_key", "told"),
     [
         ("", "connection key needs the credential sign-key, which is not set in test: molecule "),
-        ("k9", "connection key cannot have its credential: sign-key is sealed with another"),
+        ("k9", "the credential of connection key is unavailable: sign-key is sealed with another"),
     ],
 )
 async def test_without_its_credential_nothing_is_sent_and_it_is_tried_again(

@@ -103,7 +103,7 @@ def test_a_node_may_say_where_credentials_come_from(
 
 def test_what_is_not_there_is_told_without_its_content(tmp_path: Path) -> None:
     (tmp_path / "picture").write_bytes(b"\xff\xd8")
-    for name, told in (("picture", "is no text"), ("none", "No such file")):
+    for name, told in (("picture", "is not valid UTF-8"), ("none", "No such file")):
         with pytest.raises(InvalidConfig, match=told):
             a_node(tmp_path).value(f"file:{tmp_path / name}")
 
@@ -125,4 +125,4 @@ def test_a_worker_guards_the_files_of_its_node_before_it_takes_work(tmp_path: Pa
         text=True,
         check=True,
     )
-    assert "the node itself" in told.stdout
+    assert "belongs to the node" in told.stdout

@@ -52,7 +52,7 @@ async def answer_of(packages: ProcessCache, order: w.TestConnection) -> w.Connec
 async def test_what_is_seen_of_a_target_or_why_not(tmp_path: Path) -> None:
     packages, order = given(tmp_path, "env:NO_SUCH_KEY")
     told = await answer_of(packages, order)
-    assert (told.code, told.seen) == ("", f"{tmp_path} can be read and written")
+    assert (told.code, told.seen) == ("", f"{tmp_path} is readable and writable")
     assert told.spent_us > 0
     tmp_path.rmdir()
     assert (await answer_of(packages, order)).code == "not_found"
