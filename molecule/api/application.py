@@ -21,7 +21,7 @@ from molecule import __version__
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.fast_path import fast_path_routes
 from molecule.api.http.node_client import NodeClient
-from molecule.api.http.openapi import ProblemDocument, response_models
+from molecule.api.http.openapi import ProblemDocument, request_models, response_models
 from molecule.api.http.problems import (
     handle_http_error,
     handle_molecule_error,
@@ -66,40 +66,6 @@ from molecule.api.routes import (
     triggers,
     upgrades,
 )
-from molecule.api.schemas.alerts import AcknowledgeBody, SilenceBody, TestBody
-from molecule.api.schemas.requests import (
-    AdmitBody,
-    ApplyBody,
-    BatchBody,
-    BulkBody,
-    CancelBody,
-    DiscardBody,
-    DrainBody,
-    DryRunBody,
-    EmptyBody,
-    JoinBody,
-    LeaveBody,
-    LeverBody,
-    LimitBody,
-    LogLevelBody,
-    MaintenanceBody,
-    PauseBody,
-    PromoteBody,
-    PurgeBody,
-    RedriveBody,
-    ReleaseBody,
-    ResolveBody,
-    RetryBody,
-    RewindBody,
-    RollbackBody,
-    SettleKeyBody,
-    StopBody,
-    SubmitBody,
-    TokenBody,
-    TransferBody,
-    UndrainBody,
-)
-from molecule.api.schemas.upgrades import FinalizeBody
 from molecule.config import Limits
 from molecule.model.errors import InvalidInput, MoleculeError
 from molecule.telemetry.spans import SpanRecorder
@@ -110,49 +76,6 @@ _METRIC_SECTIONS: Final = (
     *("routes", "checkup"),
     *("livez", "readyz", "startupz", "metrics", "api"),
 )
-_BODIES: Final = (
-    SubmitBody,
-    BatchBody,
-    CancelBody,
-    PurgeBody,
-    ResolveBody,
-    ReleaseBody,
-    RetryBody,
-    LeverBody,
-    LimitBody,
-    PauseBody,
-    LogLevelBody,
-    StopBody,
-    RewindBody,
-    MaintenanceBody,
-    BulkBody,
-    DryRunBody,
-    SettleKeyBody,
-    RedriveBody,
-    DiscardBody,
-    PromoteBody,
-    RollbackBody,
-    ApplyBody,
-    DrainBody,
-    UndrainBody,
-    EmptyBody,
-    AdmitBody,
-    JoinBody,
-    LeaveBody,
-    TokenBody,
-    TransferBody,
-    FinalizeBody,
-    AcknowledgeBody,
-    SilenceBody,
-    TestBody,
-    tables.TableRowBody,
-    credentials.CredentialBody,
-    credentials.WrapBody,
-    approvals.DecisionBody,
-    backups.LetGoBody,
-    ProblemDocument,
-)
-
 _MODEL: Final = "#/components/schemas/{model}"
 
 
@@ -172,7 +95,7 @@ def build(
     None, tracing is disabled.
     """
     api = ApiContext(
-        door=node_client,
+        node_client=node_client,
         limits=limits,
         retry_timing=retry_timing or real_retry_timing(limits),
     )
@@ -273,7 +196,7 @@ def _build_openapi(app: FastAPI) -> dict[str, Any]:
     document = get_openapi(title=app.title, version=app.version, routes=app.routes)
     schemas = document.setdefault("components", {}).setdefault("schemas", {})
     modes: dict[JsonSchemaMode, Sequence[type[BaseModel]]] = {
-        "validation": _BODIES,
+        "validation": (*request_models(), ProblemDocument),
         "serialization": response_models(),
     }
     for mode, models in modes.items():

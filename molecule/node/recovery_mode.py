@@ -18,13 +18,14 @@ from molecule import __version__
 from molecule.access import policy
 from molecule.access.policy import Action
 from molecule.config import NodeConfig
+from molecule.model import operations
 from molecule.model.errors import Conflict, InvalidConfig, NoLeader, ReadOnly
 from molecule.model.naming.ids import Digest
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.leader.trigger_health import TriggerHealthClient
 from molecule.node.queries.completion_waiter import CompletionWaiter
-from molecule.node.queries.dispatch import QueryDispatcher
+from molecule.node.queries.router import QueryRouter
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.replication.replica import Replica
 from molecule.node.services.submission_service import SubmissionsService
@@ -98,7 +99,7 @@ class ReadOnlyGatewayService(door_pb2_grpc.DoorServicer):
             limits=config.limits,
         )
         voters = MemberAddresses(config).voters
-        self._queries = QueryDispatcher(
+        self._queries = QueryRouter(
             config=config,
             state=lambda: self._state,
             store=opened.store,
@@ -136,9 +137,9 @@ class ReadOnlyGatewayService(door_pb2_grpc.DoorServicer):
     async def Read(self, request: d.ReadRequest, _context: Any) -> d.ReadReply:  # noqa: N802
         """Return a resource from this node's stored data, with the age of that data."""
         open_to_all: Mapping[str, Mapping[str, Any]] = {
-            "health": self._health(),
-            "metrics": {"text": self._metrics.render().decode()},
-            "listeners": {"items": []},
+            operations.GET_HEALTH.name: self._health(),
+            operations.GET_METRICS.name: {"text": self._metrics.render().decode()},
+            operations.LIST_LISTENERS.name: {"items": []},
         }
         if request.resource in open_to_all:
             return d.ReadReply(json=orjson.dumps(open_to_all[request.resource]))
@@ -148,7 +149,7 @@ class ReadOnlyGatewayService(door_pb2_grpc.DoorServicer):
                 "a fresh read needs a leader, which recovery mode does not have; omit "
                 "`fresh` to read this node's stored data"
             )
-        view = await self._queries.read(request.resource, request.id, dict(request.query))
+        view = await self._queries.read_resource(request.resource, request.id, dict(request.query))
         age_ms = max(0, wall_ms() - self._state.time_ms)
         return d.ReadReply(json=orjson.dumps(view), age_ms=age_ms)
 

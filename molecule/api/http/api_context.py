@@ -5,7 +5,7 @@ Each router is built by a function that takes an `ApiContext` and keeps no state
 
 from collections.abc import Awaitable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 import orjson
 from pydantic import BaseModel
@@ -13,7 +13,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from molecule.api.http import bodies, query_parameters, retry
-from molecule.api.http.node_client import Caller, NodeClient
+from molecule.api.http.node_client import Caller, NodeClient, build_act_request, build_read_request
 from molecule.api.http.problems import request_id
 from molecule.api.http.query_parameters import Parameter
 from molecule.api.http.retry import RetryTiming
@@ -26,7 +26,8 @@ from molecule.model.errors import (
     OutcomeUnknown,
     Unavailable,
 )
-from molecule.wire.v1.door_pb2 import ActRequest, ReadReply, ReadRequest
+from molecule.model.operations import ActionOperation, ArgumentsT, Operation, ReadOperation
+from molecule.wire.v1.door_pb2 import ReadReply
 
 AGE_HEADER = "molecule-age-ms"
 
@@ -38,35 +39,30 @@ Body = TypeVar("Body", bound=BaseModel)
 class ApiContext:
     """The dependencies and request helpers that are passed to every router."""
 
-    door: NodeClient
+    node_client: NodeClient
     limits: Limits
     retry_timing: RetryTiming
 
     async def read(
         self,
         request: Request,
-        resource: str,
+        operation: ReadOperation,
         *,
         name: str = "",
         query: Sequence[Parameter] = (),
-        by_worker: bool = False,
     ) -> Response:
         """Read a resource from the node process and return its JSON unchanged.
 
-        `query` lists the allowed query parameters. `by_worker` has the same meaning as in `act`.
+        `query` lists the allowed query parameters.
         """
         filters = query_parameters.validate(request, query, limits=self.limits)
         fresh = filters.pop("fresh", "false") == "true"
-        read_request = ReadRequest(
-            credentials=request_caller(request).credentials(),
-            resource=resource,
-            id=name,
-            query=filters,
-            fresh=fresh,
+        read_request = build_read_request(
+            operation, name, caller=request_caller(request), query=filters, fresh=fresh
         )
         pending = retry.call_with_retries(
-            lambda left_s: self.door.read(
-                read_request, timeout_s=left_s + self._worker_timeout_s(by_worker)
+            lambda left_s: self.node_client.read(
+                read_request, timeout_s=left_s + self._worker_timeout_s(operation)
             ),
             retry_timing=self.retry_timing,
             within_s=self.limits.gateway_wait_for_leader_ms / 1000,
@@ -78,26 +74,27 @@ class ApiContext:
     async def act(
         self,
         request: Request,
-        act_request: ActRequest,
+        operation: ActionOperation[ArgumentsT],
+        name: str,
+        arguments: ArgumentsT | None,
         *,
-        repeat_unknown: bool,
-        by_worker: bool = False,
+        files: Mapping[str, bytes] | None = None,
     ) -> Response:
         """Send an action to the node process and return its JSON response.
 
-        Set `repeat_unknown` only for idempotent actions, because it retries after an unknown
-        outcome. Set `by_worker` if a worker must process files for the action, which extends the
-        timeout.
+        After an unknown outcome, the action is sent again only if it is idempotent.
         """
-        act_request.credentials.CopyFrom(request_caller(request).credentials())
+        act_request = build_act_request(
+            operation, name, arguments, caller=request_caller(request), files=files
+        )
         was_unknown = False
         # The node process waits equally long for a leader. Allow time for its error to arrive.
-        slack_s = self.limits.gateway_response_ms / 1000 + self._worker_timeout_s(by_worker)
+        slack_s = self.limits.gateway_response_ms / 1000 + self._worker_timeout_s(operation)
 
         async def attempt(left_s: float) -> ReadReply:
             nonlocal was_unknown
             try:
-                return await self.door.act(act_request, timeout_s=left_s + slack_s)
+                return await self.node_client.act(act_request, timeout_s=left_s + slack_s)
             except MoleculeError as error:
                 was_unknown = was_unknown or not error.definite
                 raise
@@ -107,7 +104,7 @@ class ApiContext:
                 attempt,
                 retry_timing=self.retry_timing,
                 within_s=self.limits.gateway_wait_for_leader_ms / 1000,
-                repeat_unknown=repeat_unknown,
+                repeat_unknown=_is_idempotent(operation, arguments),
             )
         except (Unavailable, NotFound) as error:
             if not (was_unknown and error.definite):
@@ -124,32 +121,34 @@ class ApiContext:
     async def run_action(
         self,
         request: Request,
-        action: str,
+        operation: ActionOperation[Any],
         name: str = "",
         *,
         model: type[BaseModel] | None = None,
-        repeat_unknown: bool,
-        by_worker: bool = False,
     ) -> Response:
-        """Build an action from the request's optional small JSON body, and send it with `act`."""
-        act_request = ActRequest(action=action, id=name)
+        """Send an action whose arguments are the request's optional small JSON body."""
         if model is None:
             query_parameters.validate(request, (), limits=self.limits)
-        else:
-            body = await self.small_body(request, model)
-            act_request.json = orjson.dumps(body.model_dump(exclude_none=True, by_alias=True))
+            return await self.act(request, operation, name, None)
+        body = await self.small_body(request, model)
         return await self.act(
-            request, act_request, repeat_unknown=repeat_unknown, by_worker=by_worker
+            request, operation, name, body.model_dump(exclude_none=True, by_alias=True)
         )
 
-    def _worker_timeout_s(self, by_worker: bool) -> float:  # noqa: FBT001 - passed on as it is
-        return self.limits.worker_reply_ms_max / 1000 if by_worker else 0.0
+    def _worker_timeout_s(self, operation: Operation) -> float:
+        return self.limits.worker_reply_ms_max / 1000 if operation.needs_worker else 0.0
 
     async def small_body(self, request: Request, model: type[Body]) -> Body:
         """Read and validate an action's small JSON body. Rejects all query parameters."""
         query_parameters.validate(request, (), limits=self.limits)
         limit = "http_small_body_bytes_max"
         return await bodies.read(request, model, limits=self.limits, limit=limit)
+
+
+def _is_idempotent(operation: ActionOperation[ArgumentsT], arguments: ArgumentsT | None) -> bool:
+    if operation.idempotent_with and arguments is not None:
+        return bool(cast("Mapping[str, Any]", arguments).get(operation.idempotent_with))
+    return operation.idempotent
 
 
 async def with_definite_errors(reading: Awaitable[Answer]) -> Answer:

@@ -1,12 +1,16 @@
-"""Define the gateway's interface to the node process, and the caller of a request.
+"""Define the gateway's interface to the node process, and build the requests sent through it.
 
 The gateway process uses a Unix socket client from `molecule.rpc`, and tests use an in-memory fake.
 Failures are always raised as `MoleculeError`, never as transport errors.
 """
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
+import orjson
+
+from molecule.model.operations import ActionOperation, ArgumentsT, ReadOperation
 from molecule.wire.v1.door_pb2 import (
     ActRequest,
     AwaitReply,
@@ -61,3 +65,36 @@ class Caller:
         return Credentials(
             bearer=self.bearer, address=self.address, request=self.request, trace=self.trace
         )
+
+
+def build_read_request(
+    operation: ReadOperation,
+    name: str = "",
+    *,
+    caller: Caller | None = None,
+    query: Mapping[str, str] | None = None,
+    fresh: bool = False,
+) -> ReadRequest:
+    """Return the message that requests a read. Only internal operations may omit `caller`."""
+    credentials = caller.credentials() if caller is not None else None
+    return ReadRequest(
+        credentials=credentials, resource=operation.name, id=name, query=query, fresh=fresh
+    )
+
+
+def build_act_request(
+    operation: ActionOperation[ArgumentsT],
+    name: str,
+    arguments: ArgumentsT | None,
+    *,
+    caller: Caller,
+    files: Mapping[str, bytes] | None = None,
+) -> ActRequest:
+    """Return the message that requests an action on the resource `name`."""
+    return ActRequest(
+        credentials=caller.credentials(),
+        action=operation.name,
+        id=name,
+        json=b"" if arguments is None else orjson.dumps(arguments),
+        files=files,
+    )

@@ -17,6 +17,8 @@ _PROBLEM: Final = {
     "description": "An error, as RFC 9457 problem details.",
     "content": {MEDIA_TYPE: {"schema": {"$ref": _REF.format(model="ProblemDocument")}}},
 }
+_REQUEST_MODELS: Final[dict[str, type[BaseModel]]] = {}
+"""The request body models that routes refer to, by name."""
 _RESPONSE_MODELS: Final[dict[str, type[BaseModel]]] = {}
 """The response models that routes refer to, by name."""
 
@@ -64,9 +66,15 @@ def request_body_docs(
     model: type[BaseModel], extra: Mapping[str, Any] | None = None
 ) -> dict[str, Any]:
     """Return `extra` with `model` added as the operation's request body."""
+    _REQUEST_MODELS[model.__name__] = model
     schema = {"$ref": _REF.format(model=model.__name__)}
     body = {"required": True, "content": {"application/json": {"schema": schema}}}
     return {**(extra or {}), "requestBody": body}
+
+
+def request_models() -> tuple[type[BaseModel], ...]:
+    """Return all request body models registered by `request_body_docs`."""
+    return tuple(_REQUEST_MODELS.values())
 
 
 def _response_entry(model: type[BaseModel]) -> dict[str, Any]:

@@ -20,6 +20,7 @@ from molecule.api.http.api_context import (
     with_definite_errors,
 )
 from molecule.api.http.disconnect import cancel_on_disconnect
+from molecule.api.http.node_client import build_act_request
 from molecule.api.http.problems import Problem
 from molecule.api.http.submissions import SubmissionOutcome, SubmissionTarget
 from molecule.api.ingress import request_parser
@@ -27,9 +28,10 @@ from molecule.api.ingress.rate_limit import ListenerRateLimiter
 from molecule.api.ingress.route_table import ListenerRoute, RouteTable
 from molecule.api.middleware.large_body_auth import LargeBodyAuthenticator
 from molecule.component.listener_protocols import CHECKED_AUTHS
+from molecule.model import operations
 from molecule.model.errors import DeadlineExceeded, NotFound, Unavailable
 from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
-from molecule.wire.v1.door_pb2 import ActRequest, Submission, SubmitResult
+from molecule.wire.v1.door_pb2 import Submission, SubmitResult
 
 PREFIX: Final = "/in/"
 _METHODS: Final = ["GET", "POST", "PUT", "PATCH", "DELETE"]
@@ -40,9 +42,9 @@ _EXECUTION_HEADER: Final = "molecule-execution"
 def router(api: ApiContext) -> APIRouter:
     """Build the catch-all route for listeners. They are user-defined, so OpenAPI omits them."""
     routes = APIRouter()
-    route_table = RouteTable(api.door, api.limits, api.retry_timing)
+    route_table = RouteTable(api.node_client, api.limits, api.retry_timing)
     rate_limiter = ListenerRateLimiter(api.limits.callers_paced_max)
-    authenticator = LargeBodyAuthenticator(api.door, api.limits)
+    authenticator = LargeBodyAuthenticator(api.node_client, api.limits)
 
     @routes.api_route(PREFIX + "{below:path}", methods=_METHODS, include_in_schema=False)
     async def take(request: Request) -> Response:
@@ -76,7 +78,7 @@ async def _handle_request(
         request, name=route.process, path=parameters, body=body, told=content_type
     )
     work = submissions.submit(
-        api.door,
+        api.node_client,
         SubmissionTarget(
             route.process,
             route.environment,
@@ -105,20 +107,20 @@ async def _authenticate(
     """
     if route.auth not in CHECKED_AUTHS:
         return ""
-    fields = {
-        "environment": route.environment,
-        "listener": f"{route.method} {route.path}",
-        "headers": request_parser.signature_inputs(request),
-    }
-    act_request = ActRequest(
-        credentials=request_caller(request).credentials(),
-        action="admit",
-        id=route.process,
-        json=orjson.dumps(fields),
+    arguments = operations.ListenerRequestArguments(
+        environment=route.environment,
+        listener=f"{route.method} {route.path}",
+        headers=request_parser.signature_inputs(request),
+    )
+    act_request = build_act_request(
+        operations.AUTHENTICATE_LISTENER_REQUEST,
+        route.process,
+        arguments,
+        caller=request_caller(request),
         files={"body": body},
     )
     pending = retry.call_with_retries(
-        lambda left_s: api.door.act(act_request, timeout_s=left_s),
+        lambda left_s: api.node_client.act(act_request, timeout_s=left_s),
         retry_timing=api.retry_timing,
         within_s=api.limits.gateway_wait_for_leader_ms / 1000,
     )

@@ -12,13 +12,13 @@ import orjson
 
 from molecule.api.http import retry
 from molecule.api.http.api_context import with_definite_errors
-from molecule.api.http.node_client import NodeClient
+from molecule.api.http.node_client import NodeClient, build_read_request
 from molecule.api.http.problems import MethodNotAllowed
 from molecule.api.http.retry import RetryTiming
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.errors import NotFound
 from molecule.model.naming import http_path
-from molecule.wire.v1.door_pb2 import ReadRequest
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +53,7 @@ class RouteTable:
         """The start of the last fresh read. The cache contains everything applied before
         that time.
         """
-        self._one = asyncio.Lock()
+        self._fresh_lock = asyncio.Lock()
         self._refresh_lock = asyncio.Lock()
 
     async def find(self, method: str, parts: Sequence[str]) -> tuple[ListenerRoute, dict[str, str]]:
@@ -104,7 +104,7 @@ class RouteTable:
     async def _load_fresh(self, arrived_s: float) -> None:
         """Load all routes applied before `arrived_s`. This may wait for a leader."""
         # One read serves all waiters: a read that started after a request arrived is fresh enough.
-        async with self._one:
+        async with self._fresh_lock:
             if self._fresh_s is not None and self._fresh_s > arrived_s:
                 return
             requested_s = self._retry_timing.now_s()
@@ -122,7 +122,7 @@ class RouteTable:
                 self._routes, self._requested_s = routes, requested_s
 
     async def _read(self, arrived_s: float, *, fresh: bool) -> list[ListenerRoute]:
-        read_request = ReadRequest(resource="listeners", fresh=fresh)
+        read_request = build_read_request(operations.LIST_LISTENERS, fresh=fresh)
         # Time spent waiting for the lock counts towards the deadline.
         until_s = arrived_s + self._limits.gateway_wait_for_leader_ms / 1000
         pending = retry.call_with_retries(

@@ -19,6 +19,7 @@ from molecule.api.schemas.alerts import (
     TestBody,
     TestedShape,
 )
+from molecule.model import operations
 
 _SHOW: Final = (FRESH,)
 _LIST: Final = (Parameter("all", "If `true`, include resolved alerts.", "flag"), FRESH)
@@ -35,7 +36,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def alerts(request: Request) -> Response:
         """List the firing alerts and the active silences."""
-        return await api.read(request, "alerts", query=_LIST)
+        return await api.read(request, operations.LIST_ALERTS, query=_LIST)
 
     @routes.get(
         "/alerts/{name}",
@@ -44,7 +45,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def alert(request: Request, name: Name) -> Response:
         """Get an alert, including the recommended first action."""
-        return await api.read(request, "alert", name=name, query=_SHOW)
+        return await api.read(request, operations.GET_ALERT, name=name, query=_SHOW)
 
     @routes.post(
         "/alerts/{name}/acknowledge",
@@ -54,7 +55,7 @@ def router(api: ApiContext) -> APIRouter:
     async def acknowledge(request: Request, name: Name) -> Response:
         """Acknowledge an alert, which stops repeat notifications while it keeps firing."""
         return await api.run_action(
-            request, "alert_acknowledge", name, model=AcknowledgeBody, repeat_unknown=True
+            request, operations.ACKNOWLEDGE_ALERT, name, model=AcknowledgeBody
         )
 
     @routes.post(
@@ -64,21 +65,18 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def silence(request: Request, name: Name) -> Response:
         """Silence notifications for alerts with this name for a time. The name `*` matches all."""
-        # Not idempotent: a retry would create a second silence. The same applies to test alerts.
-        return await api.run_action(
-            request, "alert_silence", name, model=SilenceBody, repeat_unknown=False
-        )
+        return await api.run_action(request, operations.SILENCE_ALERTS, name, model=SilenceBody)
 
     @routes.delete("/alerts/silences/{silence_id}", **response_docs(SilencedShape))
     async def unsilence(request: Request, silence_id: SilenceId) -> Response:
         """Remove a silence. Notifications are sent for alerts that are still firing."""
-        return await api.run_action(request, "alert_unsilence", silence_id, repeat_unknown=False)
+        return await api.run_action(request, operations.END_SILENCE, silence_id)
 
     @routes.post(
         "/alerts/test", **response_docs(TestedShape), openapi_extra=request_body_docs(TestBody)
     )
     async def test(request: Request) -> Response:
         """Fire a test alert to check that notifications are delivered."""
-        return await api.run_action(request, "alert_test", model=TestBody, repeat_unknown=False)
+        return await api.run_action(request, operations.TEST_ALERT, model=TestBody)
 
     return routes

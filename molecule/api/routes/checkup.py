@@ -8,6 +8,7 @@ from starlette.responses import Response
 
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import response_docs
+from molecule.model import operations
 
 
 class FillsShape(BaseModel):
@@ -48,6 +49,6 @@ def router(api: ApiContext) -> APIRouter:
     @routes.get("/checkup", **response_docs(CheckupShape))
     async def checkup(request: Request) -> Response:
         """Get this node's peer links, limits, missing libraries and disk usage by process."""
-        return await api.read(request, "checkup")
+        return await api.read(request, operations.GET_CHECKUP)
 
     return routes

@@ -1,8 +1,7 @@
 """Serve `/connections`: status, connectivity tests and operator overrides."""
 
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, cast
 
-import orjson
 from fastapi import APIRouter, Path, Request
 from pydantic import BaseModel, ConfigDict
 from starlette.responses import Response
@@ -12,7 +11,7 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
 from molecule.api.schemas.requests import EmptyBody, LeverBody, LimitBody
-from molecule.wire.v1.door_pb2 import ActRequest
+from molecule.model import operations
 
 _SHOW: Final = (FRESH,)
 _LIST: Final = (Parameter("environment", "Name of the environment."), *PAGE)
@@ -84,7 +83,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def connections(request: Request) -> Response:
         """List connections with their circuit breakers and rate limits, by environment and name."""
-        return await api.read(request, "connections", query=_LIST)
+        return await api.read(request, operations.LIST_CONNECTIONS, query=_LIST)
 
     @routes.get(
         "/connections/{environment}/{connection}",
@@ -94,7 +93,7 @@ def router(api: ApiContext) -> APIRouter:
     async def connection(request: Request, environment: Name, connection: Name) -> Response:
         """Get a connection, including whether it allows calls and how much work is waiting."""
         name = f"{environment}/{connection}"
-        return await api.read(request, "connection", name=name, query=_SHOW)
+        return await api.read(request, operations.GET_CONNECTION, name=name, query=_SHOW)
 
     @routes.post(
         "/connections/{environment}/{connection}/test",
@@ -104,9 +103,7 @@ def router(api: ApiContext) -> APIRouter:
     async def test_connection(request: Request, environment: Name, connection: Name) -> Response:
         """Test a connection from every node with a minimal, harmless request to its target."""
         name = f"{environment}/{connection}"
-        return await api.run_action(
-            request, "test_connection", name, model=EmptyBody, repeat_unknown=True
-        )
+        return await api.run_action(request, operations.TEST_CONNECTION, name, model=EmptyBody)
 
     _add_overrides(routes, api)
     return routes
@@ -114,20 +111,21 @@ def router(api: ApiContext) -> APIRouter:
 
 def _add_overrides(routes: APIRouter, api: ApiContext) -> None:
     def add(override: str, doc: str, model: type[BaseModel] = LeverBody) -> None:
-        async def move(request: Request, environment: Name, connection: Name) -> Response:
+        async def endpoint(request: Request, environment: Name, connection: Name) -> Response:
             body = await api.small_body(request, model)
-            fields = {"lever": override, **body.model_dump()}
+            arguments = cast(
+                "operations.OverrideArguments", {"lever": override, **body.model_dump()}
+            )
             name = f"{environment}/{connection}"
-            act_request = ActRequest(action="steer", id=name, json=orjson.dumps(fields))
-            return await api.act(request, act_request, repeat_unknown=True)
+            return await api.act(request, operations.OVERRIDE_CONNECTION, name, arguments)
 
-        move.__doc__ = doc
+        endpoint.__doc__ = doc
         routes.post(
             f"/connections/{{environment}}/{{connection}}/{override}",
             name=f"{override}_connection",
             **response_docs(ConnectionShape),
             openapi_extra=request_body_docs(model),
-        )(move)
+        )(endpoint)
 
     add(
         "pause",

@@ -10,7 +10,7 @@ from molecule.api.http import query_parameters
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, Parameter
-from molecule.wire.v1.door_pb2 import ActRequest
+from molecule.model import operations
 
 _LIST: Final = (Parameter("environment", "Name of the environment."), FRESH)
 Name = Annotated[str, Path(min_length=1, max_length=128)]
@@ -90,7 +90,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def credentials(request: Request) -> Response:
         """List credentials by environment and name, without their values."""
-        return await api.read(request, "credentials", query=_LIST)
+        return await api.read(request, operations.LIST_CREDENTIALS, query=_LIST)
 
     @routes.put(
         "/credentials/{environment}/{credential}",
@@ -103,9 +103,7 @@ def router(api: ApiContext) -> APIRouter:
         If the outcome is unknown, check whether the credential changed before retrying.
         """
         name = f"{environment}/{credential}"
-        return await api.run_action(
-            request, "credential_set", name, model=CredentialBody, repeat_unknown=False
-        )
+        return await api.run_action(request, operations.SET_CREDENTIAL, name, model=CredentialBody)
 
     @routes.delete(
         "/credentials/{environment}/{credential}",
@@ -115,7 +113,7 @@ def router(api: ApiContext) -> APIRouter:
     async def delete(request: Request, environment: Name, credential: Name) -> Response:
         """Delete a credential and return its metadata."""
         name = f"{environment}/{credential}"
-        return await api.run_action(request, "credential_delete", name, repeat_unknown=False)
+        return await api.run_action(request, operations.DELETE_CREDENTIAL, name)
 
     @routes.post(
         "/credentials/wrap",
@@ -125,7 +123,6 @@ def router(api: ApiContext) -> APIRouter:
     async def wrap(request: Request) -> Response:
         """Re-encrypt credentials with the responding node's first master key."""
         body = await api.small_body(request, WrapBody)
-        act_request = ActRequest(action="credential_wrap", id=body.environment)
-        return await api.act(request, act_request, repeat_unknown=True)
+        return await api.act(request, operations.REWRAP_CREDENTIALS, body.environment, None)
 
     return routes

@@ -1,8 +1,7 @@
 """Serve `/deadletters`: list, redrive and discard failed documents."""
 
-from typing import Annotated, Final
+from typing import Annotated, Final, cast
 
-import orjson
 from fastapi import APIRouter, Path, Request
 from starlette.responses import Response
 
@@ -12,7 +11,7 @@ from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
 from molecule.api.schemas.dead_letters import DeadLetter, DeadLetterPage
 from molecule.api.schemas.requests import DiscardBody, RedriveBody
-from molecule.wire.v1.door_pb2 import ActRequest
+from molecule.model import operations
 
 _SHOW: Final = (FRESH,)
 _FILTERS: Final = (
@@ -53,7 +52,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def dead_letters(request: Request) -> Response:
         """List dead letters, newest first."""
-        return await api.read(request, "deadletters", query=_FILTERS)
+        return await api.read(request, operations.LIST_DEAD_LETTERS, query=_FILTERS)
 
     @routes.get(
         "/deadletters/{dead_letter}",
@@ -62,7 +61,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def dead_letter(request: Request, dead_letter: DeadLetterId) -> Response:
         """Get a dead letter with its document."""
-        return await api.read(request, "deadletter", name=dead_letter, query=_SHOW)
+        return await api.read(request, operations.GET_DEAD_LETTER, name=dead_letter, query=_SHOW)
 
     _add_actions(routes, api)
     return routes
@@ -82,7 +81,7 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
         Resolving the last one that holds a concurrency key releases it.
         """
         return await api.run_action(
-            request, "discard", dead_letter, model=DiscardBody, repeat_unknown=True
+            request, operations.DISCARD_DEAD_LETTER, dead_letter, model=DiscardBody
         )
 
     @routes.post(
@@ -100,6 +99,7 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
         body = await bodies.read(
             request, RedriveBody, limits=limits, limit="submission_body_bytes_max"
         )
-        fields = orjson.dumps(body.model_dump(exclude_unset=True, by_alias=True))
-        act_request = ActRequest(action="redrive", id=dead_letter, json=fields)
-        return await api.act(request, act_request, repeat_unknown=True)
+        arguments = cast(
+            "operations.RedriveArguments", body.model_dump(exclude_unset=True, by_alias=True)
+        )
+        return await api.act(request, operations.REDRIVE_DEAD_LETTER, dead_letter, arguments)

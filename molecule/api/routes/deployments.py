@@ -3,7 +3,6 @@
 from pathlib import PurePosixPath
 from typing import Final
 
-import orjson
 from fastapi import APIRouter, Request
 from starlette.responses import Response
 
@@ -16,8 +15,8 @@ from molecule.api.schemas.requests import ApplyBody, FileInBase64
 from molecule.api.schemas.responses import Applied
 from molecule.api.schemas.versions import ApplyPlanShape, EnvironmentFiles
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.errors import InvalidInput, LimitExceeded
-from molecule.wire.v1.door_pb2 import ActRequest
 
 _APPLY: Final = (
     Parameter("environment", "Environment to apply the files to. Required."),
@@ -43,27 +42,24 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def files(request: Request, environment: ProcessText) -> Response:
         """Export the active files of an environment. Applying them again changes nothing."""
-        return await api.read(request, "sources", name=environment, query=_SHOW, by_worker=True)
+        return await api.read(request, operations.EXPORT_FILES, name=environment, query=_SHOW)
 
-    async def send_files(request: Request, action: str) -> Response:
+    async def send_files(
+        request: Request, operation: operations.ActionOperation[operations.ApplyArguments]
+    ) -> Response:
         query = query_parameters.validate(request, _APPLY, limits=limits)
         environment = query.get("environment", "")
         if not environment:
             message = "the environment is required: /api/v1/apply?environment=NAME"
             raise InvalidInput(message, field="environment")
         body = await bodies.read(request, ApplyBody, limits=limits, limit="package_bytes_max")
-        act_request = ActRequest(
-            action=action,
-            id=environment,
-            files=_files(body, limits=limits),
-            json=orjson.dumps({"settings_only": query.get("settings_only") == "true"}),
-        )
-        # Versions are identified by content, so applying is idempotent.
-        return await api.act(request, act_request, repeat_unknown=True, by_worker=True)
+        files = _files(body, limits=limits)
+        arguments = operations.ApplyArguments(settings_only=query.get("settings_only") == "true")
+        return await api.act(request, operation, environment, arguments, files=files)
 
     async def apply(request: Request) -> Response:
         """Deploy a repository's files to an environment. Unchanged processes keep their version."""
-        return await send_files(request, "apply")
+        return await send_files(request, operations.APPLY)
 
     # One handler has two paths: `/apply` matches the CLI, and `/processes` names the resource.
     extra = request_body_docs(ApplyBody, query_parameters.parameter_docs(_APPLY))
@@ -73,7 +69,7 @@ def router(api: ApiContext) -> APIRouter:
     @routes.post("/apply/plan", **response_docs(ApplyPlanShape), openapi_extra=extra)
     async def plan(request: Request) -> Response:
         """Preview the changes, effects and missing prerequisites of applying these files."""
-        return await send_files(request, "plan_apply")
+        return await send_files(request, operations.PLAN_APPLY)
 
     return routes
 

@@ -1,21 +1,22 @@
 """Serve `/processes/NAME/dry-run`: run a version without sending its effects."""
 
 from collections.abc import Awaitable
-from typing import Final
+from typing import Final, cast
 
-import orjson
 from fastapi import APIRouter, Request
 from starlette.responses import Response
 
 from molecule.api.http import bodies, query_parameters, retry
 from molecule.api.http.api_context import ApiContext, raw_json_response, request_caller
 from molecule.api.http.disconnect import cancel_on_disconnect
+from molecule.api.http.node_client import build_act_request
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import WAIT
 from molecule.api.routes.processes import ProcessText
 from molecule.api.schemas.requests import DryRunBody
 from molecule.api.schemas.responses import DryRunShape
-from molecule.wire.v1.door_pb2 import ActRequest, ReadReply
+from molecule.model import operations
+from molecule.wire.v1.door_pb2 import ReadReply
 
 _PARAMETERS: Final = (WAIT,)
 _WAIT_MS: Final = 30_000
@@ -40,14 +41,16 @@ def router(api: ApiContext) -> APIRouter:
             request, DryRunBody, limits=limits, limit="submission_body_bytes_max"
         )
         fields = body.model_dump(exclude={"input", "expires"}) | {"documents": body.values}
-        act_request = ActRequest(
-            action="dry_run", id=process, json=orjson.dumps(fields), wait_ms=wait_ms
+        arguments = cast("operations.DryRunArguments", fields)
+        act_request = build_act_request(
+            operations.DRY_RUN, process, arguments, caller=request_caller(request)
         )
-        act_request.credentials.CopyFrom(request_caller(request).credentials())
 
         def attempt(left_s: float) -> Awaitable[ReadReply]:
             act_request.wait_ms = int(left_s * 1_000)
-            return api.door.act(act_request, timeout_s=left_s + limits.gateway_response_ms / 1_000)
+            return api.node_client.act(
+                act_request, timeout_s=left_s + limits.gateway_response_ms / 1_000
+            )
 
         # Safe to retry, because a dry run sends no effects.
         pending = retry.call_with_retries(

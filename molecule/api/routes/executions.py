@@ -1,9 +1,8 @@
 """Serve `/executions`: submit, search, inspect, cancel, resolve, release, fail and retry."""
 
 from collections.abc import Mapping, Sequence
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, cast
 
-import orjson
 from fastapi import APIRouter, Path, Request
 from starlette.responses import Response
 
@@ -37,9 +36,10 @@ from molecule.api.schemas.responses import (
     TimelinePage,
 )
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.errors import InvalidInput, LimitExceeded, Purged
 from molecule.model.runtime.execution_states import ACTIVE
-from molecule.wire.v1.door_pb2 import ActRequest, AwaitReply, AwaitRequest, Submission
+from molecule.wire.v1.door_pb2 import AwaitReply, AwaitRequest, Submission
 
 _KEY_HEADER: Final = "Idempotency-Key"
 _FRESH: Final = (query_parameters.FRESH,)
@@ -152,7 +152,7 @@ def _add_reads(routes: APIRouter, api: ApiContext) -> None:
     )
     async def find(request: Request) -> Response:
         """List executions, newest first, filtered by process, state, environment, keys and time."""
-        return await api.read(request, "executions", query=_FILTERS)
+        return await api.read(request, operations.LIST_EXECUTIONS, query=_FILTERS)
 
     @routes.get(
         "/executions/{execution}",
@@ -161,7 +161,7 @@ def _add_reads(routes: APIRouter, api: ApiContext) -> None:
     )
     async def show(request: Request, execution: ExecutionName) -> Response:
         """Get an execution, including its state, node, attempts and in-doubt effects."""
-        return await api.read(request, "execution", name=execution, query=_FRESH)
+        return await api.read(request, operations.GET_EXECUTION, name=execution, query=_FRESH)
 
     @routes.get(
         "/executions/{execution}/timeline",
@@ -170,7 +170,7 @@ def _add_reads(routes: APIRouter, api: ApiContext) -> None:
     )
     async def timeline(request: Request, execution: ExecutionName) -> Response:
         """List an execution's timeline events, oldest first, including rejected commands."""
-        return await api.read(request, "timeline", name=execution, query=PAGE)
+        return await api.read(request, operations.GET_TIMELINE, name=execution, query=PAGE)
 
     @routes.get(
         "/executions/{execution}/why",
@@ -179,7 +179,7 @@ def _add_reads(routes: APIRouter, api: ApiContext) -> None:
     )
     async def why(request: Request, execution: ExecutionName) -> Response:
         """Explain an execution's state and placement, with the log index of each decision."""
-        return await api.read(request, "why", name=execution, query=_FRESH)
+        return await api.read(request, operations.EXPLAIN_EXECUTION, name=execution, query=_FRESH)
 
     @routes.get(
         "/executions/{execution}/result",
@@ -213,7 +213,7 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
     async def cancel(request: Request, execution: ExecutionName) -> Response:
         """Cancel an execution that has not finished."""
         return await api.run_action(
-            request, "cancel", execution, model=CancelBody, repeat_unknown=False
+            request, operations.CANCEL_EXECUTION, execution, model=CancelBody
         )
 
     @routes.post(
@@ -234,9 +234,8 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
                 allowed=limits.answers_per_resolution_max,
                 asked=count,
             )
-        fields = body.model_dump(exclude_none=True)
-        act_request = ActRequest(action="resolve", id=execution, json=orjson.dumps(fields))
-        return await api.act(request, act_request, repeat_unknown=False)
+        arguments = cast("operations.ResolveArguments", body.model_dump(exclude_none=True))
+        return await api.act(request, operations.RESOLVE_EXECUTION, execution, arguments)
 
 
 def _add_recovery_actions(routes: APIRouter, api: ApiContext) -> None:
@@ -250,7 +249,7 @@ def _add_recovery_actions(routes: APIRouter, api: ApiContext) -> None:
     async def release(request: Request, execution: ExecutionName) -> Response:
         """Resume a quarantined or held execution where it stopped, and reset its crash count."""
         return await api.run_action(
-            request, "release", execution, model=ReleaseBody, repeat_unknown=False
+            request, operations.RELEASE_EXECUTION, execution, model=ReleaseBody
         )
 
     @routes.post(
@@ -261,7 +260,7 @@ def _add_recovery_actions(routes: APIRouter, api: ApiContext) -> None:
     async def fail(request: Request, execution: ExecutionName) -> Response:
         """Abandon a parked execution, which ends as FAILED."""
         return await api.run_action(
-            request, "fail", execution, model=ReleaseBody, repeat_unknown=False
+            request, operations.FAIL_EXECUTION, execution, model=ReleaseBody
         )
 
     @routes.post(
@@ -292,7 +291,7 @@ async def _submit(
     query: Mapping[str, str],
 ) -> list[SubmissionOutcome]:
     work = submissions.submit(
-        api.door,
+        api.node_client,
         target,
         items,
         caller=request_caller(request),
@@ -315,7 +314,7 @@ async def _wait_for(
             executions=[execution],
             wait_ms=min(wait_ms, int(left_s * 1000)),
         )
-        return await api.door.wait_for(await_request, timeout_s=left_s + slack_s)
+        return await api.node_client.wait_for(await_request, timeout_s=left_s + slack_s)
 
     pending = retry.call_with_retries(attempt, retry_timing=api.retry_timing, within_s=within_s)
     return await cancel_on_disconnect(request, with_definite_errors(pending))

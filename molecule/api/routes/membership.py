@@ -3,7 +3,6 @@
 from typing import Annotated
 
 from fastapi import APIRouter, Path, Request
-from pydantic import BaseModel
 from starlette.responses import Response
 
 from molecule.api.http.api_context import ApiContext
@@ -18,6 +17,7 @@ from molecule.api.schemas.membership import (
 )
 from molecule.api.schemas.requests import AdmitBody, JoinBody, LeaveBody, TokenBody, TransferBody
 from molecule.config import NODE_NAME
+from molecule.model import operations
 
 NodeName = Annotated[str, Path(min_length=1, max_length=64)]
 NewName = Annotated[str, Path(pattern=NODE_NAME)]
@@ -27,18 +27,12 @@ def router(api: ApiContext) -> APIRouter:
     """Build the router for cluster membership."""
     routes = APIRouter(tags=["cluster"])
 
-    async def act(
-        request: Request, action: str, model: type[BaseModel], name: str = ""
-    ) -> Response:
-        # Each of these actions carries a unique name or digest, so it is idempotent.
-        return await api.run_action(request, action, name, model=model, repeat_unknown=True)
-
     @routes.post(
         "/cluster/tokens", **response_docs(TokenShape), openapi_extra=request_body_docs(TokenBody)
     )
     async def token(request: Request) -> Response:
         """Create a single-use join token."""
-        return await act(request, "token", TokenBody)
+        return await api.run_action(request, operations.CREATE_JOIN_TOKEN, model=TokenBody)
 
     @routes.post(
         "/cluster/admit/{node}",
@@ -47,19 +41,19 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def admit(request: Request, node: NewName) -> Response:
         """Admit a node that already has a certificate from the cluster's CA."""
-        return await act(request, "admit_node", AdmitBody, node)
+        return await api.run_action(request, operations.ADMIT_NODE, node, model=AdmitBody)
 
     @routes.get("/cluster/authority", **response_docs(AuthorityShape))
     async def authority(request: Request) -> Response:
         """Get the cluster's CA certificate. No authentication is required."""
-        return await api.run_action(request, "authority", repeat_unknown=True)
+        return await api.run_action(request, operations.GET_CA_CERTIFICATE)
 
     @routes.post(
         "/cluster/join", **response_docs(JoinedShape), openapi_extra=request_body_docs(JoinBody)
     )
     async def join(request: Request) -> Response:
         """Redeem a join token for certificates. The joining node then requests the log."""
-        return await act(request, "join", JoinBody)
+        return await api.run_action(request, operations.JOIN_CLUSTER, model=JoinBody)
 
     @routes.post(
         "/cluster/leave/{node}",
@@ -68,7 +62,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def leave(request: Request, node: NodeName) -> Response:
         """Remove a drained or dead node from the cluster permanently."""
-        return await act(request, "leave", LeaveBody, node)
+        return await api.run_action(request, operations.LEAVE_CLUSTER, node, model=LeaveBody)
 
     @routes.post(
         "/cluster/transfer",
@@ -77,6 +71,6 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def transfer(request: Request) -> Response:
         """Transfer leadership to another voter."""
-        return await act(request, "transfer", TransferBody)
+        return await api.run_action(request, operations.TRANSFER_LEADERSHIP, model=TransferBody)
 
     return routes

@@ -12,6 +12,7 @@ from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, Parameter
 from molecule.api.routes.connections import TestedPage
 from molecule.api.schemas.requests import EmptyBody
+from molecule.model import operations
 
 _SHOW: Final = (FRESH,)
 _LIST: Final = (Parameter("environment", "Name of the environment."), FRESH)
@@ -50,7 +51,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def routes(request: Request) -> Response:
         """List the notification routes and the alerts that each receives."""
-        return await api.read(request, "routes", query=_LIST)
+        return await api.read(request, operations.LIST_NOTIFICATION_ROUTES, query=_LIST)
 
     @paths.get(
         "/routes/{environment}/{route}",
@@ -59,7 +60,9 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def route(request: Request, environment: Name, route: Name) -> Response:
         """Get a notification route, including its last delivery of an active notification."""
-        return await api.read(request, "route", name=f"{environment}/{route}", query=_SHOW)
+        return await api.read(
+            request, operations.GET_NOTIFICATION_ROUTE, name=f"{environment}/{route}", query=_SHOW
+        )
 
     @paths.post(
         "/routes/{environment}/{route}/test",
@@ -69,7 +72,7 @@ def router(api: ApiContext) -> APIRouter:
     async def test_route(request: Request, environment: Name, route: Name) -> Response:
         """Send a test notification through a route. Returns a result for each node that tried."""
         return await api.run_action(
-            request, "test_route", f"{environment}/{route}", model=EmptyBody, repeat_unknown=False
+            request, operations.TEST_NOTIFICATION_ROUTE, f"{environment}/{route}", model=EmptyBody
         )
 
     return paths

@@ -1,8 +1,7 @@
 """Serve `/bulk-actions`, `/cluster/changes` and `/cluster/maintenance`."""
 
-from typing import Annotated, Final
+from typing import Annotated, Final, cast
 
-import orjson
 from fastapi import APIRouter, Path, Request
 from pydantic import BaseModel, ConfigDict
 from starlette.responses import Response
@@ -13,7 +12,7 @@ from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
 from molecule.api.schemas.requests import BulkBody, LeverBody, MaintenanceBody
 from molecule.api.schemas.responses import ClusterShape
-from molecule.wire.v1.door_pb2 import ActRequest
+from molecule.model import operations
 
 _SHOW: Final = (FRESH,)
 _CHANGES: Final = (
@@ -107,9 +106,8 @@ def router(api: ApiContext) -> APIRouter:
     async def begin(request: Request) -> Response:
         """Start a bulk action on all items that match a filter. It runs in the background."""
         body = await api.small_body(request, BulkBody)
-        act_request = ActRequest(action="begin_bulk", json=orjson.dumps(body.model_dump()))
-        # Without a client-supplied id, a retry would start a second bulk action.
-        return await api.act(request, act_request, repeat_unknown=bool(body.id))
+        arguments = cast("operations.BulkArguments", body.model_dump())
+        return await api.act(request, operations.START_BULK_ACTION, "", arguments)
 
     @routes.post(
         "/bulk-actions/{bulk}/stop",
@@ -118,9 +116,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def stop(request: Request, bulk: BulkName) -> Response:
         """Stop a bulk action. Items that were already processed are not reverted."""
-        return await api.run_action(
-            request, "stop_bulk", bulk, model=LeverBody, repeat_unknown=True
-        )
+        return await api.run_action(request, operations.STOP_BULK_ACTION, bulk, model=LeverBody)
 
     return routes
 
@@ -134,7 +130,7 @@ def _add_reads(routes: APIRouter, api: ApiContext) -> None:
     )
     async def bulks(request: Request) -> Response:
         """List the retained bulk actions, newest first."""
-        return await api.read(request, "bulks", query=PAGE)
+        return await api.read(request, operations.LIST_BULK_ACTIONS, query=PAGE)
 
     @routes.get(
         "/bulk-actions/{bulk}",
@@ -143,7 +139,7 @@ def _add_reads(routes: APIRouter, api: ApiContext) -> None:
     )
     async def bulk(request: Request, bulk: BulkName) -> Response:
         """Get a bulk action's progress and its item counts by outcome."""
-        return await api.read(request, "bulk", name=bulk, query=_SHOW)
+        return await api.read(request, operations.GET_BULK_ACTION, name=bulk, query=_SHOW)
 
     @routes.get(
         "/bulk-actions/{bulk}/items",
@@ -152,7 +148,7 @@ def _add_reads(routes: APIRouter, api: ApiContext) -> None:
     )
     async def items(request: Request, bulk: BulkName) -> Response:
         """List the items of a bulk action with their outcomes."""
-        return await api.read(request, "bulk_items", name=bulk, query=PAGE)
+        return await api.read(request, operations.LIST_BULK_ITEMS, name=bulk, query=PAGE)
 
 
 def _add_cluster(routes: APIRouter, api: ApiContext) -> None:
@@ -164,7 +160,7 @@ def _add_cluster(routes: APIRouter, api: ApiContext) -> None:
     )
     async def changes(request: Request) -> Response:
         """List the change history: deployments, settings, overrides, membership and upgrades."""
-        return await api.read(request, "changes", query=_CHANGES)
+        return await api.read(request, operations.LIST_CHANGES, query=_CHANGES)
 
     @routes.post(
         "/cluster/maintenance",
@@ -177,6 +173,4 @@ def _add_cluster(routes: APIRouter, api: ApiContext) -> None:
         During maintenance, no executions are started. With the mode `refuse`, new submissions are
         also rejected.
         """
-        return await api.run_action(
-            request, "maintenance", model=MaintenanceBody, repeat_unknown=True
-        )
+        return await api.run_action(request, operations.SET_MAINTENANCE, model=MaintenanceBody)

@@ -12,13 +12,14 @@ from fastapi import APIRouter, Request
 from starlette.responses import Response
 
 from molecule.api.http.api_context import ApiContext, json_response, request_caller
+from molecule.api.http.node_client import build_read_request
 from molecule.api.http.openapi import response_docs
 from molecule.api.middleware.metrics import GatewayMetrics
 from molecule.api.schemas.responses import Alive, Readiness
+from molecule.model import operations
 from molecule.model.errors import MoleculeError
 from molecule.telemetry import exposition
 from molecule.telemetry.exposition import MetricsFormat
-from molecule.wire.v1.door_pb2 import ReadRequest
 
 _METRICS_RESPONSE: Final[dict[int | str, dict[str, Any]]] = {
     200: {
@@ -85,8 +86,9 @@ async def _health(api: ApiContext, request: Request) -> dict[str, Any]:
         "node": "",
         "leader": "",
     }
+    read_request = build_read_request(operations.GET_HEALTH, caller=request_caller(request))
     try:
-        reply = await api.door.read(_read_request(request, "health"), timeout_s=_timeout_s(api))
+        reply = await api.node_client.read(read_request, timeout_s=_timeout_s(api))
         health |= orjson.loads(reply.json)
     except (MoleculeError, orjson.JSONDecodeError) as error:
         health["reasons"] = [f"the node process is not responding: {error}"]
@@ -94,17 +96,14 @@ async def _health(api: ApiContext, request: Request) -> dict[str, Any]:
 
 
 async def _node_metrics(api: ApiContext, request: Request, form: MetricsFormat) -> str | None:
-    read_request = _read_request(request, "metrics")
-    read_request.query["form"] = form
+    read_request = build_read_request(
+        operations.GET_METRICS, caller=request_caller(request), query={"form": form}
+    )
     try:
-        reply = await api.door.read(read_request, timeout_s=_timeout_s(api))
+        reply = await api.node_client.read(read_request, timeout_s=_timeout_s(api))
         return str(orjson.loads(reply.json)["text"])
     except (MoleculeError, orjson.JSONDecodeError, KeyError):
         return None
-
-
-def _read_request(request: Request, resource: str) -> ReadRequest:
-    return ReadRequest(credentials=request_caller(request).credentials(), resource=resource)
 
 
 def _timeout_s(api: ApiContext) -> float:

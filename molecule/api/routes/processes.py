@@ -1,10 +1,8 @@
 """Serve `/processes`: inspect, pause, promote and roll back deployed processes."""
 
-from functools import partial
 from typing import Annotated, Final
 
 from fastapi import APIRouter, Path, Request
-from pydantic import BaseModel
 from starlette.responses import Response
 
 from molecule.api.http import query_parameters
@@ -21,11 +19,10 @@ from molecule.api.schemas.requests import (
 )
 from molecule.api.schemas.responses import ProcessPage, ProcessShape
 from molecule.api.schemas.versions import Activated, VersionSources
+from molecule.model import operations
 
 _FILTERS: Final = (Parameter("environment", "Name of the environment."), *PAGE)
 _SHOW: Final = (FRESH,)
-_IDEMPOTENT_ACTIONS: Final = frozenset({"pause", "freeze", "resume", "log_level"})
-"""The actions that are safe to retry, even if other changes happened in between."""
 
 ProcessText = Annotated[str, Path(min_length=1, max_length=256)]
 
@@ -43,7 +40,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def find(request: Request) -> Response:
         """List the deployed processes, ordered by name."""
-        return await api.read(request, "processes", query=_FILTERS)
+        return await api.read(request, operations.LIST_PROCESSES, query=_FILTERS)
 
     @routes.get(
         "/processes/{process}",
@@ -52,7 +49,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def show(request: Request, process: ProcessText) -> Response:
         """Get a process with its versions."""
-        return await api.read(request, "process", name=process, query=_SHOW)
+        return await api.read(request, operations.GET_PROCESS, name=process, query=_SHOW)
 
     @routes.get(
         "/processes/{process}/versions/{version}",
@@ -61,14 +58,14 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def version(request: Request, process: ProcessText, version: ProcessText) -> Response:
         """Get the source files of a version. A prefix of the version's hash is sufficient."""
-        return await api.read(request, "version", name=f"{process}/{version}", query=_SHOW)
+        return await api.read(
+            request, operations.GET_VERSION, name=f"{process}/{version}", query=_SHOW
+        )
 
     return routes
 
 
 def _add_actions(routes: APIRouter, api: ApiContext) -> None:
-    act = partial(_act, api)
-
     @routes.post(
         "/processes/{process}/pause",
         **response_docs(ProcessShape),
@@ -76,7 +73,7 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
     )
     async def pause(request: Request, process: ProcessText) -> Response:
         """Pause a process. Accepted executions wait, and running executions continue."""
-        return await act(request, "pause", process, PauseBody)
+        return await api.run_action(request, operations.PAUSE_PROCESS, process, model=PauseBody)
 
     @routes.post(
         "/processes/{process}/freeze",
@@ -88,7 +85,7 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
 
         The halted executions keep their position.
         """
-        return await act(request, "freeze", process, PauseBody)
+        return await api.run_action(request, operations.FREEZE_PROCESS, process, model=PauseBody)
 
     @routes.post(
         "/processes/{process}/stop",
@@ -100,7 +97,7 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
 
         The interrupted executions keep their position, or end as CANCELLED if `cancel` is true.
         """
-        return await act(request, "stop", process, StopBody)
+        return await api.run_action(request, operations.STOP_PROCESS, process, model=StopBody)
 
     @routes.post(
         "/processes/{process}/resume",
@@ -109,7 +106,7 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
     )
     async def resume(request: Request, process: ProcessText) -> Response:
         """Resume a paused process."""
-        return await act(request, "resume", process, PauseBody)
+        return await api.run_action(request, operations.RESUME_PROCESS, process, model=PauseBody)
 
     @routes.post(
         "/processes/{process}/log-level",
@@ -118,7 +115,7 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
     )
     async def log_level(request: Request, process: ProcessText) -> Response:
         """Change the log level of a process on the workers of all nodes, temporarily."""
-        return await act(request, "log_level", process, LogLevelBody)
+        return await api.run_action(request, operations.SET_LOG_LEVEL, process, model=LogLevelBody)
 
     @routes.post(
         "/processes/{process}/settle-key",
@@ -127,12 +124,10 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
     )
     async def settle_key(request: Request, process: ProcessText) -> Response:
         """Release a concurrency key that is held for dead letters, once they are dealt with."""
-        return await act(request, "settle_key", process, SettleKeyBody)
+        return await api.run_action(request, operations.SETTLE_KEY, process, model=SettleKeyBody)
 
 
 def _add_versions(routes: APIRouter, api: ApiContext) -> None:
-    act = partial(_act, api)
-
     @routes.post(
         "/processes/{process}/promote",
         **response_docs(Activated),
@@ -140,7 +135,7 @@ def _add_versions(routes: APIRouter, api: ApiContext) -> None:
     )
     async def promote(request: Request, process: ProcessText) -> Response:
         """Promote the active version of a process from one environment to another."""
-        return await act(request, "promote", process, PromoteBody)
+        return await api.run_action(request, operations.PROMOTE, process, model=PromoteBody)
 
     @routes.post(
         "/processes/{process}/rollback",
@@ -149,12 +144,4 @@ def _add_versions(routes: APIRouter, api: ApiContext) -> None:
     )
     async def rollback(request: Request, process: ProcessText) -> Response:
         """Roll a process back to an earlier version. Running executions stay on their version."""
-        return await act(request, "rollback", process, RollbackBody)
-
-
-async def _act(
-    api: ApiContext, request: Request, action: str, process: str, model: type[BaseModel]
-) -> Response:
-    return await api.run_action(
-        request, action, process, model=model, repeat_unknown=action in _IDEMPOTENT_ACTIONS
-    )
+        return await api.run_action(request, operations.ROLL_BACK, process, model=RollbackBody)

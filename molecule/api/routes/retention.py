@@ -11,6 +11,7 @@ from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH
 from molecule.api.schemas.requests import PurgeBody
 from molecule.api.schemas.retention import PurgeAnswer, RetentionShape
+from molecule.model import operations
 
 _SHOW: Final = (FRESH,)
 
@@ -26,14 +27,13 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def retention(request: Request) -> Response:
         """Get the limits and size of each retention class on this node, and known disk usage."""
-        return await api.read(request, "retention", query=_SHOW)
+        return await api.read(request, operations.GET_RETENTION, query=_SHOW)
 
     @routes.post(
         "/retention/purge", **response_docs(PurgeAnswer), openapi_extra=request_body_docs(PurgeBody)
     )
     async def purge(request: Request) -> Response:
         """Purge old data of finished executions. This works even while submissions are rejected."""
-        # Idempotent, because a retention cutoff never moves backwards.
-        return await api.run_action(request, "purge", model=PurgeBody, repeat_unknown=True)
+        return await api.run_action(request, operations.PURGE_HISTORY, model=PurgeBody)
 
     return routes

@@ -2,7 +2,6 @@
 
 from typing import Annotated, Any, Final
 
-import orjson
 from fastapi import APIRouter, Path, Request
 from starlette.responses import Response
 
@@ -11,8 +10,8 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import response_docs
 from molecule.api.http.query_parameters import Parameter
 from molecule.api.schemas.execution_details import SignalKept
+from molecule.model import operations
 from molecule.model.errors import MoleculeError
-from molecule.wire.v1.door_pb2 import ActRequest
 
 _KEY_HEADER: Final = "Idempotency-Key"
 _CORRELATION: Final = Parameter(
@@ -53,10 +52,11 @@ def router(api: ApiContext) -> APIRouter:
         query = query_parameters.validate(request, (_CORRELATION,), limits=limits)
         key = submissions.request_key(request, limits=limits)
         value = await bodies.read_value(request, limits=limits, limit="signal_body_bytes_max")
-        fields = {"name": name, "key": key, "value": value, **query}
-        act = ActRequest(action="signal", id=execution, json=orjson.dumps(fields))
+        arguments = operations.SignalArguments(name=name, key=key, value=value)
+        if "correlation" in query:
+            arguments["correlation"] = query["correlation"]
         try:
-            return await api.act(request, act, repeat_unknown=True)
+            return await api.act(request, operations.SEND_SIGNAL, execution, arguments)
         except MoleculeError as error:
             error.facts = {**error.facts, "idempotency_key": key}
             raise

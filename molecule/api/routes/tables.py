@@ -1,8 +1,7 @@
 """Serve `/tables`: inspect and edit the key tables that `table.*` steps use."""
 
-from typing import Annotated, Any, Final, Literal
+from typing import Annotated, Any, Final, Literal, cast
 
-import orjson
 from fastapi import APIRouter, Path, Request
 from pydantic import BaseModel, ConfigDict, Field
 from starlette.responses import Response
@@ -11,8 +10,8 @@ from molecule.api.http import query_parameters
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
+from molecule.model import operations
 from molecule.model.errors import InvalidInput
-from molecule.wire.v1.door_pb2 import ActRequest
 
 _SHOW: Final = (FRESH,)
 _LIST: Final = (Parameter("environment", "Name of the environment."), *PAGE)
@@ -93,7 +92,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def tables(request: Request) -> Response:
         """List the non-empty key tables, by environment and name."""
-        return await api.read(request, "tables", query=_LIST)
+        return await api.read(request, operations.LIST_TABLES, query=_LIST)
 
     @routes.get(
         "/tables/{environment}/{table}",
@@ -102,7 +101,9 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def rows(request: Request, environment: Name, table: Name) -> Response:
         """List the rows of a key table, ordered by key."""
-        return await api.read(request, "rows", name=f"{environment}/{table}", query=PAGE)
+        return await api.read(
+            request, operations.LIST_ROWS, name=f"{environment}/{table}", query=PAGE
+        )
 
     @routes.get(
         "/tables/{environment}/{table}/{key:path}",
@@ -112,7 +113,7 @@ def router(api: ApiContext) -> APIRouter:
     async def row(request: Request, environment: Name, table: Name, key: Key) -> Response:
         """Get a row of a key table."""
         name = f"{environment}/{table}/{key}"
-        return await api.read(request, "row", name=name, query=_SHOW)
+        return await api.read(request, operations.GET_ROW, name=name, query=_SHOW)
 
     return routes
 
@@ -133,12 +134,8 @@ def _add_changes(routes: APIRouter, api: ApiContext) -> None:
             raise InvalidInput(
                 "equals: is required with `if: equals` and not allowed otherwise", field="equals"
             )
-        act_request = ActRequest(
-            action="table_put",
-            id=f"{environment}/{table}/{key}",
-            json=orjson.dumps(body.model_dump(by_alias=True)),
-        )
-        return await api.act(request, act_request, repeat_unknown=False)
+        arguments = cast("operations.RowArguments", body.model_dump(by_alias=True))
+        return await api.act(request, operations.PUT_ROW, f"{environment}/{table}/{key}", arguments)
 
     @routes.delete(
         "/tables/{environment}/{table}/{key:path}", **response_docs(RowShape), openapi_extra={}
@@ -146,4 +143,4 @@ def _add_changes(routes: APIRouter, api: ApiContext) -> None:
     async def delete(request: Request, environment: Name, table: Name, key: Key) -> Response:
         """Delete a row and return its last contents."""
         name = f"{environment}/{table}/{key}"
-        return await api.run_action(request, "table_delete", name, repeat_unknown=False)
+        return await api.run_action(request, operations.DELETE_ROW, name)

@@ -1,6 +1,6 @@
 """Serve `/triggers`, and the operator overrides for triggers and queues."""
 
-from typing import Annotated, Final
+from typing import Annotated, Any, Final
 
 from fastapi import APIRouter, Path, Request
 from pydantic import BaseModel, ConfigDict
@@ -11,6 +11,7 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
 from molecule.api.schemas.requests import LeverBody, RewindBody
+from molecule.model import operations
 
 _SHOW: Final = (FRESH,)
 _LIST: Final = (Parameter("environment", "Name of the environment."), *PAGE)
@@ -62,7 +63,7 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def triggers(request: Request) -> Response:
         """List the triggers of deployed processes with their status."""
-        return await api.read(request, "triggers", query=_LIST)
+        return await api.read(request, operations.LIST_TRIGGERS, query=_LIST)
 
     @routes.get(
         "/triggers/{environment}/{process}",
@@ -71,7 +72,9 @@ def router(api: ApiContext) -> APIRouter:
     )
     async def trigger(request: Request, environment: Name, process: Name) -> Response:
         """Get a trigger, including its node, its status and who paused it."""
-        return await api.read(request, "trigger", name=f"{environment}/{process}", query=_SHOW)
+        return await api.read(
+            request, operations.GET_TRIGGER, name=f"{environment}/{process}", query=_SHOW
+        )
 
     _add_overrides(routes, api)
     return routes
@@ -79,43 +82,70 @@ def router(api: ApiContext) -> APIRouter:
 
 def _add_overrides(routes: APIRouter, api: ApiContext) -> None:
     def add(
-        noun: str, verb: str, doc: str, shape: type[BaseModel], model: type[BaseModel] = LeverBody
+        operation: operations.ActionOperation[Any],
+        noun: str,
+        verb: str,
+        doc: str,
+        shape: type[BaseModel],
+        *,
+        model: type[BaseModel] = LeverBody,
     ) -> None:
-        async def move(request: Request, environment: Name, name: Name) -> Response:
-            is_idempotent = verb in ("pause", "resume")
-            return await api.run_action(
-                request,
-                f"{verb}_{noun}",
-                f"{environment}/{name}",
-                model=model,
-                repeat_unknown=is_idempotent,
-            )
+        async def endpoint(request: Request, environment: Name, name: Name) -> Response:
+            return await api.run_action(request, operation, f"{environment}/{name}", model=model)
 
-        move.__doc__ = doc
+        endpoint.__doc__ = doc
         routes.post(
             f"/{noun}s/{{environment}}/{{name}}/{verb}",
             name=f"{verb}_{noun}",
             **response_docs(shape),
             openapi_extra=request_body_docs(model),
-        )(move)
+        )(endpoint)
 
     add(
+        operations.PAUSE_TRIGGER,
         "trigger",
         "pause",
         "Pause a trigger on all nodes until it is resumed, even across deployments.",
         TriggerShape,
     )
     add(
+        operations.RESUME_TRIGGER,
         "trigger",
         "resume",
         "Resume a paused trigger. Whether it catches up on missed events depends on its type.",
         TriggerShape,
     )
-    add("trigger", "fire", "Fire a schedule trigger once, immediately.", TriggerShape)
-    add("trigger", "rewind", "Rewind a trigger to an earlier offset.", TriggerShape, RewindBody)
-    add("queue", "pause", "Pause delivery from a queue. New items are still stored.", QueueSteered)
-    add("queue", "resume", "Resume delivery from a paused queue.", QueueSteered)
     add(
+        operations.FIRE_TRIGGER,
+        "trigger",
+        "fire",
+        "Fire a schedule trigger once, immediately.",
+        TriggerShape,
+    )
+    add(
+        operations.REWIND_TRIGGER,
+        "trigger",
+        "rewind",
+        "Rewind a trigger to an earlier offset.",
+        TriggerShape,
+        model=RewindBody,
+    )
+    add(
+        operations.PAUSE_QUEUE,
+        "queue",
+        "pause",
+        "Pause delivery from a queue. New items are still stored.",
+        QueueSteered,
+    )
+    add(
+        operations.RESUME_QUEUE,
+        "queue",
+        "resume",
+        "Resume delivery from a paused queue.",
+        QueueSteered,
+    )
+    add(
+        operations.PURGE_QUEUE,
         "queue",
         "purge",
         "Permanently delete all items of a queue that no execution has taken.",

@@ -13,9 +13,11 @@ from molecule.access.policy import Actor
 from molecule.cluster.rules import listener_routes
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.cluster.state.listener import Listener
+from molecule.model import operations
 from molecule.model.naming.ids import ProcessName
 from molecule.node.actions import missing_credentials
 from molecule.node.actions.deploy import Deployer
+from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.source_files import JsonObject, SourceQueries
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -41,6 +43,11 @@ class ApplyPlanner:
         self._deployer = deployer
         self._sources = sources
         self._state = state
+
+    @handles_action(operations.PLAN_APPLY)
+    async def _handle_plan(self, call: ActionCall[operations.ApplyArguments]) -> View:
+        settings_only = bool(call.arguments.get("settings_only"))
+        return await self.plan(call.actor, call.name, call.files, settings_only=settings_only)
 
     async def plan(
         self,

@@ -5,7 +5,6 @@ gets an error that names who decided.
 """
 
 import hashlib
-from collections.abc import Mapping
 from typing import Any, Final
 
 from molecule.access import policy
@@ -13,11 +12,12 @@ from molecule.access.policy import Action, Actor
 from molecule.cluster.handlers.deployment_commands import actor_text
 from molecule.cluster.state.outcome import Applied, Rejected
 from molecule.config import Limits
-from molecule.model import instants
+from molecule.model import instants, operations
 from molecule.model.encoding import payload
 from molecule.model.errors import InvalidInput, LimitExceeded, MoleculeError, Unavailable
 from molecule.model.naming import approval_ids
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.approvals import ApprovalQueries
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
@@ -34,8 +34,12 @@ class ApprovalActions:
         self._reads = reads
         self._limits = limits
 
+    @handles_action(operations.DECIDE_APPROVAL)
+    async def _handle_decide(self, call: ActionCall[operations.DecisionArguments]) -> View:
+        return await self.decide(call.actor, call.name, call.arguments, within_s=call.within_s)
+
     async def decide(
-        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, name: str, fields: operations.DecisionArguments, *, within_s: float
     ) -> dict[str, Any]:
         """Record the decision. Repeating it as the same actor changes nothing.
 

@@ -1,9 +1,9 @@
 """Start backups, and list and release the processes that are on hold after a restore."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import asdict
 from itertools import islice
-from typing import Any, Final
+from typing import Final
 from zoneinfo import ZoneInfo
 
 from molecule.access import policy
@@ -11,10 +11,12 @@ from molecule.access.policy import Action, Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import restore_views
 from molecule.config import Limits
-from molecule.model.errors import InvalidInput, MoleculeError
+from molecule.model import operations
+from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import ProcessName
 from molecule.node.actions import change_reason
 from molecule.node.backup.runner import BackupRunner
+from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.submitter import find_deployment
@@ -24,8 +26,6 @@ from molecule.wire.v1 import commands_pb2 as c
 _RESPOND_WITHIN_S: Final = 5.0
 _MISSED_MAX: Final = 100
 """The maximum number of missed firing times listed per schedule."""
-
-View = Mapping[str, Any]
 
 
 class BackupRestoreActions:
@@ -42,27 +42,21 @@ class BackupRestoreActions:
         self._backups, self._forwarder = backups, forwarder
         self._state, self._limits = state, limits
 
-    async def act(
-        self, verb: str, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
-    ) -> View:
-        """Carry out the action named by `verb`."""
-        match verb:
-            case "backup":
-                return await self.backup(actor)
-            case "last_backup":
-                return self.last_backup(actor)
-            case "held":
-                return self.held(actor)
-            case "release_process":
-                return await self.release(actor, name, fields, within_s=within_s)
-            case _:
-                raise InvalidInput(f"there is no action {verb}")
+    @handles_action(operations.START_BACKUP)
+    async def _handle_backup(self, call: ActionCall[operations.NoArguments]) -> View:
+        await self.backup(call.actor)
+        await call.barrier.catch_up_if_possible()
+        return self.last_backup(call.actor)
 
     async def backup(self, actor: Actor) -> View:
         """Start a backup on this node. A small backup is complete by the time this returns."""
         policy.check(actor, Action.BACKUP)
         await self._backups.request_backup(within_s=_RESPOND_WITHIN_S)
         return self._backup_status()
+
+    @handles_action(operations.GET_LAST_BACKUP)
+    async def _handle_last_backup(self, call: ActionCall[operations.NoArguments]) -> View:
+        return self.last_backup(call.actor)
 
     def last_backup(self, actor: Actor) -> View:
         """Return the last completed backup."""
@@ -75,6 +69,10 @@ class BackupRestoreActions:
             "log_archived_until_ms": self._backups.archive.through_ms(),
             "under_way": self._backups.is_running,
         }
+
+    @handles_action(operations.LIST_HELD_PROCESSES)
+    async def _handle_held(self, call: ActionCall[operations.NoArguments]) -> View:
+        return self.held(call.actor)
 
     def held(self, actor: Actor) -> View:
         """Return the processes on hold after a restore, with the scheduled times they missed."""
@@ -93,8 +91,17 @@ class BackupRestoreActions:
             "items": items,
         }
 
+    @handles_action(operations.RELEASE_PROCESS)
+    async def _handle_release(self, call: ActionCall[operations.ReleaseProcessArguments]) -> View:
+        return await self.release(call.actor, call.name, call.arguments, within_s=call.within_s)
+
     async def release(
-        self, actor: Actor, process: str, fields: Mapping[str, Any], *, within_s: float
+        self,
+        actor: Actor,
+        process: str,
+        fields: operations.ReleaseProcessArguments,
+        *,
+        within_s: float,
     ) -> View:
         """Release a process from hold. This is idempotent.
 

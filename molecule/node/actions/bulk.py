@@ -9,10 +9,11 @@ from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.runtime import bulk_actions
 from molecule.node.actions import bulk_selection, change_reason
-from molecule.node.actions.bulk_selection import Read
+from molecule.node.operation_handlers import ActionCall, Read, View, handles_action
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.submitter import new_execution_id
@@ -31,7 +32,7 @@ _ANSWERS: Final = ("done", "not_done", "fail", "ask")
 
 
 class BulkActions:
-    """Plans, starts and stops bulk actions. The caller must catch up the replica first."""
+    """Plans, starts and stops bulk actions."""
 
     def __init__(
         self,
@@ -48,13 +49,19 @@ class BulkActions:
         self._limits = limits
         self._now_ms = now_ms
 
+    @handles_action(operations.START_BULK_ACTION)
+    async def _handle_start(self, call: ActionCall[operations.BulkArguments]) -> View:
+        bulk_id, planned = await self.start(call.actor, call.arguments, within_s=call.within_s)
+        if not bulk_id:
+            return planned
+        return await call.read_back(operations.GET_BULK_ACTION, bulk_id)
+
     async def start(
-        self, actor: Actor, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, fields: operations.BulkArguments, *, within_s: float
     ) -> tuple[str, Mapping[str, Any]]:
         """Commit a bulk action with its items, and return its id and plan.
 
-        With `plan`, commit nothing and return an empty id. `fields` may contain action, filter,
-        plan, rate, max, reason, options and id.
+        With `plan`, commit nothing and return an empty id.
         """
         action, options = str(fields.get("action", "")), dict(fields.get("options") or {})
         policy.check(
@@ -96,8 +103,13 @@ class BulkActions:
         await self._propose(c.Command(version=1, begin_bulk=command), name, within_s)
         return name, planned
 
+    @handles_action(operations.STOP_BULK_ACTION)
+    async def _handle_stop(self, call: ActionCall[operations.ReasonArguments]) -> View:
+        await self.stop(call.actor, call.name, call.arguments, within_s=call.within_s)
+        return await call.read_back(operations.GET_BULK_ACTION, call.name)
+
     async def stop(
-        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, name: str, fields: operations.ReasonArguments, *, within_s: float
     ) -> None:
         """Stop a bulk action. Items that were already processed are not undone."""
         bulk_action = self._state().controls.bulks.get(name)

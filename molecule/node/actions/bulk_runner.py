@@ -10,7 +10,7 @@ have no outcome.
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Final
+from typing import Final, cast
 
 import orjson
 import structlog
@@ -21,6 +21,7 @@ from molecule.cluster.rules import maintenance_mode
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.operator_controls import BulkAction
 from molecule.cluster.state.outcome import Applied
+from molecule.model import operations
 from molecule.model.errors import MoleculeError, StorageFull
 from molecule.model.naming.ids import ExecutionId
 from molecule.node.actions.dead_letters import DeadLetterActions
@@ -192,11 +193,13 @@ class BulkRunner:
                     submit_execution=await self._submitter.prepare_command(actor, filled)
                 )
             case "discard":
-                fields = {"reason": bulk_action.reason}
-                discard = await self._dead_letters.discard_command(actor, item, fields)
+                reason = operations.ReasonArguments(reason=bulk_action.reason)
+                discard = await self._dead_letters.discard_command(actor, item, reason)
                 return c.Command(discard_letter=discard)
             case "redrive":
-                fields = {**options, "reason": bulk_action.reason}
+                fields = cast(
+                    "operations.RedriveArguments", {**options, "reason": bulk_action.reason}
+                )
                 redrive = await self._dead_letters.redrive_command(actor, item, fields)
                 return c.Command(submit_execution=redrive)
             case _:

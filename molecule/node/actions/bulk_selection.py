@@ -8,15 +8,14 @@ preserves the order within each concurrency key.
 
 import re
 from collections import Counter
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from molecule.model import operations
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.runtime import bulk_actions
-
-View = Mapping[str, Any]
-Read = Callable[[str, str, Mapping[str, str]], Awaitable[View]]
+from molecule.node.operation_handlers import Read, View
 
 _SCANNED_MAX: Final = 50_000
 _SAMPLES: Final = 5
@@ -88,10 +87,10 @@ async def select_items(
         "state": "open" if is_for_dead_letters else _state_filter(action, filters.get("state", ""))
     }
     query |= {"limit": str(page_size)}
-    resource = "deadletters" if is_for_dead_letters else "executions"
+    search = operations.LIST_DEAD_LETTERS if is_for_dead_letters else operations.LIST_EXECUTIONS
     selection, scanned = Selection(), 0
     while True:
-        page = await read(resource, "", query)
+        page = await read(search, "", query)
         for view in page["items"]:
             if _matches(view, filters):
                 _add_match(selection, view)

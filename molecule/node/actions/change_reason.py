@@ -1,13 +1,12 @@
 """Read the reason that an operator gives for a change."""
 
 from collections.abc import Mapping
-from typing import Any
 
 from molecule.config import Limits
 from molecule.model.errors import LimitExceeded
 
 
-def read(fields: Mapping[str, Any], limits: Limits) -> str:
+def read(fields: Mapping[str, object], limits: Limits) -> str:
     """Return the `reason` field, or an empty string if there is none.
 
     Raises `LimitExceeded` if it is longer than `reason_length_max`.

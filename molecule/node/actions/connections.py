@@ -7,6 +7,7 @@ from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.alerting.notifications import Notification
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.node.actions import change_reason
@@ -14,6 +15,7 @@ from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.leader.connection_tests import ClusterConnectionTest
 from molecule.node.notifications import notifier
 from molecule.node.notifications.routes import NotificationRoutes
+from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.wire.v1 import commands_pb2 as c
@@ -38,8 +40,13 @@ class ConnectionActions:
         self._forwarder = forwarder
         self._limits = limits
 
+    @handles_action(operations.OVERRIDE_CONNECTION, catch_up=CatchUp.SKIP)
+    async def _handle_set_override(self, call: ActionCall[operations.OverrideArguments]) -> View:
+        await self.set_override(call.actor, call.name, call.arguments, within_s=call.within_s)
+        return await call.read_back(operations.GET_CONNECTION, call.name)
+
     async def set_override(
-        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, name: str, fields: operations.OverrideArguments, *, within_s: float
     ) -> None:
         """Set an override on the connection `ENVIRONMENT/NAME`. This is idempotent."""
         policy.check(actor, Action.STEER)
@@ -57,6 +64,10 @@ class ConnectionActions:
         result = await self._forwarder.propose_with_retry([command], within_s=within_s)
         rejections.require_applied(result, connection=connection)
 
+    @handles_action(operations.TEST_CONNECTION)
+    async def _handle_test(self, call: ActionCall[operations.NoArguments]) -> View:
+        return await self.test(call.actor, call.name)
+
     async def test(self, actor: Actor, name: str) -> Mapping[str, Any]:
         """Test the connection `ENVIRONMENT/NAME` from every node, listing unreachable nodes too."""
         policy.check(actor, Action.STEER)
@@ -70,6 +81,10 @@ class ConnectionActions:
         for node in state.nodes:
             results.setdefault(node, _result_view(node, unreachable))
         return {"items": [results[node] for node in sorted(results)], "next": None}
+
+    @handles_action(operations.TEST_NOTIFICATION_ROUTE)
+    async def _handle_test_route(self, call: ActionCall[operations.NoArguments]) -> View:
+        return await self.test_route(call.actor, call.name)
 
     async def test_route(self, actor: Actor, name: str) -> Mapping[str, Any]:
         """Send a test notification through `ENVIRONMENT/ROUTE`, and return the results."""

@@ -6,8 +6,7 @@ Invariant: a plaintext value never appears in a command, response or message, an
 decrypts one.
 """
 
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Callable
 
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
@@ -18,18 +17,18 @@ from molecule.cluster.state.credential import CredentialName
 from molecule.cluster.state.outcome import Outcome, Rejected
 from molecule.cluster.views import credential_views
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.errors import Conflict, InvalidInput, LimitExceeded, MoleculeError, NotFound
 from molecule.model.naming import credential_references
+from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.vault.vault import Vault
 from molecule.wire.v1 import commands_pb2 as c
 
-View = Mapping[str, Any]
-
 
 class CredentialActions:
-    """Encrypts and proposes credential changes. The caller should catch up the replica first."""
+    """Encrypts and proposes credential changes. A credential is named `ENVIRONMENT/NAME`."""
 
     def __init__(
         self,
@@ -44,28 +43,36 @@ class CredentialActions:
         self._state = state
         self._limits = limits
 
-    async def act(
-        self, verb: str, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
-    ) -> View:
-        """Carry out a credential action.
+    @handles_action(operations.SET_CREDENTIAL)
+    async def _handle_set(self, call: ActionCall[operations.CredentialArguments]) -> View:
+        self._check_allowed(call.actor)
+        name = _parse_name(call.name)
+        return await self._set(call.actor, name, call.arguments, within_s=call.within_s)
 
-        `name` is `ENVIRONMENT/NAME`. For `credential_wrap` it is an environment, or empty for all
-        environments.
-        """
+    @handles_action(operations.DELETE_CREDENTIAL)
+    async def _handle_delete(self, call: ActionCall[operations.NoArguments]) -> View:
+        self._check_allowed(call.actor)
+        return await self._delete(call.actor, _parse_name(call.name), within_s=call.within_s)
+
+    @handles_action(operations.REWRAP_CREDENTIALS)
+    async def _handle_wrap(self, call: ActionCall[operations.NoArguments]) -> View:
+        """Rewrap the credentials of the named environment, or of all if the name is empty."""
+        self._check_allowed(call.actor)
+        return await self._wrap(call.actor, call.name, within_s=call.within_s)
+
+    def _check_allowed(self, actor: Actor) -> None:
         policy.check(actor, Action.SET_CREDENTIAL)
         if self._state().rules_version < credential_commands.RULES:
             # A node running the previous version would halt on this command.
             raise rejections.rejection_error(Rejected("older_rules"))
-        match verb:
-            case "credential_set":
-                return await self._set(actor, _parse_name(name), fields, within_s=within_s)
-            case "credential_delete":
-                return await self._delete(actor, _parse_name(name), within_s=within_s)
-            case _:
-                return await self._wrap(actor, name, within_s=within_s)
 
     async def _set(
-        self, actor: Actor, name: CredentialName, fields: Mapping[str, Any], *, within_s: float
+        self,
+        actor: Actor,
+        name: CredentialName,
+        fields: operations.CredentialArguments,
+        *,
+        within_s: float,
     ) -> View:
         value = str(fields["value"])
         allowed = self._limits.credential_bytes_max
@@ -177,7 +184,9 @@ def _parse_name(text: str) -> CredentialName:
     return CredentialName(environment, name)
 
 
-def _check_precondition(name: CredentialName, fields: Mapping[str, Any], *, exists: bool) -> None:
+def _check_precondition(
+    name: CredentialName, fields: operations.CredentialArguments, *, exists: bool
+) -> None:
     condition = fields.get("if", "always")
     if condition == "present" and not exists:
         raise NotFound(

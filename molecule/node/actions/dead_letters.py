@@ -20,6 +20,7 @@ from molecule.cluster.handlers import dead_letter_commands
 from molecule.cluster.rules import dead_letter_resolution
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.encoding import payload
 from molecule.model.encoding.dead_letter_origin import decode_origin
 from molecule.model.errors import (
@@ -35,7 +36,8 @@ from molecule.node.actions import change_reason
 from molecule.node.actions.retries import LONG_AGO_MS
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore
-from molecule.node.queries.dispatch import QueryDispatcher
+from molecule.node.operation_handlers import ActionCall, View, handles_action
+from molecule.node.queries.router import QueryRouter
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.submitter import (
@@ -61,7 +63,7 @@ class DeadLetterActions:
         self,
         *,
         state: Callable[[], ClusterState],
-        reads: QueryDispatcher,
+        reads: QueryRouter,
         payloads: PayloadStore,
         forwarder: Forwarder,
         submitter: Submitter,
@@ -76,8 +78,13 @@ class DeadLetterActions:
         self._ask_worker = ask_worker
         self._limits = limits
 
+    @handles_action(operations.DISCARD_DEAD_LETTER)
+    async def _handle_discard(self, call: ActionCall[operations.ReasonArguments]) -> View:
+        await self.discard(call.actor, call.name, call.arguments, within_s=call.within_s)
+        return await call.read_back(operations.GET_DEAD_LETTER, call.name)
+
     async def discard(
-        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, name: str, fields: operations.ReasonArguments, *, within_s: float
     ) -> None:
         """Discard a dead letter so that it is never processed. This is idempotent."""
         discard = await self.discard_command(actor, name, fields)
@@ -86,7 +93,7 @@ class DeadLetterActions:
         rejections.require_applied(result, letter=name, execution=discard.letter.execution)
 
     async def discard_command(
-        self, actor: Actor, name: str, fields: Mapping[str, Any]
+        self, actor: Actor, name: str, fields: operations.ReasonArguments
     ) -> c.DiscardLetter:
         """Build the command that discards a dead letter."""
         policy.check(actor, Action.SETTLE)
@@ -97,8 +104,16 @@ class DeadLetterActions:
             reason=reason,
         )
 
+    @handles_action(operations.REDRIVE_DEAD_LETTER)
+    async def _handle_redrive(self, call: ActionCall[operations.RedriveArguments]) -> View:
+        if call.arguments.get("plan"):
+            planned = await self.plan(call.actor, call.name, call.arguments)
+            return {**await call.read(operations.GET_DEAD_LETTER, call.name, {}), "plan": planned}
+        await self.redrive(call.actor, call.name, call.arguments, within_s=call.within_s)
+        return await call.read_back(operations.GET_DEAD_LETTER, call.name)
+
     async def redrive(
-        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, name: str, fields: operations.RedriveArguments, *, within_s: float
     ) -> None:
         """Submit an execution that resumes the dead letter's document where it stopped.
 
@@ -116,7 +131,7 @@ class DeadLetterActions:
             raise result.refusal
 
     async def redrive_command(
-        self, actor: Actor, name: str, fields: Mapping[str, Any]
+        self, actor: Actor, name: str, fields: operations.RedriveArguments
     ) -> c.SubmitExecution:
         """Build the redrive command.
 
@@ -140,7 +155,9 @@ class DeadLetterActions:
             command.input.CopyFrom(await self._payloads.payload(content))
         return command
 
-    async def plan(self, actor: Actor, name: str, fields: Mapping[str, Any]) -> Mapping[str, Any]:
+    async def plan(
+        self, actor: Actor, name: str, fields: operations.RedriveArguments
+    ) -> Mapping[str, Any]:
         """Return where a redrive would resume, or why it would be rejected. Changes nothing."""
         policy.check(actor, Action.READ)
         row = await self._reads.dead_letters.row(name)
@@ -161,7 +178,9 @@ class DeadLetterActions:
             "begins_at": command.begins_at or BEGINNING,
         }
 
-    async def _content(self, name: str, row: DeadLetterRow, fields: Mapping[str, Any]) -> bytes:
+    async def _content(
+        self, name: str, row: DeadLetterRow, fields: operations.RedriveArguments
+    ) -> bytes:
         """Return the failed document, with its value replaced if edited.
 
         Id and properties are kept.
@@ -180,11 +199,15 @@ class DeadLetterActions:
         return payload.encode_documents([replace(document, value=value)])
 
     async def _fill_command(
-        self, command: c.SubmitExecution, name: str, row: DeadLetterRow, fields: Mapping[str, Any]
+        self,
+        command: c.SubmitExecution,
+        name: str,
+        row: DeadLetterRow,
+        fields: operations.RedriveArguments,
     ) -> None:
         """Fill in the version and starting step, and copy the keys of the original execution."""
         try:
-            original = await self._reads.read("execution", row.execution, {})
+            original = await self._reads.read(operations.GET_EXECUTION, row.execution, {})
         except NotFound as error:
             raise Purged(
                 f"dead letter {name} cannot be redriven because its execution "
@@ -257,7 +280,7 @@ class DeadLetterActions:
 _ERRORS_BY_CODE: Final = {InvalidInput.code: InvalidInput, Conflict.code: Conflict}
 
 
-def _digest(content: bytes, fields: Mapping[str, Any]) -> str:
+def _digest(content: bytes, fields: operations.RedriveArguments) -> str:
     """Return a digest of the request, so that a different redrive is detected as a conflict."""
     options = [str(fields.get(name) or "") for name in ("from", "version")]
     return hashlib.sha256("\0".join([*options, ""]).encode() + content).hexdigest()

@@ -16,6 +16,7 @@ from molecule.cluster.rules import feature_gates, listener_routes
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.outcome import Rejected
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.errors import (
     Finding,
     InvalidInput,
@@ -27,6 +28,7 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication import rejections, upgrade_guard, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
@@ -55,6 +57,16 @@ class Deployer:
         self._payloads = payloads
         self._ask_worker = ask_worker
         self._limits = limits
+
+    @handles_action(operations.APPLY, catch_up=CatchUp.SKIP)
+    async def _handle_apply(self, call: ActionCall[operations.ApplyArguments]) -> View:
+        settings_only = bool(call.arguments.get("settings_only"))
+        if settings_only:
+            # The result depends on the versions that are currently active.
+            await call.barrier.catch_up()
+        return await self.apply(
+            call.actor, call.name, call.files, within_s=call.within_s, settings_only=settings_only
+        )
 
     async def apply(
         self,

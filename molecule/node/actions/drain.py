@@ -1,6 +1,6 @@
 """Plan a drain, drain a node, and undrain it."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import Any
 
 from molecule.access import policy
@@ -8,17 +8,17 @@ from molecule.access.policy import Action, Actor
 from molecule.cluster.state.cluster_state import ClusterState, Node
 from molecule.cluster.state.outcome import Rejected
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.errors import Conflict, InvalidInput, NotFound
 from molecule.model.naming.ids import NodeId
 from molecule.node.actions import change_reason
 from molecule.node.documents.replica_locator import ReplicaLocator, ReplicaReport
+from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.scheduler import drain_preview, restart_safety
 from molecule.scheduler.drain_preview import DrainPlan, Move
 from molecule.wire.v1 import commands_pb2 as c
-
-View = Mapping[str, Any]
 
 
 class DrainActions:
@@ -37,6 +37,11 @@ class DrainActions:
         self._replica_locator = replica_locator
         self._limits = limits
 
+    # The effect of a drain depends on the current load of the other nodes.
+    @handles_action(operations.PLAN_DRAIN)
+    async def _handle_plan(self, call: ActionCall[operations.NoArguments]) -> View:
+        return await self.plan(call.actor, call.name)
+
     async def plan(self, actor: Actor, name: str) -> View:
         """Return what draining the node would do, without changing anything."""
         policy.check(actor, Action.READ)
@@ -45,8 +50,13 @@ class DrainActions:
         holdings = await self._replica_locator.query()
         return self._plan_view(node, planned, holdings)
 
+    @handles_action(operations.DRAIN_NODE)
+    async def _handle_drain(self, call: ActionCall[operations.DrainArguments]) -> View:
+        await self.drain(call.actor, call.name, call.arguments, within_s=call.within_s)
+        return await call.read_back(operations.GET_NODE, call.name)
+
     async def drain(
-        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, name: str, fields: operations.DrainArguments, *, within_s: float
     ) -> None:
         """Start draining the node.
 
@@ -71,8 +81,13 @@ class DrainActions:
         )
         await self._propose(c.Command(version=1, drain_node=command), name, within_s)
 
+    @handles_action(operations.UNDRAIN_NODE)
+    async def _handle_undrain(self, call: ActionCall[operations.ReasonArguments]) -> View:
+        await self.undrain(call.actor, call.name, call.arguments, within_s=call.within_s)
+        return await call.read_back(operations.GET_NODE, call.name)
+
     async def undrain(
-        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, name: str, fields: operations.ReasonArguments, *, within_s: float
     ) -> None:
         """Let the node accept work again."""
         policy.check(actor, Action.DRAIN)
@@ -89,7 +104,7 @@ class DrainActions:
             raise NotFound(f"no node {name} has registered")
         return node
 
-    def _timeout_ms(self, fields: Mapping[str, Any]) -> int:
+    def _timeout_ms(self, fields: operations.DrainArguments) -> int:
         requested_ms = fields.get("timeout_ms")
         if requested_ms is None:
             return self._limits.drain_ms_default

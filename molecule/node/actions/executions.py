@@ -1,14 +1,15 @@
 """Operator actions on one execution: cancel, release, fail and resolve."""
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
 
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.naming.ids import ExecutionId
 from molecule.node.actions import change_reason
+from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.wire.v1 import commands_pb2 as c
@@ -24,8 +25,13 @@ class ExecutionActions:
         self._state = state
         self._limits = limits
 
+    @handles_action(operations.CANCEL_EXECUTION, catch_up=CatchUp.SKIP)
+    async def _handle_cancel(self, call: ActionCall[operations.ReasonArguments]) -> View:
+        await self.cancel(call.actor, call.name, call.arguments, within_s=call.within_s)
+        return await call.read_back(operations.GET_EXECUTION, call.name)
+
     async def cancel(
-        self, actor: Actor, execution: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, execution: str, fields: operations.ReasonArguments, *, within_s: float
     ) -> None:
         """Cancel the execution. Raises `WrongState` if it has already finished in another state."""
         policy.check(actor, Action.CANCEL)
@@ -37,8 +43,13 @@ class ExecutionActions:
         envelope = c.Command(version=1, cancel_execution=command)
         await self._propose(envelope, execution, within_s, repeat_unknown=True)
 
+    @handles_action(operations.RELEASE_EXECUTION, catch_up=CatchUp.SKIP)
+    async def _handle_release(self, call: ActionCall[operations.ReasonArguments]) -> View:
+        await self.release(call.actor, call.name, call.arguments, within_s=call.within_s)
+        return await call.read_back(operations.GET_EXECUTION, call.name)
+
     async def release(
-        self, actor: Actor, execution: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, execution: str, fields: operations.ReasonArguments, *, within_s: float
     ) -> None:
         """Resume a quarantined or held execution and reset its crash count.
 
@@ -52,8 +63,13 @@ class ExecutionActions:
         )
         await self._propose(c.Command(version=1, release_parked=command), execution, within_s)
 
+    @handles_action(operations.FAIL_EXECUTION, catch_up=CatchUp.SKIP)
+    async def _handle_fail(self, call: ActionCall[operations.ReasonArguments]) -> View:
+        await self.fail(call.actor, call.name, call.arguments, within_s=call.within_s)
+        return await call.read_back(operations.GET_EXECUTION, call.name)
+
     async def fail(
-        self, actor: Actor, execution: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, execution: str, fields: operations.ReasonArguments, *, within_s: float
     ) -> None:
         """Fail a parked execution. Raises `WrongState` if it is not parked."""
         policy.check(actor, Action.FAIL)
@@ -64,8 +80,14 @@ class ExecutionActions:
         )
         await self._propose(c.Command(version=1, fail_parked=command), execution, within_s)
 
+    # `all` refers to the in-doubt effects in this node's replica, so it must be current.
+    @handles_action(operations.RESOLVE_EXECUTION)
+    async def _handle_resolve(self, call: ActionCall[operations.ResolveArguments]) -> View:
+        await self.resolve(call.actor, call.name, call.arguments, within_s=call.within_s)
+        return await call.read_back(operations.GET_EXECUTION, call.name)
+
     async def resolve(
-        self, actor: Actor, execution: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, execution: str, fields: operations.ResolveArguments, *, within_s: float
     ) -> None:
         """Resolve in-doubt effects.
 
@@ -80,7 +102,7 @@ class ExecutionActions:
         )
         await self._propose(c.Command(version=1, resolve_effects=command), execution, within_s)
 
-    def _answers(self, execution: str, fields: Mapping[str, Any]) -> Sequence[c.Answer]:
+    def _answers(self, execution: str, fields: operations.ResolveArguments) -> Sequence[c.Answer]:
         answer_for_all = fields.get("all")
         if answer_for_all:
             active = self._state().executions.get(ExecutionId(execution))

@@ -7,16 +7,16 @@ is rejected before it starts.
 import asyncio
 import hashlib
 import secrets
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.outcome import Rejected
 from molecule.config import NodeConfig
+from molecule.model import operations
 from molecule.model.errors import (
     Conflict,
     InvalidInput,
@@ -29,6 +29,7 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.ids import NodeId
 from molecule.node.documents.replica_locator import ReplicaLocator
+from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
@@ -36,7 +37,6 @@ from molecule.rpc import certificate_authorities, certificate_signing, identity
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 
-View = Mapping[str, Any]
 Change = Callable[[p.ChangeRequest], Awaitable[int]]
 
 _PAUSE_S = 0.2
@@ -72,7 +72,15 @@ class MembershipActions:
 
     # ---- joining
 
-    async def token(self, actor: Actor, fields: Mapping[str, Any], *, within_s: float) -> View:
+    @handles_action(operations.CREATE_JOIN_TOKEN, catch_up=CatchUp.SKIP)
+    async def _handle_create_join_token(
+        self, call: ActionCall[operations.JoinTokenArguments]
+    ) -> View:
+        return await self.create_join_token(call.actor, call.arguments, within_s=call.within_s)
+
+    async def create_join_token(
+        self, actor: Actor, fields: operations.JoinTokenArguments, *, within_s: float
+    ) -> View:
         """Create a single-use join token.
 
         It is only returned here; the cluster stores its digest.
@@ -100,8 +108,12 @@ class MembershipActions:
         token = f"mjt_{self._config.cluster}_{certificate_authorities.fingerprint(ca)}_{secret}"
         return {"token": token, "role": role, "expires_at_ms": expires_at_ms}
 
+    @handles_action(operations.ADMIT_NODE, catch_up=CatchUp.SKIP)
+    async def _handle_admit(self, call: ActionCall[operations.AdmitArguments]) -> View:
+        return await self.admit(call.actor, call.name, call.arguments, within_s=call.within_s)
+
     async def admit(
-        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, name: str, fields: operations.AdmitArguments, *, within_s: float
     ) -> View:
         """Admit a node whose certificate was already issued by the holder of the CA key.
 
@@ -122,12 +134,21 @@ class MembershipActions:
         await self._propose(c.Command(version=1, admit_node=command), within_s, node=name)
         return {"node": name, "role": role, "admitted": True}
 
+    @handles_action(operations.GET_CA_CERTIFICATE, catch_up=CatchUp.SKIP)
+    async def _handle_ca_certificate(self, _call: ActionCall[operations.NoArguments]) -> View:
+        return await self.ca_certificate()
+
     async def ca_certificate(self) -> View:
         """Return the public CA certificate, which a joining node checks against its join token."""
         ca = await asyncio.to_thread(Path(self._config.tls.ca).read_bytes)
         return {"cluster": self._config.cluster, "ca": ca.decode()}
 
-    async def join(self, fields: Mapping[str, Any], *, within_s: float) -> View:
+    # The join token may have just been created on another node, so the replica must catch up.
+    @handles_action(operations.JOIN_CLUSTER)
+    async def _handle_join(self, call: ActionCall[operations.JoinArguments]) -> View:
+        return await self.join(call.arguments, within_s=call.within_s)
+
+    async def join(self, fields: operations.JoinArguments, *, within_s: float) -> View:
         """Redeem a join token: return the joining node's certificates and the peers to contact."""
         config = self._config
         if fields["cluster"] != config.cluster:
@@ -197,8 +218,12 @@ class MembershipActions:
 
     # ---- leaving
 
+    @handles_action(operations.LEAVE_CLUSTER)
+    async def _handle_leave(self, call: ActionCall[operations.LeaveArguments]) -> View:
+        return await self.leave(call.actor, call.name, call.arguments, within_s=call.within_s)
+
     async def leave(
-        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, name: str, fields: operations.LeaveArguments, *, within_s: float
     ) -> View:
         """Permanently remove a drained node, or a lost one if the field `dead` is set."""
         policy.check(actor, Action.MEMBERS)
@@ -270,6 +295,11 @@ class MembershipActions:
             raise WrongState(f"node {name} still accepts work: drain it first")
         if node.held:
             raise WrongState(f"node {name} still owns {len(node.held)} executions: drain it first")
+
+    @handles_action(operations.TRANSFER_LEADERSHIP, catch_up=CatchUp.SKIP)
+    async def _handle_transfer(self, call: ActionCall[operations.TransferArguments]) -> View:
+        target = str(call.arguments.get("to", ""))
+        return await self.transfer(call.actor, target, within_s=call.within_s)
 
     async def transfer(self, actor: Actor, name: str, *, within_s: float) -> View:
         """Transfer leadership to the named voter, or by default to the most up-to-date one."""

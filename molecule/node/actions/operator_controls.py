@@ -12,25 +12,22 @@ from molecule.access.policy import Action, Actor
 from molecule.cluster.state.cluster_state import ClusterState, Group
 from molecule.cluster.state.outcome import Applied
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.errors import MoleculeError, NotFound, OutcomeUnknown
 from molecule.model.naming.ids import GroupId, ProcessName
 from molecule.model.runtime import trigger_offsets
 from molecule.node.actions import change_reason
+from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.wire.v1 import commands_pb2 as c
 
-Fields = Mapping[str, Any]
-
 _PURGE_BATCH_SIZE: Final = 500
 
 
 class OperatorControls:
-    """Controls triggers, queues and maintenance mode.
-
-    The caller must catch up the replica first.
-    """
+    """Controls triggers, queues and maintenance mode."""
 
     def __init__(
         self,
@@ -47,8 +44,31 @@ class OperatorControls:
         self._limits = limits
         self._now_ms = now_ms
 
+    @handles_action(operations.PAUSE_TRIGGER)
+    async def _handle_pause_trigger(self, call: ActionCall[operations.ReasonArguments]) -> View:
+        await self.pause_trigger(
+            call.actor, call.name, call.arguments, paused=True, within_s=call.within_s
+        )
+        return await call.read_back(operations.GET_TRIGGER, call.name)
+
+    @handles_action(operations.RESUME_TRIGGER)
+    async def _handle_resume_trigger(self, call: ActionCall[operations.ReasonArguments]) -> View:
+        await self.pause_trigger(
+            call.actor, call.name, call.arguments, paused=False, within_s=call.within_s
+        )
+        if not self.has_trigger(call.name):
+            environment, _, process = call.name.partition("/")
+            return {"environment": environment, "process": process, "state": "off", "paused": False}
+        return await call.read_back(operations.GET_TRIGGER, call.name)
+
     async def pause_trigger(
-        self, actor: Actor, name: str, fields: Fields, *, paused: bool, within_s: float
+        self,
+        actor: Actor,
+        name: str,
+        fields: operations.ReasonArguments,
+        *,
+        paused: bool,
+        within_s: float,
     ) -> None:
         """Pause or resume the trigger `ENVIRONMENT/PROCESS`."""
         policy.check(actor, Action.STEER_TRIGGER)
@@ -72,7 +92,14 @@ class OperatorControls:
         version = state.versions[deployment.process, deployment.version]
         return version.has_trigger or version.listener is not None
 
-    async def fire(self, actor: Actor, name: str, fields: Fields, *, within_s: float) -> None:
+    @handles_action(operations.FIRE_TRIGGER)
+    async def _handle_fire(self, call: ActionCall[operations.ReasonArguments]) -> View:
+        await self.fire(call.actor, call.name, call.arguments, within_s=call.within_s)
+        return await call.read_back(operations.GET_TRIGGER, call.name)
+
+    async def fire(
+        self, actor: Actor, name: str, fields: operations.ReasonArguments, *, within_s: float
+    ) -> None:
         """Fire a schedule once now, without changing its regular times."""
         policy.check(actor, Action.STEER_TRIGGER)
         environment, _, process = name.partition("/")
@@ -84,7 +111,14 @@ class OperatorControls:
         command = c.Command(version=1, order_trigger=body)
         await self._propose(command, within_s, repeat_unknown=False, process=process)
 
-    async def rewind(self, actor: Actor, name: str, fields: Fields, *, within_s: float) -> None:
+    @handles_action(operations.REWIND_TRIGGER)
+    async def _handle_rewind(self, call: ActionCall[operations.RewindArguments]) -> View:
+        await self.rewind(call.actor, call.name, call.arguments, within_s=call.within_s)
+        return await call.read_back(operations.GET_TRIGGER, call.name)
+
+    async def rewind(
+        self, actor: Actor, name: str, fields: operations.RewindArguments, *, within_s: float
+    ) -> None:
         """Move a trigger back to an earlier position. Raises `Conflict` if it cannot rewind."""
         policy.check(actor, Action.STEER_TRIGGER)
         environment, _, process = name.partition("/")
@@ -102,8 +136,24 @@ class OperatorControls:
         command = c.Command(version=1, order_trigger=body)
         await self._propose(command, within_s, repeat_unknown=False, process=process)
 
+    @handles_action(operations.PAUSE_QUEUE)
+    @handles_action(operations.RESUME_QUEUE)
+    async def _handle_pause_queue(self, call: ActionCall[operations.ReasonArguments]) -> View:
+        paused = call.operation is operations.PAUSE_QUEUE
+        await self.pause_queue(
+            call.actor, call.name, call.arguments, paused=paused, within_s=call.within_s
+        )
+        environment, _, queue = call.name.partition("/")
+        return {"environment": environment, "queue": queue, "paused": paused}
+
     async def pause_queue(
-        self, actor: Actor, name: str, fields: Fields, *, paused: bool, within_s: float
+        self,
+        actor: Actor,
+        name: str,
+        fields: operations.ReasonArguments,
+        *,
+        paused: bool,
+        within_s: float,
     ) -> None:
         """Pause or resume delivery from the queue `ENVIRONMENT/NAME`."""
         policy.check(actor, Action.STEER_QUEUE)
@@ -119,8 +169,12 @@ class OperatorControls:
             c.Command(version=1, pause_queue=body), within_s, environment=environment
         )
 
+    @handles_action(operations.PURGE_QUEUE)
+    async def _handle_purge_queue(self, call: ActionCall[operations.ReasonArguments]) -> View:
+        return await self.purge_queue(call.actor, call.name, call.arguments, within_s=call.within_s)
+
     async def purge_queue(
-        self, actor: Actor, name: str, fields: Fields, *, within_s: float
+        self, actor: Actor, name: str, fields: operations.ReasonArguments, *, within_s: float
     ) -> Mapping[str, Any]:
         """Remove the unclaimed items that are in a queue now, and return how many were removed.
 
@@ -150,7 +204,16 @@ class OperatorControls:
             if not outcome.facts.get("left"):
                 return {"environment": environment, "queue": queue, "removed": removed}
 
-    async def set_maintenance(self, actor: Actor, fields: Fields, *, within_s: float) -> None:
+    @handles_action(operations.SET_MAINTENANCE)
+    async def _handle_set_maintenance(
+        self, call: ActionCall[operations.MaintenanceArguments]
+    ) -> View:
+        await self.set_maintenance(call.actor, call.arguments, within_s=call.within_s)
+        return await call.read_back(operations.GET_CLUSTER, "")
+
+    async def set_maintenance(
+        self, actor: Actor, fields: operations.MaintenanceArguments, *, within_s: float
+    ) -> None:
         """Enter maintenance mode, or leave it if `mode` is `off`.
 
         In maintenance no execution starts. Depending on `mode`, submissions are rejected too.
@@ -166,7 +229,7 @@ class OperatorControls:
         await self._propose(c.Command(version=1, set_maintenance=body), within_s)
 
     def _trigger_command(
-        self, actor: Actor, name: str, kind: str, fields: Fields
+        self, actor: Actor, name: str, kind: str, fields: operations.ReasonArguments
     ) -> c.OrderTrigger:
         environment, _, process = name.partition("/")
         return c.OrderTrigger(

@@ -1,7 +1,6 @@
 """Operator actions on processes: pause, resume, set the log level, release a concurrency key."""
 
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Callable
 
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
@@ -9,18 +8,22 @@ from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.operator_controls import RULES
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.naming.ids import ProcessName
 from molecule.node.actions import change_reason
-from molecule.node.actions.connections import ConnectionActions
+from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
 from molecule.node.replication import rejections, upgrade_guard, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.submitter import find_deployment
-from molecule.node.volatile.dry_runs import DryRuns
 from molecule.wire.v1 import commands_pb2 as c
 
 
 class ProcessActions:
-    """Authorizes and proposes operator actions on processes."""
+    """Authorizes and proposes operator actions on processes.
+
+    The handlers catch up if possible, because the environment is inferred from where the process is
+    deployed, which may have just changed.
+    """
 
     def __init__(
         self,
@@ -28,20 +31,26 @@ class ProcessActions:
         forwarder: Forwarder,
         state: Callable[[], ClusterState],
         limits: Limits,
-        dry_runs: DryRuns | None = None,
-        connections: ConnectionActions | None = None,
     ) -> None:
-        self.connections = connections
-        self.dry_runs = dry_runs
         self._forwarder = forwarder
         self._state = state
         self._limits = limits
+
+    @handles_action(operations.PAUSE_PROCESS, catch_up=CatchUp.IF_POSSIBLE)
+    @handles_action(operations.FREEZE_PROCESS, catch_up=CatchUp.IF_POSSIBLE)
+    @handles_action(operations.STOP_PROCESS, catch_up=CatchUp.IF_POSSIBLE)
+    @handles_action(operations.RESUME_PROCESS, catch_up=CatchUp.IF_POSSIBLE)
+    async def _handle_pause(self, call: ActionCall[operations.PauseArguments]) -> View:
+        await self.pause(
+            call.actor, call.name, call.arguments, how=call.operation.name, within_s=call.within_s
+        )
+        return await call.read_back(operations.GET_PROCESS, call.name)
 
     async def pause(
         self,
         actor: Actor,
         process: str,
-        fields: Mapping[str, Any],
+        fields: operations.PauseArguments,
         *,
         how: str,
         within_s: float,
@@ -69,8 +78,13 @@ class ProcessActions:
         )
         await self._propose(c.Command(version=1, pause_process=command), process, within_s)
 
+    @handles_action(operations.SET_LOG_LEVEL, catch_up=CatchUp.IF_POSSIBLE)
+    async def _handle_set_log_level(self, call: ActionCall[operations.LogLevelArguments]) -> View:
+        await self.set_log_level(call.actor, call.name, call.arguments, within_s=call.within_s)
+        return await call.read_back(operations.GET_PROCESS, call.name)
+
     async def set_log_level(
-        self, actor: Actor, process: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, process: str, fields: operations.LogLevelArguments, *, within_s: float
     ) -> None:
         """Temporarily change the log level that workers use for a process."""
         policy.check(actor, Action.PAUSE)
@@ -85,8 +99,13 @@ class ProcessActions:
         )
         await self._propose(c.Command(version=1, set_log_level=command), process, within_s)
 
+    @handles_action(operations.SETTLE_KEY, catch_up=CatchUp.IF_POSSIBLE)
+    async def _handle_settle_key(self, call: ActionCall[operations.SettleKeyArguments]) -> View:
+        await self.settle_key(call.actor, call.name, call.arguments, within_s=call.within_s)
+        return await call.read_back(operations.GET_PROCESS, call.name)
+
     async def settle_key(
-        self, actor: Actor, process: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, process: str, fields: operations.SettleKeyArguments, *, within_s: float
     ) -> None:
         """Release a concurrency key that dead letters block, so that its executions run."""
         policy.check(actor, Action.SETTLE)
@@ -98,7 +117,7 @@ class ProcessActions:
         )
         await self._propose(c.Command(version=1, settle_key=command), process, within_s)
 
-    def _environment(self, process: str, fields: Mapping[str, Any]) -> str:
+    def _environment(self, process: str, fields: operations.ProcessArguments) -> str:
         environment = str(fields.get("environment", ""))
         return find_deployment(self._state(), ProcessName(process), environment).environment
 

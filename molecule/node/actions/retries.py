@@ -8,12 +8,13 @@ compensated, so an execution that ran a compensation cannot be retried.
 from collections.abc import Iterable
 from typing import Final
 
+from molecule.model import operations
 from molecule.model.effect import COMPENSATION_PREFIX
 from molecule.model.errors import Conflict, InvalidInput, NotFound, Purged, WrongState
 from molecule.model.naming import part_ids
 from molecule.model.runtime.execution_states import TERMINAL
 from molecule.node.documents.payload_store import PayloadStore
-from molecule.node.queries.dispatch import QueryDispatcher
+from molecule.node.queries.router import QueryRouter
 from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import door_pb2 as d
 
@@ -28,9 +29,7 @@ so that the new execution is treated with the same caution.
 class RetryBuilder:
     """Builds retry requests from finished executions."""
 
-    def __init__(
-        self, *, reads: QueryDispatcher, store: StateStore, payloads: PayloadStore
-    ) -> None:
+    def __init__(self, *, reads: QueryRouter, store: StateStore, payloads: PayloadStore) -> None:
         self._reads = reads
         self._store = store
         self._payloads = payloads
@@ -52,7 +51,7 @@ class RetryBuilder:
                 f"{request.retry_of} is a child execution: retry its parent {parent}, which "
                 "retries all its children"
             )
-        original = await self._reads.read("execution", request.retry_of, {})
+        original = await self._reads.read(operations.GET_EXECUTION, request.retry_of, {})
         if original["state"] not in {state.value for state in TERMINAL}:
             raise WrongState(
                 f"execution {request.retry_of} is {original['state']}, and only a finished "
@@ -102,7 +101,9 @@ class RetryBuilder:
         cursor: str | None = ""
         while cursor is not None:
             try:
-                page = await self._reads.read("timeline", execution, {"cursor": cursor})
+                page = await self._reads.read(
+                    operations.GET_TIMELINE, execution, {"cursor": cursor}
+                )
             except (Purged, NotFound):
                 break
             for line in page["items"]:

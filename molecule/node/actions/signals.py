@@ -4,17 +4,18 @@ Invariant: the response is sent after the signal has committed, so an accepted s
 """
 
 import hashlib
-from collections.abc import Mapping
 from typing import Any
 
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.encoding import payload
 from molecule.model.errors import InvalidInput, LimitExceeded
 from molecule.model.naming import approval_ids, dispatch_signals
 from molecule.model.naming.signal_names import CORRELATION_LENGTH_MAX, is_signal_name
 from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.wire.v1 import commands_pb2 as c
@@ -28,8 +29,12 @@ class SignalActions:
         self._payloads = payloads
         self._limits = limits
 
+    @handles_action(operations.SEND_SIGNAL, catch_up=CatchUp.SKIP)
+    async def _handle_send(self, call: ActionCall[operations.SignalArguments]) -> View:
+        return await self.send(call.actor, call.name, call.arguments, within_s=call.within_s)
+
     async def send(
-        self, actor: Actor, execution: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, execution: str, fields: operations.SignalArguments, *, within_s: float
     ) -> dict[str, Any]:
         """Store a signal for an unfinished execution, once per idempotency key."""
         policy.check(actor, Action.SIGNAL)

@@ -1,6 +1,6 @@
 """Put and delete rows of key tables."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import Any
 
 import orjson
@@ -11,8 +11,10 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.key_table import TableName
 from molecule.cluster.state.outcome import Rejected
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import Conflict, LimitExceeded, MoleculeError, NotFound
+from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.wire.v1 import commands_pb2 as c
@@ -28,8 +30,13 @@ class TableActions:
         self._state = state
         self._limits = limits
 
+    @handles_action(operations.PUT_ROW, catch_up=CatchUp.SKIP)
+    async def _handle_put(self, call: ActionCall[operations.RowArguments]) -> View:
+        await self.put(call.actor, call.name, call.arguments, within_s=call.within_s)
+        return await call.read_back(operations.GET_ROW, call.name, must_catch_up=True)
+
     async def put(
-        self, actor: Actor, name: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, name: str, fields: operations.RowArguments, *, within_s: float
     ) -> None:
         """Write a row. Raises `Conflict` if the `if` condition does not hold.
 
@@ -62,6 +69,15 @@ class TableActions:
         if row is None or lossless_json.canonical_json(orjson.loads(row.value)) != text:
             return text
         return row.value
+
+    @handles_action(operations.DELETE_ROW, catch_up=CatchUp.SKIP)
+    async def _handle_delete(self, call: ActionCall[operations.NoArguments]) -> View:
+        # Authorize before reading, so that an unauthorized caller learns nothing about the row.
+        policy.check(call.actor, Action.EDIT_TABLE)
+        await call.barrier.catch_up()
+        deleted_row = await call.read(operations.GET_ROW, call.name, {})
+        await self.delete(call.actor, call.name, within_s=call.within_s)
+        return deleted_row
 
     async def delete(self, actor: Actor, name: str, *, within_s: float) -> None:
         """Delete a row. Raises `NotFound` if it is not in this node's replica."""

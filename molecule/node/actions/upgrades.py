@@ -6,9 +6,9 @@ Invariant: an upgrade is only finalized once every voter has reported that it su
 version.
 """
 
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import asdict, dataclass
-from typing import Any, Final
+from typing import Final
 
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
@@ -16,17 +16,18 @@ from molecule.cluster.commands import kinds_newer_than
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.config import NodeConfig
+from molecule.model import operations
 from molecule.model.errors import Conflict, MoleculeError
 from molecule.model.runtime.disk_usage import DiskPressure
 from molecule.node.certificates.expiry import ExpiryByNode, FetchExpiries
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.replica_locator import ReplicaLocator
+from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.replication import rejections, upgrade_guard, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.wire.v1 import commands_pb2 as c
 
-View = Mapping[str, Any]
 Admission = Callable[[], tuple[DiskPressure, str]]
 """A callback that returns the highest disk pressure level among the voters, and its node."""
 Recheck = Callable[[Actor, str], Awaitable[Sequence[str]]]
@@ -78,6 +79,10 @@ class UpgradeActions:
 
     # ---- status and preflight
 
+    @handles_action(operations.GET_UPGRADE_STATUS)
+    async def _handle_status(self, call: ActionCall[operations.NoArguments]) -> View:
+        return self.status(call.actor)
+
     def status(self, actor: Actor) -> View:
         """Return the node versions, the rules version, and what `finalize` would enable."""
         policy.check(actor, Action.READ)
@@ -112,6 +117,10 @@ class UpgradeActions:
                 for rules, upgrade in sorted(state.upgrades.items())
             ],
         }
+
+    @handles_action(operations.CHECK_UPGRADE)
+    async def _handle_preflight(self, call: ActionCall[operations.NoArguments]) -> View:
+        return await self.preflight(call.actor)
 
     async def preflight(self, actor: Actor) -> View:
         """Check whether the next version can be installed now, without changing anything."""
@@ -270,7 +279,13 @@ class UpgradeActions:
 
     # ---- finalizing
 
-    async def finalize(self, actor: Actor, fields: Mapping[str, Any], *, within_s: float) -> View:
+    @handles_action(operations.FINALIZE_UPGRADE)
+    async def _handle_finalize(self, call: ActionCall[operations.ReasonArguments]) -> View:
+        return await self.finalize(call.actor, call.arguments, within_s=call.within_s)
+
+    async def finalize(
+        self, actor: Actor, fields: operations.ReasonArguments, *, within_s: float
+    ) -> View:
         """Enable the features of the new version. This cannot be undone."""
         policy.check(actor, Action.MEMBERS)
         waiting = self._blocking_nodes(RULES_VERSION)

@@ -7,9 +7,8 @@ Invariant: the command is never retried after an unknown outcome, because that c
 that an operator made in between.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
 
 import orjson
 
@@ -17,9 +16,11 @@ from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.errors import Conflict, Finding, InvalidProcess, NotFound
 from molecule.model.naming.ids import ProcessName
 from molecule.node.actions import change_reason, missing_credentials
+from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.source_files import (
     JsonObject,
     SourceQueries,
@@ -60,8 +61,12 @@ class VersionActions:
         self._state = state
         self._limits = limits
 
+    @handles_action(operations.PROMOTE)
+    async def _handle_promote(self, call: ActionCall[operations.PromoteArguments]) -> View:
+        return await self.promote(call.actor, call.name, call.arguments, within_s=call.within_s)
+
     async def promote(
-        self, actor: Actor, process: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, process: str, fields: operations.PromoteArguments, *, within_s: float
     ) -> JsonObject:
         """Activate in one environment the version that is active in another."""
         policy.check(actor, Action.APPLY)
@@ -101,8 +106,12 @@ class VersionActions:
             )
         return await self._activate(actor, activation, fit, within_s=within_s)
 
+    @handles_action(operations.ROLL_BACK)
+    async def _handle_roll_back(self, call: ActionCall[operations.RollbackArguments]) -> View:
+        return await self.roll_back(call.actor, call.name, call.arguments, within_s=call.within_s)
+
     async def roll_back(
-        self, actor: Actor, process: str, fields: Mapping[str, Any], *, within_s: float
+        self, actor: Actor, process: str, fields: operations.RollbackArguments, *, within_s: float
     ) -> JsonObject:
         """Activate the previously active version, or the one named in `fields`."""
         policy.check(actor, Action.APPLY)
@@ -182,7 +191,9 @@ class VersionActions:
         ]
 
 
-def _check_expected_version(activation: _Activation, fields: Mapping[str, Any]) -> None:
+def _check_expected_version(
+    activation: _Activation, fields: operations.ActivationArguments
+) -> None:
     """Raise `Conflict` if the caller expected a different version to be active."""
     expected = str(fields.get("instead_of") or "")
     active = activation.active.version if activation.active else ""

@@ -5,15 +5,14 @@ Invariant: a settings change takes effect on the next read, without a restart.
 
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import asdict
-from typing import Any
 
 import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model import operations
 from molecule.model.alerting.notification_routes import Route, routes_from_settings
 from molecule.model.errors import NotFound
-
-View = Mapping[str, Any]
+from molecule.node.operation_handlers import View, handles_read
 
 
 class NotificationRoutes:
@@ -29,11 +28,6 @@ class NotificationRoutes:
         self._settings = settings
         self._cache: dict[str, tuple[str, tuple[Route, ...]]] = {}
         """The digest of the settings last read and the routes in them, by environment."""
-
-    @property
-    def resources(self) -> dict[str, Callable[[str, Mapping[str, str]], Awaitable[View]]]:
-        """The readers that the API can use, by resource name."""
-        return {"routes": self.page, "route": self.get}
 
     async def all(self, *, unread: list[str] | None = None) -> list[Route]:
         """Return all routes, sorted by environment.
@@ -58,12 +52,14 @@ class NotificationRoutes:
             all_routes += routes
         return all_routes
 
+    @handles_read(operations.LIST_NOTIFICATION_ROUTES)
     async def page(self, _name: str, query: Mapping[str, str]) -> View:
         """Return all routes for the API in a single page, since there are few."""
         wanted = query.get("environment", "")
         routes = [route for route in await self.all() if wanted in ("", route.environment)]
         return {"items": [self._view(route) for route in routes], "next": None}
 
+    @handles_read(operations.GET_NOTIFICATION_ROUTE)
     async def get(self, name: str, _query: Mapping[str, str]) -> View:
         """Return the route named `ENVIRONMENT/ROUTE`."""
         return self._view(await self.by_key(name))

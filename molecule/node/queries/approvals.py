@@ -7,7 +7,7 @@ executions' checkpoints.
 import asyncio
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Final
 
 import orjson
 
@@ -15,14 +15,14 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
 from molecule.engine.checkpoints import approval_codec
 from molecule.engine.checkpoints.approval_codec import OpenApproval
+from molecule.model import operations
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming import approval_ids
 from molecule.model.naming.ids import ExecutionId, SignalId
 from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search
 from molecule.storage.state_store import StateStore
-
-View = Mapping[str, Any]
 
 _SCANNED_AT_ONCE: Final = 2_000
 _LINES_AT_ONCE: Final = 500
@@ -53,6 +53,7 @@ class ApprovalQueries:
         self._payloads = payloads
         self._page_size_max = page_size_max
 
+    @handles_read(operations.LIST_APPROVALS)
     async def approvals(self, _name: str, query: Mapping[str, str]) -> View:
         """Return a page of pending approvals, in the order their executions were accepted."""
         limit = execution_search.page_size(query, default=100, maximum=self._page_size_max)
@@ -71,6 +72,7 @@ class ApprovalQueries:
         serial, name = matches[limit - 1][0] if len(matches) > limit else (0, "")
         return {"items": items, "next": f"{serial}.{name}" if name else None}
 
+    @handles_read(operations.GET_APPROVAL)
     async def approval(self, name: str, _query: Mapping[str, str]) -> View:
         """Return a pending approval, or its decision if it has been decided."""
         execution, correlation = approval_ids.split_approval_id(name)

@@ -14,11 +14,12 @@ from typing import Any
 from molecule.cluster.rules import http_responses
 from molecule.cluster.views import volatile_views
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.errors import LimitExceeded, NotFound, Overloaded, Purged
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
 from molecule.node.documents.payload_store import PayloadStore
-from molecule.node.queries.dispatch import QueryDispatcher
+from molecule.node.queries.router import QueryRouter
 from molecule.node.replication.replica import Replica, SettledExecution
 from molecule.storage.rows import PayloadRow
 from molecule.storage.state_store import StateStore
@@ -34,7 +35,7 @@ class CompletionWaiter:
         self,
         *,
         replica: Replica,
-        reads: QueryDispatcher,
+        reads: QueryRouter,
         store: StateStore,
         payloads: PayloadStore,
         limits: Limits,
@@ -97,7 +98,7 @@ class CompletionWaiter:
             await self._fill_from_view(result, settled.view, settled.result, bytes_max=bytes_max)
             return
         try:
-            view = await self._reads.read("execution", result.execution, {})
+            view = await self._reads.read(operations.GET_EXECUTION, result.execution, {})
         except NotFound:
             if not accepted:
                 raise
@@ -153,7 +154,7 @@ class CompletionWaiter:
                     "the documents of a volatile execution are not stored",
                 )
                 return
-            if self._reads.are_documents_purged(view):
+            if self._reads.executions.are_documents_purged(view):
                 result.error_code, result.error = (
                     Purged.code,
                     "the execution's documents were purged",

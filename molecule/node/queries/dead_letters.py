@@ -14,15 +14,15 @@ import orjson
 from molecule.cluster.rules import dead_letter_resolution
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.dead_letter import DeadLetterRecord
+from molecule.model import operations
 from molecule.model.encoding import dead_letter_origin as letter_names
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming.ids import LetterId
 from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search
 from molecule.storage.rows import DeadLetterQuery, DeadLetterRow
 from molecule.storage.state_store import StateStore
-
-View = Mapping[str, Any]
 
 STATES: Final = ("open", "redriven", "discarded")
 _SCANNED_ROWS_MAX: Final = 1_000
@@ -49,6 +49,7 @@ class DeadLetterQueries:
         self._execution = execution
         self._page_size_max = page_size_max
 
+    @handles_read(operations.LIST_DEAD_LETTERS)
     async def page(self, _name: str, query: Mapping[str, str]) -> View:
         """Return a page of dead letter summaries, newest first."""
         limit = execution_search.page_size(
@@ -86,6 +87,7 @@ class DeadLetterQueries:
             raise NotFound(f"there is no dead letter {name}")
         return row
 
+    @handles_read(operations.GET_DEAD_LETTER)
     async def get(self, name: str, _query: Mapping[str, str]) -> View:
         """Return a dead letter with its documents, and any edited ones it was redriven with."""
         row = await self.row(name)

@@ -5,7 +5,6 @@ has.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Any
 
 import orjson
 
@@ -13,13 +12,13 @@ from molecule.cluster.rules import failover_tracking
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import core_views, volatile_views
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.errors import NotFound
+from molecule.node.operation_handlers import View, handles_read
 from molecule.scheduler import execution_explanation, wait_causes
 from molecule.scheduler.slow_start import SlowStart
 from molecule.storage.rows import TimelineRow
 from molecule.storage.state_store import StateStore
-
-View = Mapping[str, Any]
 
 
 class ExplanationQueries:
@@ -45,6 +44,7 @@ class ExplanationQueries:
         self._execution = execution
         self._limits = limits
 
+    @handles_read(operations.EXPLAIN_EXECUTION)
     async def why(self, name: str, _query: Mapping[str, str]) -> View:
         """Return the full explanation of an execution's state."""
         view = await self._execution(name, {})
@@ -67,10 +67,12 @@ class ExplanationQueries:
             slow_start=self.slow_start,
         )
 
+    @handles_read(operations.LIST_POSTMORTEMS)
     async def postmortems(self, _name: str, _query: Mapping[str, str]) -> View:
         """Return the failover reports, newest first."""
         return {"items": core_views.list_failover_reports(self._state()), "next": None}
 
+    @handles_read(operations.GET_POSTMORTEM)
     async def postmortem(self, name: str, _query: Mapping[str, str]) -> View:
         """Return one failover report: how the node loss was detected and what it affected."""
         loss = self._state().losses.get(name)

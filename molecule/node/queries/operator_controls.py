@@ -1,14 +1,14 @@
 """Query triggers, bulk actions and the change history (`cluster changes`)."""
 
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Any
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import override_views
+from molecule.model import operations
 from molecule.model.errors import InvalidInput, NotFound
+from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search
 
-View = Mapping[str, Any]
 Read = Callable[[str, Mapping[str, str]], Awaitable[View]]
 
 
@@ -25,18 +25,7 @@ class OperatorControlQueries:
         self._processes = processes
         self._page_size_max = page_size_max
 
-    @property
-    def resources(self) -> Mapping[str, Read]:
-        """The readers that the gateway service can use, by resource name."""
-        return {
-            "triggers": self._triggers,
-            "trigger": self._trigger,
-            "bulks": self._bulks,
-            "bulk": self._bulk,
-            "bulk_items": self._items,
-            "changes": self._changes,
-        }
-
+    @handles_read(operations.LIST_TRIGGERS)
     async def _triggers(self, _name: str, query: Mapping[str, str]) -> View:
         page = await self._processes("", query)
         triggers = [
@@ -44,6 +33,7 @@ class OperatorControlQueries:
         ]
         return {"items": triggers, "next": None}
 
+    @handles_read(operations.GET_TRIGGER)
     async def _trigger(self, name: str, _query: Mapping[str, str]) -> View:
         environment, _, process = name.partition("/")
         for trigger in (await self._triggers("", {"environment": environment}))["items"]:
@@ -51,15 +41,18 @@ class OperatorControlQueries:
                 return dict(trigger)
         raise NotFound(f"no process {process} with a trigger is deployed in {environment}")
 
+    @handles_read(operations.LIST_BULK_ACTIONS)
     async def _bulks(self, _name: str, _query: Mapping[str, str]) -> View:
         return {"items": override_views.list_bulks(self._state()), "next": None}
 
+    @handles_read(operations.GET_BULK_ACTION)
     async def _bulk(self, name: str, _query: Mapping[str, str]) -> View:
         bulk = self._state().controls.bulks.get(name)
         if bulk is None:
             raise NotFound(f"bulk action {name} does not exist or is no longer retained")
         return override_views.bulk_view(bulk)
 
+    @handles_read(operations.LIST_BULK_ITEMS)
     async def _items(self, name: str, query: Mapping[str, str]) -> View:
         await self._bulk(name, {})
         bulk = self._state().controls.bulks[name]
@@ -70,6 +63,7 @@ class OperatorControlQueries:
         page, following = override_views.list_bulk_items(bulk, after=after, limit=limit)
         return {"items": page, "next": following}
 
+    @handles_read(operations.LIST_CHANGES)
     async def _changes(self, _name: str, query: Mapping[str, str]) -> View:
         state = self._state()
         limit = execution_search.page_size(query, default=100, maximum=self._page_size_max)

@@ -1,15 +1,14 @@
 """Query queues and their items."""
 
 from collections.abc import Callable, Mapping
-from typing import Any
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.queue_item import QueueName
 from molecule.cluster.views import queue_views
+from molecule.model import operations
 from molecule.model.errors import InvalidInput, NotFound
+from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search
-
-View = Mapping[str, Any]
 
 
 class QueueQueries:
@@ -19,11 +18,13 @@ class QueueQueries:
         self._state = state
         self._page_size_max = page_size_max
 
+    @handles_read(operations.LIST_QUEUES)
     async def queues(self, _name: str, query: Mapping[str, str]) -> View:
         """Return all queues that are not empty."""
         items = queue_views.list_queues(self._state(), query.get("environment", ""))
         return {"items": items, "next": None}
 
+    @handles_read(operations.LIST_QUEUE_ITEMS)
     async def items(self, name: str, query: Mapping[str, str]) -> View:
         """Return a page of items, oldest first. The cursor is the previous page's last item."""
         environment, _, queue = name.partition("/")

@@ -7,9 +7,11 @@ import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.definition.resources import environment_export
+from molecule.model import operations
 from molecule.model.errors import Conflict, InvalidInput, NotFound, Unavailable
 from molecule.model.naming.ids import ProcessName
 from molecule.node.documents.package_cache import ReadPackage
+from molecule.node.operation_handlers import handles_read
 from molecule.node.submission.submitter import AskWorker
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -48,6 +50,7 @@ class SourceQueries:
         description: JsonObject = orjson.loads(reply.description)
         return description
 
+    @handles_read(operations.GET_VERSION)
     async def version(self, name: str, _query: Mapping[str, str]) -> JsonObject:
         """Return the files, effects and deployments of the version named `PROCESS/VERSION`."""
         process, _, text = name.partition("/")
@@ -68,6 +71,7 @@ class SourceQueries:
             "files": description["files"],
         }
 
+    @handles_read(operations.EXPORT_FILES)
     async def environment(self, name: str, _query: Mapping[str, str]) -> JsonObject:
         """Export the files of everything that is active in an environment.
 

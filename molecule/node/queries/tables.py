@@ -1,15 +1,14 @@
 """Query key tables and their rows."""
 
 from collections.abc import Callable, Mapping
-from typing import Any
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.key_table import KeyTable, TableName
 from molecule.cluster.views import table_views
+from molecule.model import operations
 from molecule.model.errors import NotFound
+from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search
-
-View = Mapping[str, Any]
 
 
 class TableQueries:
@@ -22,11 +21,13 @@ class TableQueries:
         self._state = state
         self._page_size_max = page_size_max
 
+    @handles_read(operations.LIST_TABLES)
     async def tables(self, _name: str, query: Mapping[str, str]) -> View:
         """Return all tables that have rows."""
         items = table_views.list_tables(self._state(), query.get("environment", ""))
         return {"items": items, "next": None}
 
+    @handles_read(operations.LIST_ROWS)
     async def rows(self, name: str, query: Mapping[str, str]) -> View:
         """Return a page of rows. The cursor is the last key of the previous page."""
         key_table = self._table(*name.split("/", 1))
@@ -34,6 +35,7 @@ class TableQueries:
         items, after = table_views.list_rows(key_table, after=query.get("cursor", ""), limit=limit)
         return {"items": items, "next": after}
 
+    @handles_read(operations.GET_ROW)
     async def row(self, name: str, _query: Mapping[str, str]) -> View:
         """Return one row."""
         environment, table, key = name.split("/", 2)

@@ -1,25 +1,24 @@
 """Serve the retention status and the purges that operators request."""
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any
 
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.cluster.rules import retention
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model import operations
 from molecule.model.errors import InvalidInput
 from molecule.model.naming.ids import NodeId
 from molecule.model.runtime.disk_usage import DiskReport
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.model.settings.storage_settings import Retention
+from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
 from molecule.node.replication import wire_conversion
 from molecule.node.retention.disk_monitor import DiskMonitor
 from molecule.node.retention.purger import Purger
 from molecule.scheduler.disk_pressure import Admission
 from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import commands_pb2 as c
-
-View = Mapping[str, Any]
 
 
 class RetentionApi:
@@ -45,6 +44,10 @@ class RetentionApi:
     def admission(self) -> Admission:
         """Return the disk pressure level of the fullest voter, and that voter's ID."""
         return self._disk_monitor.admission()
+
+    @handles_read(operations.GET_RETENTION)
+    async def _handle_status(self, _name: str, _query: Mapping[str, str]) -> View:
+        return await self.status()
 
     async def status(self) -> View:
         """Return the limits, cutoff and local size of each class, and the known disk reports."""
@@ -80,7 +83,11 @@ class RetentionApi:
             "disks": [_disk_view(name, disk) for name, disk in sorted(disks.items())],
         }
 
-    async def purge(self, actor: Actor, fields: Mapping[str, Any]) -> View:
+    @handles_action(operations.PURGE_HISTORY)
+    async def _handle_purge(self, call: ActionCall[operations.PurgeArguments]) -> View:
+        return await self.purge(call.actor, call.arguments)
+
+    async def purge(self, actor: Actor, fields: operations.PurgeArguments) -> View:
         """Purge executions older than the requested age, or only count them if `plan` is set."""
         policy.check(actor, Action.PURGE)
         names = _parse_classes(fields.get("classes", ()))

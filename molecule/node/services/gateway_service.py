@@ -14,6 +14,7 @@ from molecule.access import policy
 from molecule.access.policy import Action
 from molecule.cluster.rules import listener_routes
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.errors import (
     InMaintenance,
     MoleculeError,
@@ -22,13 +23,15 @@ from molecule.model.errors import (
     StorageFull,
 )
 from molecule.model.naming.ids import ExecutionId
-from molecule.node.actions.dispatch import ActionDispatcher
+from molecule.node.actions.bulk_runner import BulkRunner
 from molecule.node.actions.retries import RetryBuilder
+from molecule.node.actions.router import ActionRouter
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.monitoring.scrape_cache import ScrapeCache
 from molecule.node.notifications.notifier import Notifier
 from molecule.node.queries.completion_waiter import CompletionWaiter, omit_documents
+from molecule.node.queries.router import QueryRouter
 from molecule.node.replication.replica import Replica
 from molecule.node.submission import listener_requests
 from molecule.node.submission.authentication import Authenticator
@@ -61,7 +64,8 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         *,
         identifier: Authenticator,
         submitter: Submitter,
-        actions: ActionDispatcher,
+        actions: ActionRouter,
+        queries: QueryRouter,
         replica: Replica,
         store: StateStore,
         payloads: PayloadStore,
@@ -70,11 +74,11 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         until_applied: Callable[[int], Awaitable[None]],
         limits: Limits,
         notifier: Notifier | None = None,
+        bulk_runner: BulkRunner | None = None,
         age_s: Callable[[], float | None] = lambda: 0.0,
         volatile: SubmitVolatile | None = None,
     ) -> None:
-        queries = actions.reads
-        self._actions, self._barrier, self._queries = actions, actions.fresh, queries
+        self._actions, self._barrier, self._queries = actions, actions.barrier, queries
         self._identifier, self._age_s = identifier, age_s
         self._submitter, self._volatile = submitter, volatile
         self._retries = RetryBuilder(reads=queries, store=store, payloads=payloads)
@@ -84,13 +88,13 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         self._health, self._scrapes, self._replica = health, ScrapeCache(metrics), replica
         self._results_bytes_max = limits.document_bytes_max
         self.notifier, self._until_applied = notifier, until_applied
+        self._bulk_runner = bulk_runner
 
     async def run(self) -> None:
         """Run the bulk runner and the notifier, which are active while this node leads."""
-        bulk_runner = self._actions.controls.bulk_runner
         async with asyncio.TaskGroup() as group:
-            if bulk_runner is not None:
-                group.create_task(bulk_runner.run())
+            if self._bulk_runner is not None:
+                group.create_task(self._bulk_runner.run())
             if self.notifier is not None:
                 group.create_task(self.notifier.run())
 
@@ -185,12 +189,12 @@ class GatewayService(door_pb2_grpc.DoorServicer):
     async def Read(self, request: d.ReadRequest, _context: Any) -> d.ReadReply:  # noqa: N802
         """Return a resource as JSON."""
         match request.resource:
-            case "health":
+            case operations.GET_HEALTH.name:
                 return d.ReadReply(json=orjson.dumps(self._health()))
-            case "metrics":
+            case operations.GET_METRICS.name:
                 text = await self._scrapes.text(MetricsFormat(request.query["form"] or "text"))
                 return d.ReadReply(json=orjson.dumps({"text": text.decode()}))
-            case "listeners":
+            case operations.LIST_LISTENERS.name:
                 # Unauthenticated: the gateway needs the listeners to decide how to authenticate a
                 # caller.
                 if request.fresh:
@@ -202,24 +206,21 @@ class GatewayService(door_pb2_grpc.DoorServicer):
             await self._barrier.catch_up()
         # Take the age before the read, so that it is an upper bound.
         age_ms = 0 if request.fresh else self._age_ms()
-        if request.resource == "retention":
-            view = await self._actions.retention.status()
-            return d.ReadReply(json=orjson.dumps(view), age_ms=age_ms)
         query = dict(request.query)
         try:
-            view = await self._queries.read(request.resource, request.id, query)
+            view = await self._queries.read_resource(request.resource, request.id, query)
         except NotFound:
             if request.fresh:
                 raise
             # Another node may have just created it, and callers should see one consistent cluster.
             await self._barrier.catch_up()
             age_ms = 0
-            view = await self._queries.read(request.resource, request.id, query)
+            view = await self._queries.read_resource(request.resource, request.id, query)
         if query.get("key") and not view.get("items", True) and not request.fresh:
             # Callers search by key to learn whether a submission whose response was lost was
             # accepted.
             await self._barrier.catch_up_if_possible()
-            view = await self._queries.read(request.resource, request.id, query)
+            view = await self._queries.read_resource(request.resource, request.id, query)
         return d.ReadReply(json=orjson.dumps(view), age_ms=age_ms)
 
     def _age_ms(self) -> int:
@@ -231,7 +232,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
 
     async def Act(self, request: d.ActRequest, _context: Any) -> d.ReadReply:  # noqa: N802
         """Carry out an action and return what it changed."""
-        if request.action == "admit":
+        if request.action == operations.AUTHENTICATE_LISTENER_REQUEST.name:
             # The gateway's own admission check, made before it processes a caller's request body.
             await self._admit(request)
             return d.ReadReply()

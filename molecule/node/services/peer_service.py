@@ -27,6 +27,7 @@ from molecule.node.replication.command_permissions import check_sender, is_opera
 from molecule.node.replication.forwarder import Commands
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.replication.proposer import GroupResult, Proposer
+from molecule.node.volatile.host import OnVolatileReply
 from molecule.rpc import errors, identity, proposals
 from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.proposals import ProposalStreams
@@ -35,7 +36,6 @@ from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import peer_pb2_grpc
 from molecule.wire.v1 import worker_pb2 as w
 
-OnVolatileReply = Callable[[w.VolatileSaid], None]
 RunVolatile = Callable[[p.VolatileRequest, OnVolatileReply], Awaitable[w.VolatileSaid]]
 """A callback that runs a volatile execution here, passing early responses to its second
 argument.

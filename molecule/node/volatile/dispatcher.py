@@ -25,12 +25,11 @@ from molecule.model.naming.ids import NodeId, ProcessName
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication import rejections, wire_conversion
-from molecule.node.services.peer_service import OnVolatileReply
 from molecule.node.submission import listener_requests
 from molecule.node.submission.authentication import Authenticator
 from molecule.node.submission.submitter import Submitter, new_execution_id
 from molecule.node.volatile.history_recorder import VolatileRecorder
-from molecule.node.volatile.host import VolatileHost, most_actionable_error
+from molecule.node.volatile.host import OnVolatileReply, VolatileHost, most_actionable_error
 from molecule.telemetry.volatile_metrics import VolatileMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d

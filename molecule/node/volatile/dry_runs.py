@@ -14,11 +14,13 @@ import orjson
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.cluster.handlers import volatile_commands
+from molecule.model import operations
 from molecule.model.document import Document
 from molecule.model.encoding import payload
 from molecule.model.errors import InvalidInput, LimitExceeded, MoleculeError, NotFound, Unavailable
 from molecule.model.naming.ids import DocumentId
 from molecule.node.clocks.cluster_clock import wall_ms
+from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.replication import wire_conversion
 from molecule.node.submission.submitter import Submitter, new_execution_id
 from molecule.node.volatile.history_recorder import VolatileRecorder
@@ -50,8 +52,12 @@ class DryRuns:
         self._records = records
         self._cluster_time_ms = cluster_time_ms
 
+    @handles_action(operations.DRY_RUN)
+    async def _handle_run(self, call: ActionCall[operations.DryRunArguments]) -> View:
+        return await self.run(call.actor, call.name, call.arguments, wait_ms=call.wait_ms)
+
     async def run(
-        self, actor: Actor, process: str, fields: Mapping[str, Any], *, wait_ms: int
+        self, actor: Actor, process: str, fields: operations.DryRunArguments, *, wait_ms: int
     ) -> Mapping[str, Any]:
         """Run a dry run and return its report, including the node on which it ran."""
         policy.check(actor, Action.SUBMIT)
@@ -64,7 +70,9 @@ class DryRuns:
         documents = [
             Document(DocumentId(str(at)), value) for at, value in enumerate(fields["documents"])
         ]
-        inputs = {name: fields[name] for name in _OPTIONAL_INPUTS if fields.get(name) is not None}
+        inputs = {
+            name: value for name in _OPTIONAL_INPUTS if (value := fields.get(name)) is not None
+        }
         dry_run = w.DryRun(
             process=version.process,
             version=version.id,

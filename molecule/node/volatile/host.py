@@ -22,9 +22,11 @@ from molecule.model.errors import (
 )
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.clocks.cluster_clock import boottime_us
-from molecule.node.services.peer_service import OnVolatileReply
 from molecule.node.workers.streams import OnMore
 from molecule.wire.v1 import worker_pb2 as w
+
+OnVolatileReply = Callable[[w.VolatileSaid], None]
+"""A callback that receives a worker's replies about a volatile execution."""
 
 _NOT_STARTED_CODES = (NotFound.code, Unavailable.code, NoLeader.code)
 

@@ -15,17 +15,16 @@ from molecule.node.actions.backup_restore import BackupRestoreActions
 from molecule.node.actions.bulk import BulkActions
 from molecule.node.actions.bulk_runner import BulkRunner
 from molecule.node.actions.connections import ConnectionActions
-from molecule.node.actions.control_dispatch import ControlDispatcher
 from molecule.node.actions.credentials import CredentialActions
 from molecule.node.actions.dead_letters import DeadLetterActions
 from molecule.node.actions.deploy import Deployer
-from molecule.node.actions.dispatch import ActionDispatcher, ReadBarrier
 from molecule.node.actions.drain import DrainActions
 from molecule.node.actions.executions import ExecutionActions
 from molecule.node.actions.membership import Change, MembershipActions
 from molecule.node.actions.operator_controls import OperatorControls
 from molecule.node.actions.processes import ProcessActions
 from molecule.node.actions.retries import RetryBuilder
+from molecule.node.actions.router import ActionRouter
 from molecule.node.actions.signals import SignalActions
 from molecule.node.actions.tables import TableActions
 from molecule.node.actions.upgrades import UpgradeActions
@@ -41,10 +40,12 @@ from molecule.node.leader.trigger_health import TriggerHealthClient
 from molecule.node.membership.manager import MembershipManager
 from molecule.node.notifications.notifier import Notifier
 from molecule.node.notifications.routes import NotificationRoutes
-from molecule.node.queries.dispatch import QueryDispatcher
+from molecule.node.queries.node_status import LocalNodeQueries
+from molecule.node.queries.router import QueryRouter
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
+from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.node.replication.replica import Replica
 from molecule.node.retention.operator_api import RetentionApi
 from molecule.node.services.gateway_service import GatewayService, Health
@@ -105,10 +106,14 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
     identifier = Authenticator.from_file(Path(deps.config.admin_token_file))
     sources = _build_sources(deps)
     routes = NotificationRoutes(state=deps.state, settings=sources.settings)
+    queries = _build_queries(deps, sources, routes)
+    dead_letters = _build_dead_letter_actions(deps, queries)
     return GatewayService(
         identifier=identifier,
         submitter=deps.submit,
-        actions=_build_actions(deps, sources, routes),
+        actions=_build_actions(deps, sources, routes, queries, dead_letters),
+        queries=queries,
+        bulk_runner=_build_bulk_runner(deps, queries, dead_letters),
         replica=deps.replica,
         store=deps.store,
         payloads=deps.payloads,
@@ -123,48 +128,49 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
 
 
 def _build_actions(
-    deps: GatewayDependencies, sources: SourceQueries, routes: NotificationRoutes
-) -> ActionDispatcher:
+    deps: GatewayDependencies,
+    sources: SourceQueries,
+    routes: NotificationRoutes,
+    queries: QueryRouter,
+    dead_letters: DeadLetterActions,
+) -> ActionRouter:
     config, forwarder, state = deps.config, deps.forwarder, deps.state
     limits = config.limits
     deploy = _build_deployer(deps, sources)
-    reads = _build_queries(deps, sources, routes)
-    dead_letters = _build_dead_letter_actions(deps, reads)
-    return ActionDispatcher(
-        fresh=ReadBarrier(deps.catch_up, limits.gateway_wait_for_leader_ms / 1000),
-        reads=reads,
-        deploy=deploy,
-        apply_plan=ApplyPlanner(node=config.id, deployer=deploy, sources=sources, state=state),
-        versions=VersionActions(
+    owners = (
+        deploy,
+        ApplyPlanner(node=config.id, deployer=deploy, sources=sources, state=state),
+        VersionActions(
             node=config.id, forwarder=forwarder, sources=sources, state=state, limits=limits
         ),
-        executions=ExecutionActions(forwarder=forwarder, state=state, limits=limits),
-        tables=TableActions(forwarder=forwarder, state=state, limits=limits),
-        credentials=_build_credential_actions(deps),
-        processes=ProcessActions(
-            forwarder=forwarder,
-            state=state,
-            limits=limits,
-            dry_runs=deps.volatile.build_dry_runs(deps.submit),
-            connections=ConnectionActions(
-                forwarder=forwarder, limits=limits, state=state, test=deps.test, routes=routes
-            ),
+        ExecutionActions(forwarder=forwarder, state=state, limits=limits),
+        TableActions(forwarder=forwarder, state=state, limits=limits),
+        _build_credential_actions(deps),
+        ProcessActions(forwarder=forwarder, state=state, limits=limits),
+        deps.volatile.build_dry_runs(deps.submit),
+        ConnectionActions(
+            forwarder=forwarder, limits=limits, state=state, test=deps.test, routes=routes
         ),
-        nodes=DrainActions(
+        DrainActions(
             forwarder=forwarder, state=state, replica_locator=deps.replica_locator, limits=limits
         ),
-        signals=SignalActions(forwarder=forwarder, payloads=deps.payloads, limits=limits),
-        approvals=ApprovalActions(forwarder=forwarder, reads=reads.approvals, limits=limits),
-        members=_build_membership_actions(deps),
-        upgrades=_build_upgrade_actions(deps, deploy, sources),
-        generations=BackupRestoreActions(
-            backups=deps.backups, forwarder=forwarder, state=state, limits=limits
+        SignalActions(forwarder=forwarder, payloads=deps.payloads, limits=limits),
+        ApprovalActions(forwarder=forwarder, reads=queries.approvals, limits=limits),
+        _build_membership_actions(deps),
+        _build_upgrade_actions(deps, deploy, sources),
+        BackupRestoreActions(backups=deps.backups, forwarder=forwarder, state=state, limits=limits),
+        AlertActions(forwarder=forwarder, state=state),
+        dead_letters,
+        deps.retention,
+        OperatorControls(
+            forwarder=forwarder, state=state, sources=sources, limits=limits, now_ms=wall_ms
         ),
-        alerts=AlertActions(forwarder=forwarder, state=state),
-        dead_letters=dead_letters,
-        retention=deps.retention,
-        controls=_build_controls(deps, reads, sources, dead_letters),
+        BulkActions(
+            forwarder=forwarder, state=state, read=queries.read, limits=limits, now_ms=wall_ms
+        ),
     )
+    barrier = ReadBarrier(deps.catch_up, limits.gateway_wait_for_leader_ms / 1000)
+    return ActionRouter(owners, barrier=barrier, read=queries.read)
 
 
 def _build_notifier(deps: GatewayDependencies, routes: NotificationRoutes) -> Notifier:
@@ -181,9 +187,7 @@ def _build_notifier(deps: GatewayDependencies, routes: NotificationRoutes) -> No
     )
 
 
-def _build_dead_letter_actions(
-    deps: GatewayDependencies, reads: QueryDispatcher
-) -> DeadLetterActions:
+def _build_dead_letter_actions(deps: GatewayDependencies, reads: QueryRouter) -> DeadLetterActions:
     return DeadLetterActions(
         state=deps.state,
         reads=reads,
@@ -195,27 +199,8 @@ def _build_dead_letter_actions(
     )
 
 
-def _build_controls(
-    deps: GatewayDependencies,
-    reads: QueryDispatcher,
-    sources: SourceQueries,
-    dead_letters: DeadLetterActions,
-) -> ControlDispatcher:
-    forwarder, state, limits = deps.forwarder, deps.state, deps.config.limits
-    return ControlDispatcher(
-        controls=OperatorControls(
-            forwarder=forwarder, state=state, sources=sources, limits=limits, now_ms=wall_ms
-        ),
-        bulks=BulkActions(
-            forwarder=forwarder, state=state, read=reads.read, limits=limits, now_ms=wall_ms
-        ),
-        reads=reads,
-        bulk_runner=_build_bulk_runner(deps, reads, dead_letters),
-    )
-
-
 def _build_bulk_runner(
-    deps: GatewayDependencies, reads: QueryDispatcher, dead_letters: DeadLetterActions
+    deps: GatewayDependencies, reads: QueryRouter, dead_letters: DeadLetterActions
 ) -> BulkRunner:
     return BulkRunner(
         epoch=deps.epoch,
@@ -229,14 +214,9 @@ def _build_bulk_runner(
 
 def _build_queries(
     deps: GatewayDependencies, sources: SourceQueries, routes: NotificationRoutes
-) -> QueryDispatcher:
-    async def certificates(_name: str, _query: Mapping[str, str]) -> Mapping[str, Any]:
-        return deps.certificates.view()
-
-    async def checkup(_name: str, _query: Mapping[str, str]) -> Mapping[str, Any]:
-        return await deps.diagnostics()
-
-    return QueryDispatcher(
+) -> QueryRouter:
+    local_node = LocalNodeQueries(certificates=deps.certificates.view, diagnostics=deps.diagnostics)
+    return QueryRouter(
         config=deps.config,
         state=deps.state,
         store=deps.store,
@@ -246,13 +226,7 @@ def _build_queries(
         age_s=deps.age_s,
         members=deps.membership.view,
         slow_start=deps.replica.slow_start,
-        more={
-            "version": sources.version,
-            "sources": sources.environment,
-            "certificates": certificates,
-            "checkup": checkup,
-            **routes.resources,
-        },
+        extra_owners=(sources, routes, local_node, deps.retention),
     )
 
 

@@ -7,13 +7,13 @@ from molecule.node.agent.service import Agent
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.replication.replica import Replica
-from molecule.node.services.peer_service import OnVolatileReply, PeerClients
+from molecule.node.services.peer_service import PeerClients
 from molecule.node.submission.authentication import Authenticator
 from molecule.node.submission.submitter import Submitter
 from molecule.node.volatile.dispatcher import VolatileDispatcher
 from molecule.node.volatile.dry_runs import DryRuns
 from molecule.node.volatile.history_recorder import VolatileRecorder
-from molecule.node.volatile.host import VolatileHost
+from molecule.node.volatile.host import OnVolatileReply, VolatileHost
 from molecule.node.workers.streams import WorkerStreams
 from molecule.telemetry.volatile_metrics import VolatileMetrics
 from molecule.wire.v1 import peer_pb2 as p

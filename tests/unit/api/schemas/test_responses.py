@@ -23,7 +23,7 @@ from molecule.model.naming.ids import (
     VersionId,
 )
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.node.queries.dispatch import QueryDispatcher
+from molecule.node.queries.router import QueryRouter
 from tests.fakes.triggers import untold
 
 ECHO = ProcessName("echo")
@@ -158,7 +158,7 @@ async def test_resource_is_told_as_the_node_process_gives_it(
     )
     unused: Any = None
     state = _state()
-    reads = QueryDispatcher(
+    reads = QueryRouter(
         config=config,
         state=lambda: state,
         store=unused,
@@ -168,4 +168,4 @@ async def test_resource_is_told_as_the_node_process_gives_it(
         triggers=untold(),
     )
 
-    _told(await reads.read(resource, name, {}), model)
+    _told(await reads.read_resource(resource, name, {}), model)

@@ -1,0 +1,87 @@
+"""Query deployed processes, their connections and the credentials of their environments."""
+
+from collections.abc import Callable, Mapping, Sequence
+
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.views import (
+    core_views,
+    credential_views,
+    gate_views,
+)
+from molecule.model import operations
+from molecule.model.errors import NotFound
+from molecule.node.leader import trigger_health
+from molecule.node.leader.trigger_health import TriggerHealthClient
+from molecule.node.operation_handlers import View, handles_read
+
+
+class DeploymentQueries:
+    """Reads processes, connections and credentials. Trigger health comes from the leader."""
+
+    def __init__(
+        self,
+        *,
+        state: Callable[[], ClusterState],
+        triggers: TriggerHealthClient,
+        confirmed_leader: Callable[[], str | None],
+    ) -> None:
+        self._state = state
+        self._triggers = triggers
+        self._confirmed_leader = confirmed_leader
+
+    @handles_read(operations.LIST_PROCESSES)
+    async def processes(self, _name: str, query: Mapping[str, str]) -> View:
+        """Return the deployments, optionally only those of one environment."""
+        wanted = query.get("environment", "")
+        items = [
+            view
+            for view in core_views.list_deployments(self._state())
+            if not wanted or view["environment"] == wanted
+        ]
+        return {"items": await self._with_triggers(items), "next": None}
+
+    @handles_read(operations.GET_PROCESS)
+    async def _process(self, name: str, _query: Mapping[str, str]) -> View:
+        state = self._state()
+        versions = [
+            {"version": version.id, "put_at_ms": version.put_at_ms, "actor": version.actor}
+            for version in state.versions.values()
+            if version.process == name
+        ]
+        if not versions:
+            raise NotFound(f"process {name} has never been applied")
+        deployments = [
+            view for view in core_views.list_deployments(state) if view["process"] == name
+        ]
+        held = [view for view in core_views.list_held_keys(state) if view["process"] == name]
+        return {
+            "process": name,
+            "deployments": await self._with_triggers(deployments),
+            "versions": versions,
+            "held_keys": held,
+        }
+
+    async def _with_triggers(self, deployments: Sequence[View]) -> list[View]:
+        with_holds = trigger_health.with_restore_holds(self._state(), deployments)
+        return await self._triggers.add_to(with_holds, self._confirmed_leader())
+
+    @handles_read(operations.LIST_CONNECTIONS)
+    async def _connections(self, _name: str, query: Mapping[str, str]) -> View:
+        wanted = query.get("environment", "")
+        connections = gate_views.list_connections(self._state())
+        items = [view for view in connections if wanted in ("", view["environment"])]
+        return {"items": items, "next": None}
+
+    @handles_read(operations.GET_CONNECTION)
+    async def _connection(self, name: str, _query: Mapping[str, str]) -> View:
+        environment, _, connection = name.partition("/")
+        state = self._state()
+        connection_state = state.connections.get((environment, connection))
+        if connection_state is None:
+            raise NotFound(f"no process deployed in {environment} uses the connection {connection}")
+        return gate_views.connection_view(state, connection_state)
+
+    @handles_read(operations.LIST_CREDENTIALS)
+    async def _credentials(self, _name: str, query: Mapping[str, str]) -> View:
+        credentials = credential_views.list_credentials(self._state(), query.get("environment", ""))
+        return {"items": credentials, "next": None}

@@ -1,0 +1,24 @@
+"""Query this node's own certificates and diagnostics, which are not replicated."""
+
+from collections.abc import Awaitable, Callable, Mapping
+
+from molecule.model import operations
+from molecule.node.operation_handlers import View, handles_read
+
+
+class LocalNodeQueries:
+    """Reads the status that only the responding node knows."""
+
+    def __init__(
+        self, *, certificates: Callable[[], View], diagnostics: Callable[[], Awaitable[View]]
+    ) -> None:
+        self._certificates = certificates
+        self._diagnostics = diagnostics
+
+    @handles_read(operations.LIST_CERTIFICATES)
+    async def _list_certificates(self, _name: str, _query: Mapping[str, str]) -> View:
+        return self._certificates()
+
+    @handles_read(operations.GET_CHECKUP)
+    async def _checkup(self, _name: str, _query: Mapping[str, str]) -> View:
+        return await self._diagnostics()

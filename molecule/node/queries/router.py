@@ -1,0 +1,108 @@
+"""Route each read from the gateway to the method that handles it.
+
+Reads use this node's replica. The gateway service decides whether to catch it up first.
+"""
+
+from collections.abc import Callable, Iterable, Mapping
+
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.config import NodeConfig
+from molecule.model.errors import NotFound
+from molecule.model.operations import ReadOperation
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.leader.trigger_health import TriggerHealthClient
+from molecule.node.operation_handlers import (
+    View,
+    find_handlers,
+)
+from molecule.node.queries.alerts import AlertQueries
+from molecule.node.queries.approvals import ApprovalQueries
+from molecule.node.queries.cluster_status import ClusterQueries
+from molecule.node.queries.dead_letters import DeadLetterQueries
+from molecule.node.queries.deployments import DeploymentQueries
+from molecule.node.queries.executions import ExecutionQueries
+from molecule.node.queries.explanations import ExplanationQueries
+from molecule.node.queries.operator_controls import OperatorControlQueries
+from molecule.node.queries.queues import QueueQueries
+from molecule.node.queries.tables import TableQueries
+from molecule.scheduler.slow_start import SlowStart
+from molecule.storage.state_store import StateStore
+
+
+class QueryRouter:
+    """Calls the `@handles_read` methods of the query classes and of `extra_owners`.
+
+    The query classes need only the replica and the store, so they also work in recovery mode.
+    """
+
+    def __init__(
+        self,
+        *,
+        config: NodeConfig,
+        state: Callable[[], ClusterState],
+        store: StateStore,
+        payloads: PayloadStore,
+        leader: Callable[[], str | None],
+        members: Callable[[], View],
+        triggers: TriggerHealthClient,
+        age_s: Callable[[], float | None] = lambda: 0.0,
+        extra_owners: Iterable[object] = (),
+        slow_start: SlowStart | None = None,
+    ) -> None:
+        self._age_s, self._config, self._leader = age_s, config, leader
+        page_size_max = config.limits.page_size_max
+        self.executions = ExecutionQueries(state=state, store=store, page_size_max=page_size_max)
+        deployments = DeploymentQueries(
+            state=state, triggers=triggers, confirmed_leader=self._confirmed_leader
+        )
+        explanations = ExplanationQueries(
+            state=state,
+            store=store,
+            execution=self.executions.get,
+            limits=config.limits,
+            leader=self._confirmed_leader,
+        )
+        explanations.slow_start = slow_start
+        self.dead_letters = DeadLetterQueries(
+            state=state,
+            store=store,
+            payloads=payloads,
+            execution=self.executions.get,
+            page_size_max=page_size_max,
+        )
+        self.approvals = ApprovalQueries(
+            state=state, store=store, payloads=payloads, page_size_max=page_size_max
+        )
+        owners = (
+            self.executions,
+            self.dead_letters,
+            self.approvals,
+            deployments,
+            explanations,
+            ClusterQueries(config=config, state=state, leader=leader, members=members),
+            TableQueries(state=state, page_size_max=page_size_max),
+            QueueQueries(state=state, page_size_max=page_size_max),
+            OperatorControlQueries(
+                state=state, processes=deployments.processes, page_size_max=page_size_max
+            ),
+            AlertQueries(state),
+            *extra_owners,
+        )
+        self.handlers = find_handlers(ReadOperation, owners)
+
+    async def read(self, operation: ReadOperation, name: str, query: Mapping[str, str]) -> View:
+        """Return the resource as plain JSON. Raises `NotFound`, naming what is missing."""
+        return await self.read_resource(operation.name, name, query)
+
+    async def read_resource(self, resource: str, name: str, query: Mapping[str, str]) -> View:
+        """Like `read`, but for an operation name from the wire, which may be unknown here."""
+        handler = self.handlers.get(resource)
+        if handler is None:
+            raise NotFound(f"there is no resource {resource}")
+        return await handler.method(name, query)
+
+    def _confirmed_leader(self) -> str | None:
+        """Return the leader, or None if no majority has confirmed it within one lease."""
+        age_s = self._age_s()
+        is_recent = age_s is not None and age_s * 1000 < self._config.effective_timing.lease_ms
+        return self._leader() if is_recent else None

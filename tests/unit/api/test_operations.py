@@ -1,0 +1,64 @@
+"""Every operation has a route that sends it, with the arguments that its definition declares."""
+
+import re
+from typing import Any
+
+import httpx2
+import orjson
+import pytest
+from pydantic import BaseModel
+
+from molecule.api.http import bodies
+from molecule.model import operations
+from molecule.model.operations import ActionOperation, Operation, ReadOperation
+from molecule.wire.v1.door_pb2 import ActRequest, ReadRequest
+from tests.fakes.door import FakeDoor
+
+OPERATIONS = [value for value in vars(operations).values() if isinstance(value, Operation)]
+ACTIONS = {each.name: each for each in OPERATIONS if isinstance(each, ActionOperation)}
+READS = {each.name: each for each in OPERATIONS if isinstance(each, ReadOperation)}
+SAMPLES: dict[str, Any] = {"files": {"a.yaml": ""}, "answers": [], "condition": "equals"}
+"""Values for the body fields that a route inspects before it calls the node."""
+
+
+async def body_with_every_field(_request: object, model: type[BaseModel], **_: Any) -> BaseModel:
+    return model.model_construct(**{name: SAMPLES.get(name, "x") for name in model.model_fields})
+
+
+@pytest.fixture
+async def sent(
+    http: httpx2.AsyncClient, door: FakeDoor, monkeypatch: pytest.MonkeyPatch
+) -> list[Any]:
+    """The requests that reach the node when every documented route is called once."""
+    monkeypatch.setattr(bodies, "read", body_with_every_field)
+    for template, methods in (await http.get("/api/openapi.json")).json()["paths"].items():
+        for method, route in methods.items():
+            names = {parameter["name"] for parameter in route.get("parameters", ())}
+            applies = method == "post" and "settings_only" in names
+            query = {"environment": "dev"} if applies else {}
+            await http.request(method, re.sub(r"\{.*?\}", "x", template), params=query, json={})
+    return door.calls
+
+
+def test_wire_names_are_unique() -> None:
+    assert len(ACTIONS) + len(READS) == len(OPERATIONS)
+
+
+@pytest.mark.filterwarnings("ignore:Pydantic serializer warnings")
+async def test_every_operation_has_a_route(sent: list[Any]) -> None:
+    """Listeners are undocumented routes; tests/unit/api/ingress covers their two operations."""
+    reads = {call.resource for call in sent if isinstance(call, ReadRequest)}
+    actions = {call.action for call in sent if isinstance(call, ActRequest)}
+    assert reads | {operations.LIST_LISTENERS.name} == set(READS)
+    assert actions | {operations.AUTHENTICATE_LISTENER_REQUEST.name} == set(ACTIONS)
+
+
+@pytest.mark.filterwarnings("ignore:Pydantic serializer warnings")
+async def test_routes_send_the_declared_arguments(sent: list[Any]) -> None:
+    """A type checker cannot compare a request body's model with the operation's `TypedDict`."""
+    for call in sent:
+        if isinstance(call, ActRequest):
+            declared = ACTIONS[call.action].arguments
+            keys = set(orjson.loads(call.json or b"{}"))
+            assert declared.__required_keys__ <= keys, call.action
+            assert keys <= declared.__required_keys__ | declared.__optional_keys__, call.action
