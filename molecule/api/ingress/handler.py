@@ -75,7 +75,7 @@ async def _handle_request(
     body = await bodies.receive(request, limits=limits, limit="max_body", allowed=allowed)
     admitted = await _authenticate(request, api, route, body)
     content, digest = request_parser.submission_input(
-        request, name=route.process, path=parameters, body=body, told=content_type
+        request, name=route.process, path=parameters, body=body, content_type=content_type
     )
     work = submissions.submit(
         api.node_client,

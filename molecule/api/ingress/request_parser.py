@@ -118,7 +118,7 @@ def parse_query(request: Request) -> dict[str, Any]:
 
 
 def submission_input(
-    request: Request, *, name: str, path: Mapping[str, str], body: bytes, told: ContentType
+    request: Request, *, name: str, path: Mapping[str, str], body: bytes, content_type: ContentType
 ) -> tuple[bytes, str]:
     """Return the encoded document and the digest that identifies a repeat of this request."""
     query = parse_query(request)
@@ -133,11 +133,11 @@ def submission_input(
     }
     document = Document(
         DocumentId("0"),
-        decode_body(body, told),
-        media_type=told.media_type or "application/json",
+        decode_body(body, content_type),
+        media_type=content_type.media_type or "application/json",
         properties={TRIGGER_PROPERTY: facts},
     )
-    identity = [request.method, dict(path), query, told.media_type]
+    identity = [request.method, dict(path), query, content_type.media_type]
     head = orjson.dumps(identity, option=orjson.OPT_SORT_KEYS)
     digest = hashlib.sha256(head + b"\0" + body).hexdigest()
     return payload.encode_documents([document]), digest

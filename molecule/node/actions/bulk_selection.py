@@ -182,7 +182,8 @@ def describe_consequences(
             return [
                 ("their effects on external systems remain, except for steps that have an `undo`"),
                 (
-                    f"{selection.running} are running: a request in flight may still reach its target"
+                    f"{selection.running} are running: a request in flight may still reach "
+                    "its target"
                 ),
                 f"{selection.in_doubt} in-doubt effects remain unresolved",
             ]
@@ -192,8 +193,8 @@ def describe_consequences(
             )
             return [
                 (
-                    f"{selection.started} had completed steps, {again} ignores the duplicates, but any "
-                    "other target applies them twice"
+                    f"{selection.started} had completed steps, {again} ignores the duplicates, "
+                    "but any other target applies them twice"
                 )
             ]
         case "resolve":

@@ -200,8 +200,8 @@ class UpgradeActions:
         worst = max(endangered, key=lambda name: endangered[name], default="")
         if len(holdings.voters) > 1 and worst and endangered[worst]:
             message = (
-                f"without {worst}, {endangered[worst]} documents are stored on less than a majority "
-                "of voters"
+                f"without {worst}, {endangered[worst]} documents are stored on less than a "
+                "majority of voters"
             )
             return Check(
                 "documents",

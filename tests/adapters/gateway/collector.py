@@ -1,4 +1,4 @@
-"""A collector on a free port: takes OTLP over HTTP and keeps the spans."""
+"""A fake OpenTelemetry collector that receives OTLP over HTTP on a free port."""
 
 import asyncio
 from dataclasses import dataclass, field
@@ -13,7 +13,7 @@ from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import (
 
 @dataclass
 class Taken:
-    """A span with what its resource and its attributes say."""
+    """A received span with its attributes and those of its resource."""
 
     name: str
     trace: str
@@ -26,12 +26,12 @@ class Taken:
 
 @dataclass
 class Collector:
-    """Keeps what came."""
+    """Stores the spans that it receives."""
 
     url: str = ""
     spans: list[Taken] = field(default_factory=list)
     content: bytes = b""
-    """All bytes that came."""
+    """All bytes received."""
 
     async def __aenter__(self) -> Self:
         app = web.Application()
@@ -51,7 +51,7 @@ class Collector:
         content = await request.read()
         self.content += content
         for group in ExportTraceServiceRequest.FromString(content).resource_spans:
-            shared = _told(group.resource.attributes)
+            shared = _attribute_values(group.resource.attributes)
             for scope in group.scope_spans:
                 self.spans += [
                     Taken(
@@ -61,7 +61,7 @@ class Collector:
                         span.parent_span_id.hex(),
                         span.kind,
                         span.status.code == span.status.STATUS_CODE_ERROR,
-                        shared | _told(span.attributes),
+                        shared | _attribute_values(span.attributes),
                     )
                     for span in scope.spans
                 ]
@@ -69,9 +69,9 @@ class Collector:
         return web.Response(body=answer, content_type="application/x-protobuf")
 
     def named(self, name: str) -> list[Taken]:
-        """All spans of this name, in the order in which they came."""
+        """Return the spans with this name, in order of arrival."""
         return [span for span in self.spans if span.name == name]
 
 
-def _told(attributes: Any) -> dict[str, Any]:
+def _attribute_values(attributes: Any) -> dict[str, Any]:
     return {one.key: getattr(one.value, str(one.value.WhichOneof("value"))) for one in attributes}

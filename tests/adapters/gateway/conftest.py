@@ -1,4 +1,4 @@
-"""A gateway on a free port over TLS, in this process, before a fake door."""
+"""Fixtures that serve a gateway over TLS in this process, with a fake node process behind it."""
 
 import asyncio
 import ssl
@@ -19,7 +19,7 @@ from tests.fakes.door import TOKEN, FakeDoor
 
 @dataclass(frozen=True)
 class Authority:
-    """Files of a development authority and of one gateway's certificate."""
+    """The files of a development CA and of one gateway certificate."""
 
     folder: Path
     files: TlsFiles

@@ -48,10 +48,10 @@ async def test_cli_refuses_a_node_of_another_authority(port: int, tmp_path: Path
     with pytest.raises(Failure) as refused:
         await asyncio.to_thread(_ask, tmp_path)
 
-    assert refused.value.what == "show the cluster: no node answers"
+    assert refused.value.what == "show the cluster: no node is reachable"
     assert "CERTIFICATE_VERIFY_FAILED" in refused.value.why
     assert refused.value.then == (
-        f"mend `ca` in {tmp_path}/context.json: another authority signed these nodes"
+        f"fix `ca` in {tmp_path}/context.json: the node certificates were signed by a different CA"
     )
 
 
@@ -62,7 +62,7 @@ async def test_cli_names_an_authority_that_is_missing(port: int, tmp_path: Path)
         await asyncio.to_thread(_ask, tmp_path)
 
     assert refused.value.text() == (
-        f"error: the authority's certificate {tmp_path}/no.pem cannot be used\n"
+        f"error: cannot load the CA certificate {tmp_path}/no.pem\n"
         "  why:  No such file or directory\n"
-        f"  next: mend `ca` in {tmp_path}/context.json"
+        f"  next: fix `ca` in {tmp_path}/context.json"
     )

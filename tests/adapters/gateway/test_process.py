@@ -245,8 +245,8 @@ async def test_gateway_without_a_node_process_lives_but_is_not_ready(node: Node)
     assert ready.status_code == 503
     assert ready.json()["reasons"] == [
         (
-            "the node process does not answer: "
-            "the node process of this node is away, it is being started"
+            "the node process is not responding: "
+            "the node process is not running yet; it is being started"
         )
     ]
 

@@ -288,7 +288,7 @@ def test_port_in_use_is_told_with_port_and_setting() -> None:
 
 @pytest.mark.parametrize("address", ["7443", "127.0.0.1:", "127.0.0.1:99999", "127.0.0.1:x"])
 def test_address_out_of_form_is_told(address: str) -> None:
-    with pytest.raises(InvalidConfig, match="is not host:port"):
+    with pytest.raises(InvalidConfig, match="is not in the form host:port"):
         api_server.bind(address, setting="http")
 
 

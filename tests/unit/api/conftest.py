@@ -1,4 +1,4 @@
-"""An application over a fake door, called in memory."""
+"""Fixtures that call the application in memory, with a fake node process behind it."""
 
 from collections.abc import AsyncIterator
 

@@ -17,7 +17,14 @@ from tests.fakes.door import FakeDoor
 OPERATIONS = [value for value in vars(operations).values() if isinstance(value, Operation)]
 ACTIONS = {each.name: each for each in OPERATIONS if isinstance(each, ActionOperation)}
 READS = {each.name: each for each in OPERATIONS if isinstance(each, ReadOperation)}
-SAMPLES: dict[str, Any] = {"files": {"a.yaml": ""}, "answers": [], "condition": "equals"}
+SAMPLES: dict[str, Any] = {
+    "files": {"a.yaml": ""},
+    "answers": [],
+    "condition": "equals",
+    "submissions": [],
+    "priority": 0,
+    "expires": "",
+}
 """Values for the body fields that a route inspects before it calls the node."""
 
 

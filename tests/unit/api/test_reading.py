@@ -148,7 +148,7 @@ async def test_readiness_does_not_hold_the_prober(
 
     assert answer.status_code == 503
     assert answer.json()["reasons"] == [
-        "the node process does not answer: the node process is away"
+        "the node process is not responding: the node process is away"
     ]
     assert door.timeouts_s == [limits.probe_ms_max / 1000]
 

@@ -33,7 +33,7 @@ async def test_json_that_breaks_off_is_told_with_its_place(http: httpx2.AsyncCli
     assert answer.status_code == 400
     told = answer.json()
     assert (told["code"], told["line"], told["column"]) == ("invalid_json", 2, 11)
-    assert told["detail"].startswith("the body is not JSON at line 2, column 11: ")
+    assert told["detail"].startswith("invalid JSON in the body at line 2, column 11: ")
 
 
 async def test_a_number_that_would_lose_digits_is_refused_with_its_place(
@@ -45,8 +45,8 @@ async def test_a_number_that_would_lose_digits_is_refused_with_its_place(
     told = answer.json()
     assert (answer.status_code, told["code"]) == (400, "invalid_json")
     assert (told["line"], told["column"]) == (2, 17)
-    assert "18446744073709551616 has more than 64 bits" in told["detail"]
-    assert "send it as a text" in told["detail"]
+    assert "18446744073709551616 does not fit in 64 bits" in told["detail"]
+    assert "send it as a string" in told["detail"]
 
 
 async def test_50000_brackets_are_refused_like_any_bad_json(http: httpx2.AsyncClient) -> None:
@@ -60,7 +60,7 @@ async def test_what_could_be_read_but_never_written_is_refused(http: httpx2.Asyn
     answer = await http.post(EXECUTIONS, content=nested)
 
     assert (answer.status_code, answer.json()["code"]) == (400, "invalid_json")
-    assert "nested deeper than 200 levels" in answer.json()["detail"]
+    assert "nested more than 200 levels deep" in answer.json()["detail"]
 
 
 async def test_empty_body_says_what_to_send(http: httpx2.AsyncClient) -> None:
@@ -89,7 +89,7 @@ async def test_all_faults_of_a_body_are_told_at_once_and_unknown_fields_by_name(
     assert told["faults"] == [
         {"field": "process", "what": "field required"},
         {"field": "version", "what": "input should be a valid string"},
-        {"field": "proces", "what": "no such field"},
+        {"field": "proces", "what": "unknown field"},
     ]
     assert door.calls == []
 
@@ -105,14 +105,20 @@ async def test_input_and_documents_together_are_refused(http: httpx2.AsyncClient
 @pytest.mark.parametrize(
     ("query", "detail"),
     [
-        ("stat=FAILED", "no such query parameter: stat (known: process, state, environment, key, "),
-        ("state=BROKEN", "state: no such state 'BROKEN' (known: PENDING, ASSIGNED, "),
-        ("since=yesterday", "since must be like 2026-01-31T12:00:00Z (with a time zone) or "),
-        ("since=2026-01-31T12:00:00", "since must be like 2026-01-31T12:00:00Z (with a time zone)"),
-        ("limit=0", "limit must be a number from 1, not '0'"),
+        (
+            "stat=FAILED",
+            "unknown query parameter: stat (supported: process, state, environment, key, ",
+        ),
+        ("state=BROKEN", "state: unknown state 'BROKEN' (valid states: PENDING, ASSIGNED, "),
+        (
+            "since=yesterday",
+            "since must be a timestamp with a time zone, such as 2026-01-31T12:00:00Z, or ",
+        ),
+        ("since=2026-01-31T12:00:00", "since must be a timestamp with a time zone"),
+        ("limit=0", "limit must be a positive integer, not '0'"),
         ("fresh=yes", "fresh must be true or false, not 'yes'"),
-        ("process=a&process=b", "process is given twice"),
-        ("track.=1", "no such query parameter: track. "),
+        ("process=a&process=b", "query parameter process is specified more than once"),
+        ("track.=1", "unknown query parameter: track. "),
     ],
 )
 async def test_query_that_cannot_be_meant_is_refused(
@@ -137,7 +143,7 @@ async def test_unknown_address_and_method_are_problems_too(http: httpx2.AsyncCli
 
     assert (nowhere.status_code, nowhere.json()["code"]) == (404, "not_found")
     assert (wrong.status_code, wrong.json()["code"]) == (405, "method_not_allowed")
-    assert wrong.json()["detail"] == "DELETE is not possible at /api/v1/cluster; use GET"
+    assert wrong.json()["detail"] == "DELETE is not allowed at /api/v1/cluster; use GET"
     assert wrong.headers["allow"] == "GET"
 
 
@@ -151,7 +157,7 @@ async def test_fault_of_ours_is_logged_and_never_shown(
     name = answer.headers["molecule-request"]
     assert answer.status_code == 500
     assert answer.json()["detail"] == (
-        f"the gateway failed; its log has the reason under request {name}"
+        f"the gateway failed with an internal error; search its log for request {name}"
     )
     assert answer.json()["definite"] is False
     assert [(entry["event"], entry["request"]) for entry in logs] == [("request_failed", name)]
@@ -201,7 +207,7 @@ async def test_a_maintenance_for_longer_than_the_log_can_hold_is_refused(
 async def test_apply_needs_an_environment(http: httpx2.AsyncClient) -> None:
     answer = await http.post("/api/v1/apply", json={"files": {"a": "x"}})
 
-    assert answer.json()["detail"] == "name the environment: /api/v1/apply?environment=NAME"
+    assert answer.json()["detail"] == "the environment is required: /api/v1/apply?environment=NAME"
 
 
 async def test_apply_sends_text_and_base64_as_bytes(

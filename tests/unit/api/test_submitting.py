@@ -190,7 +190,7 @@ async def test_batch_refuses_a_key_given_twice(http: httpx2.AsyncClient, door: F
 
     assert answer.status_code == 400
     assert answer.json()["detail"] == (
-        "submissions.1: idempotency key a is given twice in this batch"
+        "submissions.1: idempotency key a appears more than once in this batch"
     )
     assert door.calls == []
 
@@ -280,7 +280,10 @@ async def test_caller_is_told_the_key_when_its_deadline_comes_first(
         "type": "urn:molecule:problem:outcome_unknown",
         "title": "outcome unknown",
         "status": 504,
-        "detail": "not answered in time; ask again with the same idempotency key (no node leads)",
+        "detail": (
+            "the request timed out with an unknown outcome; retry with the same idempotency key "
+            "(no node leads)"
+        ),
         "code": "outcome_unknown",
         "retryable": True,
         "definite": False,

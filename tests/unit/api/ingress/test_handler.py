@@ -242,7 +242,10 @@ async def test_listener_that_is_gone_is_not_found_and_asked_for_again(
     door.troubles.append(NotFound("nothing listens there"))
     door.resources["listeners"] = {"items": []}
     answer = await http.post("/in/dev/orders/7", json=1)
-    assert (answer.status_code, answer.json()["detail"]) == (404, "nothing listens at this path")
+    assert (answer.status_code, answer.json()["detail"]) == (
+        404,
+        "no listener is deployed at this path",
+    )
 
 
 async def test_caller_of_a_listener_whose_rules_have_just_changed_may_come_again(
