@@ -88,7 +88,7 @@ class ReadOnlyGatewayService(door_pb2_grpc.DoorServicer):
     def __init__(self, config: NodeConfig, opened: OpenedData) -> None:
         self._config = config
         self._state = opened.machine.state
-        self._identifier = Authenticator.from_file(Path(config.admin_token_file))
+        self._authenticator = Authenticator.from_file(Path(config.admin_token_file))
         self._metrics = NodeMetrics(software=__version__, limits=config.limits)
         payloads = PayloadStore(
             me=config.id,
@@ -129,7 +129,7 @@ class ReadOnlyGatewayService(door_pb2_grpc.DoorServicer):
 
     async def Await(self, request: d.AwaitRequest, _context: Any) -> d.AwaitReply:  # noqa: N802
         """Return the executions' status immediately, since they make no progress here."""
-        policy.check(self._identifier.actor(request.credentials.bearer), Action.READ)
+        policy.check(self._authenticator.actor(request.credentials.bearer), Action.READ)
         results = [d.SubmitResult(execution=execution) for execution in request.executions]
         await self._completions.wait(results, 0, accepted=False)
         return d.AwaitReply(results=results)
@@ -143,7 +143,7 @@ class ReadOnlyGatewayService(door_pb2_grpc.DoorServicer):
         }
         if request.resource in open_to_all:
             return d.ReadReply(json=orjson.dumps(open_to_all[request.resource]))
-        policy.check(self._identifier.actor(request.credentials.bearer), Action.READ)
+        policy.check(self._authenticator.actor(request.credentials.bearer), Action.READ)
         if request.fresh:
             raise Conflict(
                 "a fresh read needs a leader, which recovery mode does not have; omit "

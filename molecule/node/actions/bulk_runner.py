@@ -59,14 +59,14 @@ class BulkRunner:
         epoch: Callable[[], int | None],
         state: Callable[[], ClusterState],
         propose: Propose,
-        letters: DeadLetterActions,
+        dead_letters: DeadLetterActions,
         retries: RetryBuilder,
         submitter: Submitter,
     ) -> None:
         self._epoch = epoch
         self._state = state
         self._propose = propose
-        self._dead_letters = letters
+        self._dead_letters = dead_letters
         self._retries = retries
         self._submitter = submitter
         self._not_before_s: dict[str, float] = {}

@@ -83,7 +83,7 @@ class AgentOutbox:
 
 
 def death_report(
-    slot: WorkerSlot, lost: list[AssignedExecution], *, charges: bool
+    slot: WorkerSlot, lost: list[AssignedExecution], *, counts_as_crash: bool
 ) -> c.ReportWorkerDeath:
     """Return the report of the executions that a worker lost, by dying or otherwise.
 
@@ -98,7 +98,7 @@ def death_report(
         report.held.add(
             execution=held.run.execution,
             token=held.run.token,
-            running_step=step if charges else "",
+            running_step=step if counts_as_crash else "",
             alone=not slot.is_shared,
         )
     return report

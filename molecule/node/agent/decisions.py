@@ -293,7 +293,7 @@ class AgentCore:
         for held in gone:
             self._release(held)
         if gone:
-            self._report_lost(slot, gone, _NOT_RUN, out, charges=False)
+            self._report_lost(slot, gone, _NOT_RUN, out, counts_as_crash=False)
 
     def _release(self, held: AssignedExecution) -> None:
         """Drop an assignment and block its fencing token from running here again."""
@@ -301,7 +301,7 @@ class AgentCore:
         self._releasing[held.run.execution] = held.run.token
 
     def worker_died(
-        self, worker: str, *, evidence: str, charges: bool, now_us: int, cause: str = ""
+        self, worker: str, *, evidence: str, counts_as_crash: bool, now_us: int, cause: str = ""
     ) -> AgentOutbox:
         """Handle a reaped worker and report the executions that it was running.
 
@@ -314,9 +314,9 @@ class AgentCore:
         for held in lost:
             self._release(held)
         self.triggers.worker_died(worker)
-        charges = charges and not self.draining.is_overdue(now_us=now_us)
+        counts_as_crash = counts_as_crash and not self.draining.is_overdue(now_us=now_us)
         if lost:
-            self._report_lost(slot, lost, evidence, out, charges=charges)
+            self._report_lost(slot, lost, evidence, out, counts_as_crash=counts_as_crash)
         self._place_waiting(out, now_us=now_us)
         return out
 
@@ -341,9 +341,9 @@ class AgentCore:
         evidence: str,
         out: AgentOutbox,
         *,
-        charges: bool,
+        counts_as_crash: bool,
     ) -> None:
-        report = death_report(slot, lost, charges=charges)
+        report = death_report(slot, lost, counts_as_crash=counts_as_crash)
         report.node, report.incarnation, report.evidence = self._node, self.incarnation, evidence
         out.groups.append([c.Command(version=1, report_worker_death=report)])
 

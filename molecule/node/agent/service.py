@@ -351,7 +351,7 @@ class Agent:
             out = self.core.worker_died(
                 died.worker,
                 evidence=f"pid {died.pid} ended with {_describe_exit(died.exit_code)}",
-                charges=is_at_fault,
+                counts_as_crash=is_at_fault,
                 now_us=now_us,
                 cause=self._death_cause(died, is_at_fault=is_at_fault, is_starved=is_starved),
             )

@@ -193,15 +193,15 @@ class MembershipManager:
             self.missing_documents.pop(node, None)
             _log.info("learner_promoted", node=node)
 
-    def role(self, *, wants_in: bool, birth: str) -> str:
+    def role(self, *, must_join: bool, birth: str) -> str:
         """Return this node's role: voter, learner, or the role name of a node still joining."""
-        if wants_in and not self._group.is_formed:
+        if must_join and not self._group.is_formed:
             return "newcomer"
         # A configuration from before this node joined omits it, or lists the voter that it
         # replaces. The node is a voter only once a configuration lists it with its own data
         # directory ID.
         member = self._group.configuration.member(self._me)
-        if wants_in and (member is None or member.birth not in ("", birth)):
+        if must_join and (member is None or member.birth not in ("", birth)):
             return "learner"
         return "voter" if self._me in self._addresses.voters else "learner"
 

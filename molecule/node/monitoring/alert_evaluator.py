@@ -75,7 +75,7 @@ class AlertEvaluator:
         propose: Callable[[Sequence[c.Command]], Awaitable[Any]],
         notify: Notify = log_notice,
         now_us: Callable[[], int] = boottime_us,
-        gateway_ends: Callable[[], Mapping[str, int]] = dict,
+        gateway_restarts: Callable[[], Mapping[str, int]] = dict,
     ) -> None:
         self.notify = notify
         self._node = node
@@ -86,7 +86,7 @@ class AlertEvaluator:
         self._epoch = epoch
         self._propose = propose
         self._now_us = now_us
-        self._gateway_restarts = gateway_ends
+        self._gateway_restarts = gateway_restarts
         """Returns gateway restarts by reason. Nodes cannot read these from the gateway's
         metrics.
         """

@@ -103,7 +103,7 @@ class ClusterMetricsCollector:
         metrics: NodeMetrics,
         leads: Callable[[], bool],
         group: RaftGroup,
-        letters: DeadLetterStore,
+        dead_letters: DeadLetterStore,
         triggers: Callable[[], p.TriggersReply],
     ) -> None:
         self._state = state
@@ -112,7 +112,7 @@ class ClusterMetricsCollector:
         self._metrics = metrics
         self._leads = leads
         self._group = group
-        self._dead_letters = letters
+        self._dead_letters = dead_letters
         self._triggers = triggers
         self._open_dead_letters: Sequence[tuple[Any, ...]] = ()
 

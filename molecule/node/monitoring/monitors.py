@@ -67,7 +67,7 @@ class Monitors:
             metrics=metrics,
             leads=lambda: leader.epoch is not None,
             group=driver,
-            letters=dead_letters,
+            dead_letters=dead_letters,
             triggers=leader.triggers,
         )
         self._clock_skew = ClockSkewMonitor(
@@ -112,7 +112,7 @@ def _build_alert_evaluator(
         now_ms=clock.now_ms,
         epoch=lambda: leader.epoch,
         propose=proposer.propose,
-        gateway_ends=agent.gateway_deaths,
+        gateway_restarts=agent.gateway_deaths,
     )
     agent.readings = evaluator.readings
     leader.on_readings = evaluator.receive_readings

@@ -71,12 +71,12 @@ class DiskMonitor:
                     await self._is_full.wait()
             release_reserve = self._is_full.is_set()
             self._is_full.clear()
-            await self.measure(let_go=release_reserve)
+            await self.measure(release_reserve=release_reserve)
 
-    async def measure(self, *, let_go: bool) -> None:
+    async def measure(self, *, release_reserve: bool) -> None:
         """Measure the disk, maintain or partly release the reserve, and alarm on a rising level."""
         self._sync_latency.add_sample(*self._sync_totals())
-        work = self._reserve.release_step if let_go else self._reserve.adjust
+        work = self._reserve.release_step if release_reserve else self._reserve.adjust
         try:
             self.disk = await asyncio.to_thread(work)
         except OSError as error:
@@ -118,16 +118,14 @@ class DiskMonitor:
         """Whether the disk pressure is high enough for early purging."""
         return self.admission().level >= DiskPressure.PURGE_EARLY
 
-    def check_submission(self, *, brings_documents: bool, door: str) -> None:
+    def check_submission(self, *, has_documents: bool, entry_point: str) -> None:
         """Raise `StorageFull` if the disk pressure level forbids this submission."""
         level, node = self.admission()
-        reject_level = (
-            DiskPressure.NO_DOCUMENTS if brings_documents else DiskPressure.NO_SUBMISSIONS
-        )
+        reject_level = DiskPressure.NO_DOCUMENTS if has_documents else DiskPressure.NO_SUBMISSIONS
         if level < reject_level:
             return
         limit = disk_pressure.SETTING_BY_LEVEL[level]
-        self._on_rejected(limit, door)
+        self._on_rejected(limit, entry_point)
         documents_only = level < DiskPressure.NO_SUBMISSIONS
         subject = "submissions with documents are" if documents_only else "new submissions are"
         raise StorageFull(

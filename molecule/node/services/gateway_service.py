@@ -62,7 +62,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
     def __init__(
         self,
         *,
-        identifier: Authenticator,
+        authenticator: Authenticator,
         submitter: Submitter,
         actions: ActionRouter,
         queries: QueryRouter,
@@ -79,7 +79,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         volatile: SubmitVolatile | None = None,
     ) -> None:
         self._actions, self._barrier, self._queries = actions, actions.barrier, queries
-        self._identifier, self._age_s = identifier, age_s
+        self._authenticator, self._age_s = authenticator, age_s
         self._submitter, self._volatile = submitter, volatile
         self._retries = RetryBuilder(reads=queries, store=store, payloads=payloads)
         self._completions = CompletionWaiter(
@@ -103,7 +103,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + left_s
         if request.retry_of:
-            policy.check(self._identifier.actor(request.credentials.bearer), Action.SUBMIT)
+            policy.check(self._authenticator.actor(request.credentials.bearer), Action.SUBMIT)
             # The original execution may have just finished on another node.
             await self._barrier.catch_up()
             keys = self._replica.state.keys
@@ -171,12 +171,14 @@ class GatewayService(door_pb2_grpc.DoorServicer):
             ended = await self._volatile(request, volatile_ms)
             if ended is not None:
                 return ended
-        actor = listener_requests.submitting_actor(self._replica.state, request, self._identifier)
+        actor = listener_requests.submitting_actor(
+            self._replica.state, request, self._authenticator
+        )
         return await self._submitter.submit(actor, request, within_s=self._barrier.within_s)
 
     async def Await(self, request: d.AwaitRequest, context: Any) -> d.AwaitReply:  # noqa: N802
         """Wait for executions to finish, and return their status when the wait ends."""
-        policy.check(self._identifier.actor(request.credentials.bearer), Action.READ)
+        policy.check(self._authenticator.actor(request.credentials.bearer), Action.READ)
         if any(not self._is_known(execution) for execution in request.executions):
             # It was either just accepted through another node, or never existed.
             await self._barrier.catch_up()
@@ -201,7 +203,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
                     await self._barrier.catch_up()
                 listener_views = listener_routes.gateway_views(self._replica.state)
                 return d.ReadReply(json=orjson.dumps({"items": listener_views}))
-        policy.check(self._identifier.actor(request.credentials.bearer), Action.READ)
+        policy.check(self._authenticator.actor(request.credentials.bearer), Action.READ)
         if request.fresh:
             await self._barrier.catch_up()
         # Take the age before the read, so that it is an upper bound.
@@ -236,7 +238,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
             # The gateway's own admission check, made before it processes a caller's request body.
             await self._admit(request)
             return d.ReadReply()
-        actor = self._identifier.actor(request.credentials.bearer)
+        actor = self._authenticator.actor(request.credentials.bearer)
         return d.ReadReply(json=orjson.dumps(await self._actions.act(actor, request)))
 
     async def _admit(self, request: d.ActRequest) -> None:

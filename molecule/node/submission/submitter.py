@@ -198,7 +198,7 @@ class Submitter:
     async def commit(self, submission: c.SubmitExecution, *, within_s: float) -> SubmissionResult:
         """Commit a submission built from stored data, to which the size limits do not apply."""
         has_documents = submission.input.WhichOneof("body") == "stored"
-        self._check_disk(brings_documents=has_documents, door=submission.actor.kind)
+        self._check_disk(has_documents=has_documents, entry_point=submission.actor.kind)
         command = c.Command(version=1, submit_execution=submission)
         _, (result,) = await self._commit_in_batches([command], within_s=within_s)
         return result
@@ -305,7 +305,7 @@ class Submitter:
         """Reject the batch if disk space is too low for its largest submission."""
         inline_max = self._limits.payload_inline_bytes_max
         has_documents = any(len(submission.input) > inline_max for submission in submissions)
-        self._check_disk(brings_documents=has_documents, door=actor.kind.value)
+        self._check_disk(has_documents=has_documents, entry_point=actor.kind.value)
 
     def find_deployment(self, request: d.SubmitRequest) -> tuple[Deployment, Version]:
         """Return the deployment and version for `request`, or raise `NotFound`."""

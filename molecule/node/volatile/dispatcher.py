@@ -82,7 +82,7 @@ class VolatileDispatcher:
         state: Callable[[], ClusterState],
         cluster_time_ms: Callable[[], int],
         submitter: Submitter,
-        identifier: Authenticator,
+        authenticator: Authenticator,
         host: VolatileHost,
         peers: PeerClient,
         voters: Callable[[], Sequence[str]],
@@ -94,7 +94,7 @@ class VolatileDispatcher:
         self._state = state
         self._cluster_time_ms = cluster_time_ms
         self._submitter = submitter
-        self._identifier = identifier
+        self._authenticator = authenticator
         self._host = host
         self._peers = peers
         self._voters = voters
@@ -132,7 +132,7 @@ class VolatileDispatcher:
             return None
         if version.durability != VOLATILE:
             return None
-        actor = listener_requests.submitting_actor(self._state(), request, self._identifier)
+        actor = listener_requests.submitting_actor(self._state(), request, self._authenticator)
         policy.check(actor, Action.SUBMIT)
         self._submitter.check_sizes(request.submissions)
         self._validate(request, wait_ms)

@@ -103,13 +103,13 @@ class GatewayDependencies:
 
 def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
     """Construct this node's gateway service."""
-    identifier = Authenticator.from_file(Path(deps.config.admin_token_file))
+    authenticator = Authenticator.from_file(Path(deps.config.admin_token_file))
     sources = _build_sources(deps)
     routes = NotificationRoutes(state=deps.state, settings=sources.settings)
     queries = _build_queries(deps, sources, routes)
     dead_letters = _build_dead_letter_actions(deps, queries)
     return GatewayService(
-        identifier=identifier,
+        authenticator=authenticator,
         submitter=deps.submit,
         actions=_build_actions(deps, sources, routes, queries, dead_letters),
         queries=queries,
@@ -123,7 +123,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         until_applied=deps.until_applied,
         limits=deps.config.limits,
         age_s=deps.age_s,
-        volatile=deps.volatile.build_dispatcher(deps.submit, identifier).submit,
+        volatile=deps.volatile.build_dispatcher(deps.submit, authenticator).submit,
     )
 
 
@@ -206,7 +206,7 @@ def _build_bulk_runner(
         epoch=deps.epoch,
         state=deps.state,
         propose=deps.forwarder.propose,
-        letters=dead_letters,
+        dead_letters=dead_letters,
         retries=RetryBuilder(reads=reads, store=deps.store, payloads=deps.payloads),
         submitter=deps.submit,
     )

@@ -72,4 +72,4 @@ class MembershipComponents:
 
     def role(self) -> str:
         """Return this node's current role: `voter`, `learner` or `newcomer` (still joining)."""
-        return self.membership.role(wants_in=self._config.join, birth=self.joining.directory_id)
+        return self.membership.role(must_join=self._config.join, birth=self.joining.directory_id)

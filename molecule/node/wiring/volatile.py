@@ -55,7 +55,7 @@ class VolatileComponents:
         )
 
     def build_dispatcher(
-        self, submitter: Submitter, identifier: Authenticator
+        self, submitter: Submitter, authenticator: Authenticator
     ) -> VolatileDispatcher:
         """Construct the dispatcher for volatile submissions. Call this only once."""
         self._dispatcher = VolatileDispatcher(
@@ -63,7 +63,7 @@ class VolatileComponents:
             state=lambda: self._replica.state,
             cluster_time_ms=self._time_ms,
             submitter=submitter,
-            identifier=identifier,
+            authenticator=authenticator,
             host=self._host,
             peers=self._clients,
             voters=lambda: self._addresses.voters,

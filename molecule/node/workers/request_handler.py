@@ -257,7 +257,7 @@ class WorkerRequestHandler:
         if put.execution and not self._agent.core.holds(put.execution, put.token):
             raise _not_owner_error(put.execution, put.token)
         if not put.execution:
-            self._check_disk_space(brings_documents=True)
+            self._check_disk_space(has_documents=True)
         reference = await self._payloads.put(put.content, execution=put.execution, token=put.token)
         return w.CallAnswer(
             reference=c.DocumentRef(digest=reference.digest, size_bytes=reference.size_bytes)
@@ -280,7 +280,7 @@ class WorkerRequestHandler:
             )
         if submit.submissions:
             has_documents = any(item.input.HasField("stored") for item in submit.submissions)
-            self._check_disk_space(brings_documents=has_documents)
+            self._check_disk_space(has_documents=has_documents)
         version = None
         if not all(item.version for item in submit.submissions):
             version = self._versions(submit.environment, submit.process)
@@ -322,12 +322,10 @@ class WorkerRequestHandler:
                 answer.outcomes.append(_to_worker_outcome(outcome))
         return answer
 
-    def _check_disk_space(self, *, brings_documents: bool) -> None:
+    def _check_disk_space(self, *, has_documents: bool) -> None:
         """Reject new work if the leader's last report shows a voter's disk as too full."""
         level, node = self._agent.core.cluster_disk_level
-        if level >= (
-            DiskPressure.NO_DOCUMENTS if brings_documents else DiskPressure.NO_SUBMISSIONS
-        ):
+        if level >= (DiskPressure.NO_DOCUMENTS if has_documents else DiskPressure.NO_SUBMISSIONS):
             limit = disk_pressure.SETTING_BY_LEVEL[DiskPressure(min(level, max(DiskPressure)))]
             raise StorageFull(f"the disk of node {node} exceeds {limit}", limit=limit, node=node)
 

@@ -14,15 +14,14 @@ from molecule.node.actions.alerts import AlertActions
 from molecule.node.actions.approvals import ApprovalActions
 from molecule.node.actions.bulk import BulkActions
 from molecule.node.actions.connections import ConnectionActions
-from molecule.node.actions.control_dispatch import ControlDispatcher
 from molecule.node.actions.credentials import CredentialActions
 from molecule.node.actions.dead_letters import DeadLetterActions
-from molecule.node.actions.dispatch import ActionDispatcher, ReadBarrier
 from molecule.node.actions.drain import DrainActions
 from molecule.node.actions.executions import ExecutionActions
 from molecule.node.actions.membership import MembershipActions
 from molecule.node.actions.operator_controls import OperatorControls
 from molecule.node.actions.processes import ProcessActions
+from molecule.node.actions.router import ActionRouter
 from molecule.node.actions.signals import SignalActions
 from molecule.node.actions.tables import TableActions
 from molecule.node.actions.upgrades import UpgradeActions
@@ -30,9 +29,10 @@ from molecule.node.certificates.expiry import CertificateExpiry, ExpiryByNode
 from molecule.node.documents.package_cache import StoredPackages
 from molecule.node.documents.replica_locator import ReplicaLocator
 from molecule.node.notifications.routes import NotificationRoutes
-from molecule.node.queries.dispatch import QueryDispatcher
+from molecule.node.queries.router import QueryRouter
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication.member_addresses import MemberAddresses
+from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.node.services.gateway_service import GatewayService
 from molecule.node.submission.authentication import Authenticator
 from molecule.node.submission.submitter import Submitter
@@ -75,9 +75,9 @@ def single_voter_locator(node: OneNode) -> ReplicaLocator:
     )
 
 
-def query_dispatcher(node: OneNode) -> QueryDispatcher:
+def query_dispatcher(node: OneNode) -> QueryRouter:
     """Return the query dispatcher of the node."""
-    return QueryDispatcher(
+    return QueryRouter(
         config=node.config,
         state=lambda: node.state,
         store=node.store,
@@ -121,9 +121,10 @@ class GatewayFixture:
             forwarder=node.forwarder, reads=reads.approvals, limits=limits
         )
         self.service = GatewayService(
-            identifier=Authenticator(hashlib.sha256(TOKEN.encode()).hexdigest()),
+            authenticator=Authenticator(hashlib.sha256(TOKEN.encode()).hexdigest()),
             submitter=submit,
             actions=self._actions(node, reads, submit),
+            queries=reads,
             replica=node.replica,
             store=node.store,
             payloads=node.payloads,
@@ -133,15 +134,11 @@ class GatewayFixture:
             limits=limits,
         )
 
-    def _actions(
-        self, node: OneNode, reads: QueryDispatcher, submit: Submitter
-    ) -> ActionDispatcher:
+    def _actions(self, node: OneNode, reads: QueryRouter, submit: Submitter) -> ActionRouter:
         site, limits, forwarder = Site(node), node.limits, node.forwarder
-        not_here: Any = None
-        return ActionDispatcher(
-            fresh=ReadBarrier(self._catch_up, limits.gateway_wait_for_leader_ms / 1000),
-            reads=reads,
-            dead_letters=DeadLetterActions(
+        self.membership = self._members(node)
+        owners = (
+            DeadLetterActions(
                 state=lambda: node.state,
                 reads=reads,
                 payloads=node.payloads,
@@ -150,54 +147,51 @@ class GatewayFixture:
                 ask_worker=node.ask_worker,
                 limits=limits,
             ),
-            controls=self._controls(node, reads),
-            deploy=site.deploy,
-            apply_plan=site.apply_plan,
-            versions=site.versions,
-            executions=ExecutionActions(
-                forwarder=forwarder, state=lambda: node.state, limits=limits
-            ),
-            nodes=DrainActions(
+            *self._controls(node, reads),
+            site.deploy,
+            site.apply_plan,
+            site.versions,
+            ExecutionActions(forwarder=forwarder, state=lambda: node.state, limits=limits),
+            DrainActions(
                 forwarder=forwarder,
                 state=lambda: node.state,
                 replica_locator=single_voter_locator(node),
                 limits=limits,
             ),
-            tables=TableActions(forwarder=forwarder, state=lambda: node.state, limits=limits),
-            credentials=self._credentials(node),
-            processes=self._processes(node),
-            signals=SignalActions(forwarder=forwarder, payloads=node.payloads, limits=limits),
-            approvals=self.approvals,
-            members=self._members(node),
-            upgrades=self.upgrades(node),
-            alerts=AlertActions(forwarder=forwarder, state=lambda: node.state),
-            generations=not_here,
-            retention=not_here,
+            TableActions(forwarder=forwarder, state=lambda: node.state, limits=limits),
+            self._credentials(node),
+            *self._processes(node),
+            SignalActions(forwarder=forwarder, payloads=node.payloads, limits=limits),
+            self.approvals,
+            self.membership,
+            self.upgrades(node),
+            AlertActions(forwarder=forwarder, state=lambda: node.state),
         )
+        barrier = ReadBarrier(self._catch_up, limits.gateway_wait_for_leader_ms / 1000)
+        return ActionRouter(owners, barrier=barrier, read=reads.read)
 
-    def _controls(self, node: OneNode, reads: QueryDispatcher) -> ControlDispatcher:
+    def _controls(self, node: OneNode, reads: QueryRouter) -> tuple[OperatorControls, BulkActions]:
         packages = StoredPackages(
             state=lambda: node.state, store=node.store, payloads=node.payloads
         )
         sources = SourceQueries(
             state=lambda: node.state, read=packages.read, ask_worker=node.ask_worker
         )
-        return ControlDispatcher(
-            controls=OperatorControls(
+        return (
+            OperatorControls(
                 forwarder=node.forwarder,
                 state=lambda: node.state,
                 sources=sources,
                 limits=node.limits,
                 now_ms=node.now_ms,
             ),
-            bulks=BulkActions(
+            BulkActions(
                 forwarder=node.forwarder,
                 state=lambda: node.state,
                 read=reads.read,
                 limits=node.limits,
                 now_ms=node.now_ms,
             ),
-            reads=reads,
         )
 
     def _credentials(self, node: OneNode) -> CredentialActions:
@@ -211,18 +205,20 @@ class GatewayFixture:
             limits=node.limits,
         )
 
-    def _processes(self, node: OneNode) -> ProcessActions:
+    def _processes(self, node: OneNode) -> tuple[ProcessActions, ConnectionActions]:
         packages = StoredPackages(
             state=lambda: node.state, store=node.store, payloads=node.payloads
         )
         sources = SourceQueries(
             state=lambda: node.state, read=packages.read, ask_worker=node.ask_worker
         )
-        return ProcessActions(
-            forwarder=node.forwarder,
-            state=lambda: node.state,
-            limits=node.limits,
-            connections=ConnectionActions(
+        return (
+            ProcessActions(
+                forwarder=node.forwarder,
+                state=lambda: node.state,
+                limits=node.limits,
+            ),
+            ConnectionActions(
                 forwarder=node.forwarder,
                 limits=node.limits,
                 state=lambda: node.state,

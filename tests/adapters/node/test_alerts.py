@@ -11,6 +11,7 @@ from molecule.cluster.handlers import alert_commands
 from molecule.cluster.handlers.alert_commands import SILENCE_MS_MAX
 from molecule.cluster.rules import feature_gates
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.alerting.notifications import Notification
 from molecule.model.errors import InvalidInput, NotFound, OutcomeUnknown, Unavailable, WrongState
 from molecule.node.monitoring import alert_evaluator
@@ -43,7 +44,7 @@ class Voter:
             propose=lambda commands: node.forwarder.propose_with_retry(commands, within_s=WITHIN_S),
             notify=self.tell,
             now_us=lambda: node.at_ms * 1000,
-            gateway_ends=lambda: self.gateway_ends,
+            gateway_restarts=lambda: self.gateway_ends,
         )
 
     async def tell(self, notice: Notification) -> None:
@@ -165,7 +166,7 @@ async def test_silenced_or_taken_on_it_is_not_told_but_listed(gateway: GatewayFi
     silence = await gateway.act("alert_silence", "*", for_ms=600_000, reason="we move")
     leader.metrics.conservation_gap.set(2)
     await leader.look(times=20)
-    page = await gateway.service._queries.read("alerts", "", {})
+    page = await gateway.service._queries.read(operations.LIST_ALERTS, "", {})
     shown = {one["name"]: one for one in page["items"]}
     assert shown["ConservationGap"]["silent_until_ms"] == silence["until_ms"]
     assert [one["reason"] for one in page["silences"]] == ["we move"]
@@ -175,7 +176,7 @@ async def test_silenced_or_taken_on_it_is_not_told_but_listed(gateway: GatewayFi
     await gateway.act("alert_unsilence", silence["id"])
     await leader.look()
     assert leader.heard("ConservationGap") == []
-    shown_now = await gateway.service._queries.read("alert", "ConservationGap", {})
+    shown_now = await gateway.service._queries.read(operations.GET_ALERT, "ConservationGap", {})
     assert shown_now["acknowledged"]["reason"] == "mine"
     assert shown_now["first"]
 

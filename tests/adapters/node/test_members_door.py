@@ -53,9 +53,7 @@ async def test_a_node_without_the_authoritys_key_says_who_has_it(gateway: Gatewa
 async def test_a_stranger_without_a_token_brings_nothing_into_the_log(
     gateway: GatewayFixture,
 ) -> None:
-    gateway.service._actions.members._config = gateway.node.config.model_copy(
-        update={"ca_key": "ca.key"}
-    )
+    gateway.membership._config = gateway.node.config.model_copy(update={"ca_key": "ca.key"})
     index = gateway.node.state.index
     fields = {
         "cluster": gateway.node.config.cluster,
@@ -138,7 +136,7 @@ async def test_a_change_of_members_that_may_be_done_is_not_called_refused(
 ) -> None:
     monkeypatch.setattr(membership, "_PAUSE_S", 0.001)
     gateway.change_fails = [OutcomeUnknown("the link broke"), NoLeader("none")]
-    members, admin = gateway.service._actions.members, Actor(ActorKind.TOKEN, "admin")
+    members, admin = gateway.membership, Actor(ActorKind.TOKEN, "admin")
     with pytest.raises(OutcomeUnknown, match="the last attempt failed with: none"):
         await members.transfer(admin, "n1", within_s=0.2)
     assert len(gateway.changes) > 1

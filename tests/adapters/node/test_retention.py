@@ -8,13 +8,14 @@ from structlog.testing import capture_logs
 
 from molecule.access.policy import ADMIN, Actor, ActorKind
 from molecule.cluster.state.outcome import Outcome
+from molecule.model import operations
 from molecule.model.errors import Forbidden, InvalidInput, Purged, StorageFull
 from molecule.model.naming.ids import NodeId
 from molecule.model.runtime.disk_usage import DiskReport
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.model.settings.storage_settings import Headroom, Retention
 from molecule.node.queries.completion_waiter import CompletionWaiter
-from molecule.node.queries.dispatch import QueryDispatcher
+from molecule.node.queries.router import QueryRouter
 from molecule.node.replication.storage_rows import snapshot_batch
 from molecule.node.retention.disk_monitor import DiskMonitor
 from molecule.node.retention.operator_api import RetentionApi
@@ -72,7 +73,7 @@ class RetentionFixture:
             disks=lambda: self.disks,
             settings=self.settings,
         )
-        self.reads = QueryDispatcher(
+        self.reads = QueryRouter(
             config=node.config,
             state=lambda: node.state,
             store=node.store,
@@ -124,7 +125,7 @@ async def test_a_purge_that_was_asked_for_removes_rows_of_its_class(
     assert retention.purged == [("completed_documents", 1)]
     assert await retention.node.store.payload("e1", "result") is None
     assert await retention.node.store.payload("e2", "input") is not None
-    assert (await retention.reads.read("execution", "e1", {}))["state"] == "COMPLETED"
+    assert (await retention.reads.read(operations.GET_EXECUTION, "e1", {}))["state"] == "COMPLETED"
 
 
 async def test_a_plan_counts_and_changes_nothing(retention: RetentionFixture) -> None:
@@ -158,7 +159,7 @@ async def test_a_purged_timeline_says_that_it_was_purged(retention: RetentionFix
     await retention.api.purge(ADMIN, {"classes": ["timelines"], "older_than_ms": 0})
     await retention.sweep()
     with pytest.raises(Purged):
-        await retention.reads.read("timeline", "e1", {})
+        await retention.reads.read(operations.GET_TIMELINE, "e1", {})
 
 
 async def test_a_purged_execution_says_that_it_was_purged(retention: RetentionFixture) -> None:
@@ -170,7 +171,7 @@ async def test_a_purged_execution_says_that_it_was_purged(retention: RetentionFi
     await retention.api.purge(ADMIN, {"older_than_ms": 0})
     await retention.sweep()
     with pytest.raises(Purged):
-        await retention.reads.read("execution", name, {})
+        await retention.reads.read(operations.GET_EXECUTION, name, {})
 
 
 async def test_a_key_that_outlives_its_execution_tells_how_that_ended(
@@ -228,12 +229,12 @@ async def test_a_process_with_retain_goes_whole_and_says_so(retention: Retention
     await retention.sweep()
     assert await node.store.payload(name, "result") is None
     with pytest.raises(Purged):
-        await retention.reads.read("execution", name, {})
+        await retention.reads.read(operations.GET_EXECUTION, name, {})
 
 
 async def test_show_tells_classes_and_disks(retention: RetentionFixture) -> None:
     await retention.complete("e1")
-    await retention.disk_monitor.measure(let_go=False)
+    await retention.disk_monitor.measure(release_reserve=False)
     told = await retention.api.status()
     rows = {item["class"]: item["rows"] for item in told["classes"]}
     assert rows["history"] == 1
@@ -243,7 +244,7 @@ async def test_show_tells_classes_and_disks(retention: RetentionFixture) -> None
 
 
 async def test_show_does_not_list_the_disk_of_a_node_that_left(retention: RetentionFixture) -> None:
-    await retention.disk_monitor.measure(let_go=False)
+    await retention.disk_monitor.measure(release_reserve=False)
     disk = retention.disk_monitor.disk
     assert disk is not None
     retention.disks = {NodeId("n1"): disk, NodeId("n9"): disk}
@@ -251,7 +252,7 @@ async def test_show_does_not_list_the_disk_of_a_node_that_left(retention: Retent
 
 
 @pytest.mark.parametrize(
-    ("level", "brings_documents", "limit"),
+    ("level", "has_documents", "limit"),
     [
         (2, True, "documents_refused_percent"),
         (3, True, "submissions_refused_percent"),
@@ -259,28 +260,28 @@ async def test_show_does_not_list_the_disk_of_a_node_that_left(retention: Retent
     ],
 )
 async def test_the_door_refuses_by_the_fullest_voter(
-    retention: RetentionFixture, level: int, brings_documents: bool, limit: str
+    retention: RetentionFixture, level: int, has_documents: bool, limit: str
 ) -> None:
     retention.heard = (level, "n3")
     with pytest.raises(StorageFull) as refused:
-        retention.disk_monitor.check_submission(brings_documents=brings_documents, door="token")
+        retention.disk_monitor.check_submission(has_documents=has_documents, entry_point="token")
     assert refused.value.facts == {"limit": limit, "node": "n3"}
     assert retention.refused == [(limit, "token")]
 
 
-@pytest.mark.parametrize(("level", "brings_documents"), [(0, True), (1, True), (2, False)])
+@pytest.mark.parametrize(("level", "has_documents"), [(0, True), (1, True), (2, False)])
 async def test_the_door_lets_in_what_there_is_room_for(
-    retention: RetentionFixture, level: int, brings_documents: bool
+    retention: RetentionFixture, level: int, has_documents: bool
 ) -> None:
     retention.heard = (level, "n3")
-    retention.disk_monitor.check_submission(brings_documents=brings_documents, door="token")
+    retention.disk_monitor.check_submission(has_documents=has_documents, entry_point="token")
 
 
 async def test_each_level_that_is_reached_is_alarmed_once(retention: RetentionFixture) -> None:
     alarms = []
     for level in (0, 1, 1, 2, 1, 0, 3):
         retention.heard = (level, "n3")
-        await retention.disk_monitor.measure(let_go=False)
+        await retention.disk_monitor.measure(release_reserve=False)
         alarms.append(retention.alarms)
     assert alarms == [0, 1, 1, 2, 2, 2, 3]
 
@@ -289,7 +290,7 @@ async def test_the_log_tells_which_level_was_reached(retention: RetentionFixture
     with capture_logs() as logs:
         for level in (2, 0):
             retention.heard = (level, "n3")
-            await retention.disk_monitor.measure(let_go=False)
+            await retention.disk_monitor.measure(release_reserve=False)
     # Every line of the log has the field `level`: how grave it is.
     assert logs == [
         {

@@ -15,7 +15,6 @@ from molecule.cluster.state.outcome import Rejected
 from molecule.config import Limits
 from molecule.model.errors import OutcomeUnknown
 from molecule.model.naming.ids import NodeId
-from molecule.node.actions.dispatch import ReadBarrier
 from molecule.node.actions.membership import MembershipActions
 from molecule.node.clocks.cluster_clock import ClusterClock
 from molecule.node.documents.referenced_documents import ReferencedDocuments
@@ -23,6 +22,7 @@ from molecule.node.documents.replica_locator import ReplicaLocator
 from molecule.node.membership.manager import RaftGroup
 from molecule.node.replication import rejections
 from molecule.node.replication.forwarder import Forwarder
+from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.node.replication.replica import Replica
 from molecule.node.services.peer_service import change_members
 from molecule.node.wiring.membership import MembershipComponents

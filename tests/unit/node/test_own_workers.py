@@ -59,7 +59,7 @@ def test_own_workers_are_bounded_and_the_others_wait_their_turn() -> None:
     over = agent.assignment_ended("e1", 1, now_us=5)
     assert [m.WhichOneof("kind") for _, m in over.to_workers] == ["shutdown"]
     assert over.start_workers == []
-    assert names(agent.worker_died("w1", evidence="", charges=False, now_us=6)) == ["w3"]
+    assert names(agent.worker_died("w1", evidence="", counts_as_crash=False, now_us=6)) == ["w3"]
 
 
 def test_no_more_workers_start_at_once_than_there_are_processors() -> None:
@@ -80,7 +80,9 @@ def test_one_whose_start_was_in_vain_makes_room_for_the_next() -> None:
     assert names(agent.handle_leader_message(alone("e2", 2), now_us=2)) == []
     stop = p.ToAgent(stop=w.StopExecution(execution="e1", token=1))
     assert names(agent.handle_leader_message(stop, now_us=3)) == ["w2"]
-    assert names(agent.worker_died("w2", evidence="exit code 1", charges=True, now_us=4)) == ["w3"]
+    assert names(
+        agent.worker_died("w2", evidence="exit code 1", counts_as_crash=True, now_us=4)
+    ) == ["w3"]
 
 
 def test_what_is_delivered_again_is_not_given_to_a_worker_that_leaves() -> None:
@@ -90,7 +92,7 @@ def test_what_is_delivered_again_is_not_given_to_a_worker_that_leaves() -> None:
     agent.worker_ready("w1", now_us=2)
     agent.undelivered(w.ToWorker(run=alone("e1").run), now_us=3)
     assert agent.handle_leader_message(alone("e1"), now_us=4).to_workers == []
-    assert names(agent.worker_died("w1", evidence="", charges=False, now_us=5)) == ["w2"]
+    assert names(agent.worker_died("w1", evidence="", counts_as_crash=False, now_us=5)) == ["w2"]
 
 
 def test_a_worker_that_leaves_is_not_waited_for_without_end() -> None:
@@ -119,21 +121,23 @@ def test_cancel_kills_a_worker_of_its_own_and_charges_nobody() -> None:
     stop = p.ToAgent(stop=w.StopExecution(execution="e1", token=1))
     assert agent.handle_leader_message(stop, now_us=3).kill_workers == ["w1"]
     assert not agent.is_at_fault("w1", by_lease=False, is_starved=True, now_us=4)
-    assert agent.worker_died("w1", evidence="SIGKILL", charges=False, now_us=4).groups == []
+    assert agent.worker_died("w1", evidence="SIGKILL", counts_as_crash=False, now_us=4).groups == []
 
 
 def test_death_of_a_worker_of_its_own_is_charged_also_between_steps() -> None:
     agent = own_agent()
     agent.handle_leader_message(alone("e1"), now_us=1)
     agent.worker_ready("w1", now_us=2)
-    ((command,),) = agent.worker_died("w1", evidence="SIGSEGV", charges=True, now_us=3).groups
+    ((command,),) = agent.worker_died(
+        "w1", evidence="SIGSEGV", counts_as_crash=True, now_us=3
+    ).groups
     assert report(command) == [("e1", "between steps", True)]
 
 
 def test_own_worker_that_dies_before_it_is_ready_is_started_again_and_charges_nobody() -> None:
     agent = own_agent()
     agent.handle_leader_message(alone("e1"), now_us=1)
-    out = agent.worker_died("w1", evidence="exit code 1", charges=True, now_us=2)
+    out = agent.worker_died("w1", evidence="exit code 1", counts_as_crash=True, now_us=2)
     assert (out.groups, names(out)) == ([], ["w2"])
 
 
@@ -146,7 +150,9 @@ def test_a_worker_over_its_memory_is_killed_once_and_alone(message: p.ToAgent, l
     assert agent.record_memory("w1", limit, now_us=3).kill_workers == []
     assert agent.record_memory("w1", limit + 1, now_us=4).kill_workers == ["w1"]
     assert agent.record_memory("w1", limit + 2, now_us=5).kill_workers == []
-    ((command,),) = agent.worker_died("w1", evidence="SIGKILL", charges=True, now_us=6).groups
+    ((command,),) = agent.worker_died(
+        "w1", evidence="SIGKILL", counts_as_crash=True, now_us=6
+    ).groups
     told = command.report_worker_death
     assert (told.cause, told.memory_bytes, told.held[0].running_step) == ("memory", limit + 2, "s")
 

@@ -10,11 +10,11 @@ from molecule.model.errors import Draining, Forbidden, Overloaded
 from molecule.node.replication.command_permissions import check_sender, is_operator_command
 from molecule.node.replication.proposer import GroupResult
 from molecule.node.services.peer_service import (
-    OnVolatileReply,
     PeerHandlers,
     PeerService,
     RunVolatile,
 )
+from molecule.node.volatile.host import OnVolatileReply
 from molecule.node.workers.request_handler import WORKER_COMMANDS
 from molecule.rpc import identity
 from molecule.rpc.identity import Identity

@@ -9,11 +9,10 @@ from molecule.config import Limits
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import NodeId
 from molecule.node.clocks.cluster_clock import boottime_us
-from molecule.node.services.peer_service import OnVolatileReply
 from molecule.node.submission.submitter import Submitter
 from molecule.node.volatile.dispatcher import VolatileDispatcher
 from molecule.node.volatile.history_recorder import VolatileRecorder
-from molecule.node.volatile.host import VolatileHost
+from molecule.node.volatile.host import OnVolatileReply, VolatileHost
 from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
@@ -160,7 +159,7 @@ class Node:
             state=lambda: self.replica.state,
             cluster_time_ms=lambda: self.replica.state.time_ms,
             submitter=submits,
-            identifier=Identifier(),  # type: ignore[arg-type]
+            authenticator=Identifier(),  # type: ignore[arg-type]
             host=self.host,
             peers=self.others,
             voters=lambda: ("n1", "n2", "n3"),

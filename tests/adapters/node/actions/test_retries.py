@@ -9,7 +9,7 @@ from molecule.model.effect import TAKES_BACK
 from molecule.model.errors import Conflict, InvalidInput, NotFound, WrongState
 from molecule.model.naming.ids import ExecutionId
 from molecule.node.actions.retries import RetryBuilder
-from molecule.node.queries.dispatch import QueryDispatcher
+from molecule.node.queries.router import QueryRouter
 from molecule.node.submission.submitter import Submitter
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
@@ -19,7 +19,7 @@ from tests.fakes.triggers import untold
 
 
 def retries(node: OneNode) -> RetryBuilder:
-    reads = QueryDispatcher(
+    reads = QueryRouter(
         config=node.config,
         state=lambda: node.state,
         store=node.store,

@@ -52,7 +52,7 @@ class Watched:
             metrics=self.metrics,
             leads=lambda: self.leads,
             group=self,
-            letters=node.store,
+            dead_letters=node.store,
             triggers=lambda: self.heard,
         )
 

@@ -211,7 +211,7 @@ def test_the_death_of_its_worker_is_told_instead_of_a_last_word() -> None:
     agent.worker_ready("w1", now_us=1)
     agent.handle_leader_message(a_run("e1"), now_us=2)
     agent.handle_leader_message(last_word("e1"), now_us=3)
-    (group,) = agent.worker_died("w1", evidence="SIGSEGV", charges=True, now_us=4).groups
+    (group,) = agent.worker_died("w1", evidence="SIGSEGV", counts_as_crash=True, now_us=4).groups
     assert [held.execution for held in group[0].report_worker_death.held] == ["e1"]
     assert ends(agent.handle_leader_message(last_word("e1"), now_us=5)) == []
 
@@ -224,7 +224,7 @@ def test_dead_worker_is_reported_with_the_step_that_ran() -> None:
     running = w.WorkerStatus.Running(execution="e2", token=2, step="late/store")
     agent.worker_status("w1", w.WorkerStatus(running=[running]), now_us=2)
 
-    out = agent.worker_died("w1", evidence="SIGSEGV", charges=True, now_us=3)
+    out = agent.worker_died("w1", evidence="SIGSEGV", counts_as_crash=True, now_us=3)
     ((command,),) = out.groups
     report = command.report_worker_death
     assert (report.node, report.incarnation, report.evidence) == ("n1", 7, "SIGSEGV")
@@ -241,7 +241,7 @@ def test_a_worker_that_its_lease_ended_charges_nobody() -> None:
     agent.worker_ready("w1", now_us=2)
     running = w.WorkerStatus.Running(execution="e1", token=1, step="s")
     agent.worker_status("w1", w.WorkerStatus(running=[running]), now_us=2)
-    out = agent.worker_died("w1", evidence="SIGALRM", charges=False, now_us=3)
+    out = agent.worker_died("w1", evidence="SIGALRM", counts_as_crash=False, now_us=3)
     assert out.groups[0][0].report_worker_death.held[0].running_step == ""
 
 
@@ -250,8 +250,8 @@ def test_workers_that_die_again_and_again_are_started_more_slowly() -> None:
     agent.handle_leader_message(
         p.ToAgent(run_trigger=w.RunTrigger(process="orders", token=1)), now_us=0
     )
-    agent.worker_died("w1", evidence="exit code 1", charges=True, now_us=0)
-    out = agent.worker_died("w2", evidence="exit code 1", charges=True, now_us=0)
+    agent.worker_died("w1", evidence="exit code 1", counts_as_crash=True, now_us=0)
+    out = agent.worker_died("w2", evidence="exit code 1", counts_as_crash=True, now_us=0)
     assert out.start_workers == []
     assert names(agent.tick(now_us=10_000_000)) == ["w3"]
 
@@ -268,7 +268,7 @@ def test_what_a_dead_worker_held_is_not_run_again_under_its_token() -> None:
     agent = an_agent()
     agent.handle_leader_message(a_run("e1", 5), now_us=1)
     agent.worker_ready("w1", now_us=2)
-    out = agent.worker_died("w1", evidence="SIGKILL", charges=True, now_us=3)
+    out = agent.worker_died("w1", evidence="SIGKILL", counts_as_crash=True, now_us=3)
     agent.worker_ready("w2", now_us=4)
 
     # The leader compares before the report has committed, and delivers again.
@@ -289,7 +289,7 @@ def test_a_worker_that_never_opens_its_stream_is_killed() -> None:
 def test_a_dead_worker_that_is_heard_late_gets_nothing_and_ends_no_node() -> None:
     agent = an_agent()
     agent.handle_leader_message(a_run("e1"), now_us=0)
-    agent.worker_died("w1", evidence="SIGKILL", charges=True, now_us=1)
+    agent.worker_died("w1", evidence="SIGKILL", counts_as_crash=True, now_us=1)
     assert agent.worker_ready("w1", now_us=1).to_workers == []
     agent.worker_ready("w2", now_us=2)
     assert agent.tick(now_us=2 * LEASE_US + 2).kill_workers == []
@@ -341,7 +341,7 @@ def test_nor_does_it_when_the_death_of_its_worker_is_committed_before_it_comes()
     agent = an_agent()
     agent.handle_leader_message(a_run("e1", 5), now_us=1)
     agent.worker_ready("w1", now_us=1)
-    ((report,),) = agent.worker_died("w1", evidence="killed", charges=True, now_us=2).groups
+    ((report,),) = agent.worker_died("w1", evidence="killed", counts_as_crash=True, now_us=2).groups
     agent.report_committed(report)
     agent.handle_leader_message(a_run("e1", 5), now_us=3)
     assert not agent.holds("e1", 5)

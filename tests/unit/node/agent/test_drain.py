@@ -56,7 +56,9 @@ def test_a_worker_that_gives_nothing_back_is_ended_and_its_work_is_not_charged()
     agent.worker_status("w1", running("e1", 5), now_us=1 * S + LEASE_US)
     out = agent.tick(now_us=1 * S + LEASE_US)
     assert out.kill_workers == ["w1"]
-    died = agent.worker_died("w1", evidence="SIGKILL", charges=True, now_us=1 * S + LEASE_US + 1)
+    died = agent.worker_died(
+        "w1", evidence="SIGKILL", counts_as_crash=True, now_us=1 * S + LEASE_US + 1
+    )
     (held,) = died.groups[0][0].report_worker_death.held
     assert held.running_step == ""
 

@@ -11,7 +11,7 @@ def test_trigger_of_a_dead_worker_runs_in_the_next_one() -> None:
         p.ToAgent(run_trigger=w.RunTrigger(process="orders", token=1)), now_us=0
     )
     agent.worker_ready("w1", now_us=1)
-    agent.worker_died("w1", evidence="SIGKILL", charges=True, now_us=2)
+    agent.worker_died("w1", evidence="SIGKILL", counts_as_crash=True, now_us=2)
     ready = agent.worker_ready("w2", now_us=3)
     assert [m.WhichOneof("kind") for _, m in ready.to_workers] == ["run_trigger"]
 
@@ -22,7 +22,7 @@ def test_a_node_that_was_given_up_meanwhile_begins_no_trigger_of_the_time_before
         p.ToAgent(run_trigger=w.RunTrigger(process="orders", token=1)), now_us=0
     )
     agent.worker_ready("w1", now_us=1)
-    agent.worker_died("w1", evidence="its lease was over", charges=False, now_us=9_000_000)
+    agent.worker_died("w1", evidence="its lease was over", counts_as_crash=False, now_us=9_000_000)
     agent.handle_leader_message(a_reply(beat(agent, 9_000_000), incarnation=0), now_us=9_000_001)
     agent.registered(8)
     agent.worker_ready("w2", now_us=9_000_002)

@@ -148,7 +148,7 @@ def test_a_word_of_an_earlier_assignment_or_of_another_worker_is_not_told() -> N
 def test_a_new_worker_does_not_forget_what_the_one_before_told() -> None:
     agent = an_agent_with_a_trigger()
     tell(agent, "w1", FAILING)
-    agent.worker_died("w1", evidence="SIGKILL", charges=True, now_us=5)
+    agent.worker_died("w1", evidence="SIGKILL", counts_as_crash=True, now_us=5)
     agent.worker_ready("w2", now_us=6)
     tell(agent, "w2", w.TriggerHealth())
     assert beaten(agent).health == w.TriggerHealth(

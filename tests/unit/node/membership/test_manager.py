@@ -264,12 +264,12 @@ def test_members_are_found_again_by_a_process_that_reads_no_log(tmp_path: Path) 
 
 async def test_a_node_votes_only_when_its_own_copy_says_so(parts: Parts) -> None:
     role = partial(parts.membership.role, birth="b1")
-    assert role(wants_in=True) == "voter"
-    assert role(wants_in=True, birth="later") == "learner", "an old copy names whom it replaces"
+    assert role(must_join=True) == "voter"
+    assert role(must_join=True, birth="later") == "learner", "an old copy names whom it replaces"
     parts.addresses.update(Configuration((Member("n2", "a:2", "b2"),)))
-    assert role(wants_in=True) == "learner", "an old copy knows nothing of this node"
+    assert role(must_join=True) == "learner", "an old copy knows nothing of this node"
     parts.group.is_formed = False
-    assert role(wants_in=True) == "newcomer"
+    assert role(must_join=True) == "newcomer"
 
 
 async def test_only_those_that_may_be_members_speak_for_people(parts: Parts) -> None:

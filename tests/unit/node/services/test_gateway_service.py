@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -21,8 +20,9 @@ from molecule.model.errors import (
     StorageFull,
     Unavailable,
 )
-from molecule.node.actions.dispatch import ReadBarrier
+from molecule.node.actions.router import ActionRouter
 from molecule.node.clocks.cluster_clock import wall_ms
+from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.node.services.gateway_service import GatewayService
 from molecule.node.submission.submitter import SubmissionResult
 from molecule.wire.v1 import door_pb2 as d
@@ -60,6 +60,8 @@ class Parts:
             raise self.reading
         return {"state": "ASSIGNED"}
 
+    read_resource = read
+
     def waiter(
         self, _execution: str, *, or_answered: bool = False
     ) -> contextlib.AbstractContextManager[None]:
@@ -71,11 +73,12 @@ class Parts:
 
 def make_service(parts: Parts, *, age_s: float | None = 0.0) -> GatewayService:
     anything: Any = parts
-    acts: Any = SimpleNamespace(reads=parts, fresh=ReadBarrier(parts.catch_up, 5.0))
+    barrier = ReadBarrier(parts.catch_up, 5.0)
     return GatewayService(
-        identifier=anything,
+        authenticator=anything,
         submitter=anything,
-        actions=acts,
+        actions=ActionRouter((), barrier=barrier, read=parts.read),
+        queries=anything,
         replica=anything,
         store=anything,
         payloads=anything,
