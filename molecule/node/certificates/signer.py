@@ -87,7 +87,8 @@ class CertificateService(certificates_pb2_grpc.CertificatesServicer):
         requester = caller()
         if self._is_removed(requester.name):
             raise Forbidden(
-                f"{requester.name} was removed from the cluster, so its certificates cannot be renewed"
+                f"{requester.name} was removed from the cluster, so its certificates cannot "
+                "be renewed"
             )
         return k.RenewReply(certificate=await self._signer.renew(requester, request))
 

@@ -49,7 +49,10 @@ def needs_finalize_error(kind: str, old: Sequence[str]) -> NeedsFinalize:
     if kind == "finalize_upgrade":
         message = f"not all nodes run the new version: upgrade {', '.join(old)} first"
     else:
-        message = f"{kind} is available only after the upgrade is finalized: {instruction} `{FINALIZE_COMMAND}`"
+        message = (
+            f"{kind} is available only after the upgrade is finalized: "
+            f"{instruction} `{FINALIZE_COMMAND}`"
+        )
     return NeedsFinalize(message, command=FINALIZE_COMMAND, kind=kind, old_nodes=list(old))
 
 

@@ -38,7 +38,7 @@ class Node:
     def worker_status(self, worker: str, status: w.WorkerStatus) -> None:
         self.steps += [running.step for running in status.running]
 
-    async def word(self, word: w.Word) -> w.CallAnswer:
+    async def commit_commands(self, word: w.Word) -> w.CallAnswer:
         raise KeyError(word)
 
     async def trigger_submit(self, _submit: w.TriggerSubmit) -> w.CallAnswer:
