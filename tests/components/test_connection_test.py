@@ -64,7 +64,7 @@ async def test_any_answer_of_an_http_service_shows_that_it_is_there() -> None:
     async with a_site() as port:
         url = f"http://127.0.0.1:{port}"
         assert await seen("http", f'{{base_url: "{url}"}}') == f"responded with 200 to HEAD {url}"
-        assert "answered 404" in await seen("http", f'{{base_url: "{url}/404"}}')
+        assert "responded with 404" in await seen("http", f'{{base_url: "{url}/404"}}')
 
 
 async def test_a_service_says_that_it_is_not_ready_or_does_not_know_the_credential() -> None:

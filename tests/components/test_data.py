@@ -152,7 +152,7 @@ def test_charsets_are_read_and_written_without_a_loss() -> None:
     assert made("charset, write: utf-16", "a") == b"\xff\xfea\x00"
     assert made("charset, read: ibm273, write: utf-8", b"\xc1\x81") == b"Aa"
     refused("charset, read: utf-8", b"ab\xff", "not valid utf-8 at byte 2")
-    refused("charset, write: ascii", "5 €", "ascii has no '€'")
+    refused("charset, write: ascii", "5 €", "ascii cannot represent '€'")
     assert made("charset, write: ascii, lacking: replace", "5 €") == b"5 ?"
 
 

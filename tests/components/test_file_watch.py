@@ -205,7 +205,7 @@ async def test_bad_rows_are_kept_apart_with_line_and_reason_and_the_rest_goes_on
     ]
     assert [reason.split(":")[0] for _, reason in cluster.bad] == [
         "the row has 1 fields, but the header has 2",
-        "invalid utf-8 at byte 0",
+        "invalid utf-8 at byte 0 of the row",
         "invalid CSV",
     ]
     assert names(tmp_path) == ["done/flights-1.csv"]

@@ -123,7 +123,7 @@ async def test_a_watched_folder_neither_shows_nor_moves_them(place: Path) -> Non
     assert list(await folder.files("n1/data")) == ["a.json"]
     with pytest.raises(NotFound, match="belongs to the node"):
         await folder.files("n1/data/documents/../generations")
-    look = await folder.look("ca.key")
+    look = await folder.stat("ca.key")
     assert isinstance(look, FileVersion)
     for attempt in (
         folder.open("ca.key"),

@@ -232,7 +232,7 @@ def test_names_of_fields_are_never_taken_for_sql() -> None:
 
 def test_too_many_different_fields_are_refused() -> None:
     wide = {str(n): n for n in range(1_001)}
-    refused("SELECT 1", "more than 1000 different fields", ErrorClass.LIMIT, wide)
+    refused("SELECT 1", "more than 1000 distinct fields", ErrorClass.LIMIT, wide)
 
 
 def test_a_missing_library_is_told_with_its_extra(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -277,4 +277,4 @@ def test_a_statement_that_never_ends_is_stopped_beside() -> None:
     ],
 )
 def test_what_needs_too_much_memory_is_stopped_beside(statement: str) -> None:
-    refused(statement, "more memory|too much memory|a result of more", ErrorClass.LIMIT)
+    refused(statement, "out of memory|exceeded its memory|the result is larger", ErrorClass.LIMIT)

@@ -38,7 +38,7 @@ def test_an_address_that_cannot_be_meant_is_refused(type_: str, settings: str, t
         ("channel: a, exactly_once: true", "a channel stores nothing"),
         ("channel: a, headers: {b: c}", "cannot be combined with headers"),
         ("channel: a, length_max: 5", "cannot be combined with headers or length_max"),
-        ("stream: a, exactly_once: true, remember: 0s", "remember"),
+        ("stream: a, exactly_once: true, dedup_ttl: 0s", "dedup_ttl"),
     ],
 )
 def test_a_place_that_cannot_do_it_is_refused(fields: str, told: str) -> None:
@@ -57,7 +57,10 @@ def test_a_place_that_cannot_do_it_is_refused(fields: str, told: str) -> None:
         ),
         ("type: nats.publish, subject: 'late.${spaced}'", "dot-separated tokens"),
         ("type: nats.publish, subject: 'late.${empty}'", "dot-separated tokens"),
-        ("type: nats.publish, subject: a, headers: {A: '${broken}'}", "is no header"),
+        (
+            "type: nats.publish, subject: a, headers: {A: '${broken}'}",
+            "has an invalid name or value",
+        ),
         (
             "type: nats.publish, subject: a, headers: {nats-msg-id: b}",
             "is reserved for the effect key",
@@ -101,5 +104,5 @@ async def test_a_message_of_kafka_from_before_they_had_times_is_taken() -> None:
 
     cluster = Cluster()
     trigger: Any = a_trigger("kafka", connection="k", topics="late")
-    await trigger._take(Context(cluster, None), Consumer())
+    await trigger._process_batch(Context(cluster, None), Consumer())
     assert cluster.values() == [1]

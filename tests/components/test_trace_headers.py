@@ -22,7 +22,7 @@ class Broker:
         of_nats = SimpleNamespace(stream="s", seq=7, duplicate=False)
         return of_nats if len(said) == len(("subject", "content", "headers", "call")) else (0, 7)
 
-    async def ask(self, command: Any, _call: Any) -> bytes:
+    async def execute(self, command: Any, _call: Any) -> bytes:
         self.said = command
         return b"1-0"
 

@@ -144,7 +144,7 @@ def test_a_commit_that_the_server_lost_sight_of_is_unknown(
     server = ServerSettings(address, None, pool=1, lock_ms=1, tls="off", ca=None, writer="w")
     found: Any = Exception("told")
     found.sqlstate = state
-    sort = Postgresql(server).sort
+    sort = Postgresql(server).classify_error
     assert class_of(sort(found, committing=False)) is before
     assert class_of(sort(found, committing=True)) is at_commit
 

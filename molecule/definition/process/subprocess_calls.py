@@ -135,8 +135,10 @@ class CallParser:
         type_ = trigger.items.get("type") if trigger is not None else None
         if type_ is None or type_.text != CALLED_TRIGGER:
             return (
-                f"the process {name} cannot be called, because its trigger is not "
-                f"`{CALLED_TRIGGER}`",
+                (
+                    f"the process {name} cannot be called, because its trigger is not "
+                    f"`{CALLED_TRIGGER}`"
+                ),
                 f"set `trigger: {{type: {CALLED_TRIGGER}}}` in that process",
             )
         if self.steps.total[0] > limits.steps_per_process_max:
