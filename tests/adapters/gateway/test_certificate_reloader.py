@@ -58,8 +58,8 @@ async def test_a_new_certificate_is_shown_without_a_restart_and_open_connections
         reader, writer, first = await shown()
         renewed = issued()
         certificates.write(renewed, Path(files.certificate), Path(files.key))
-        assert certificate.look()
-        assert not certificate.look(), "nothing changed since"
+        assert certificate.reload()
+        assert not certificate.reload(), "nothing changed since"
         _, other, second = await shown()
         assert first != second == certificates.fingerprint(renewed.certificate_pem)
         writer.write(b"GET /livez HTTP/1.1\r\nhost: n1\r\n\r\n")
@@ -73,11 +73,11 @@ def test_a_certificate_whose_key_is_not_there_yet_is_not_taken(files: TlsFiles) 
     certificate, _ = live(files)
     renewed = issued()
     Path(files.certificate).write_bytes(renewed.certificate_pem)
-    assert not certificate.look()
+    assert not certificate.reload()
     Path(files.key).unlink()
-    assert not certificate.look()
+    assert not certificate.reload()
     Path(files.key).write_bytes(renewed.key_pem)
-    assert certificate.look()
+    assert certificate.reload()
 
 
 def test_an_expired_certificate_is_told_with_what_to_do_until_there_is_a_new_one(
@@ -86,10 +86,10 @@ def test_an_expired_certificate_is_told_with_what_to_do_until_there_is_a_new_one
     now = datetime.now(UTC) + timedelta(days=91)
     times = iter([now - timedelta(days=2), now, now])
     certificate, _ = live(files, lambda: next(times).timestamp())
-    assert certificate.expired() == ""
-    told = certificate.expired()
-    assert told.startswith(f"certificates_expired: {files.certificate} at 20")
+    assert certificate.expiry_message() == ""
+    told = certificate.expiry_message()
+    assert told.startswith(f"certificates_expired: {files.certificate} expired at 20")
     assert "molecule ca issue --offline --config" in told
     certificates.write(issued(now=now), Path(files.certificate), Path(files.key))
-    assert certificate.look()
-    assert certificate.expired() == ""
+    assert certificate.reload()
+    assert certificate.expiry_message() == ""

@@ -18,7 +18,7 @@ CALL = ApiRequest("show the cluster", "GET", "/api/v1/cluster")
 
 def _ask(folder: Path) -> object:
     with ClusterClient(context.load(folder / "context.json")) as cluster:
-        return cluster.ask(CALL).value
+        return cluster.request(CALL).value
 
 
 def _context(folder: Path, *ports: int, ca: str) -> None:

@@ -288,5 +288,5 @@ async def test_gateway_whose_port_is_taken_says_so_and_ends_for_good(node: Node)
     assert (line["level"], line["msg"]) == ("error", "gateway_not_started")
     assert line["reason"] == (
         f"http: cannot listen on 127.0.0.1:{node.port}: Address already in use; "
-        "free the port or set http (MOLECULE_HTTP) to another"
+        "free the port or set http (MOLECULE_HTTP) to a different address"
     )

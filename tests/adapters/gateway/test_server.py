@@ -89,7 +89,7 @@ async def test_a_body_behind_an_offer_of_http_2_is_refused_and_never_lost(
 
     assert answer.startswith(b"HTTP/1.1 400 ")
     assert answer.count(b"HTTP/1.1") == 1
-    assert b"without Upgrade" in answer
+    assert b"must not have an Upgrade header" in answer
     assert door.calls == []
 
 
@@ -282,7 +282,7 @@ def test_port_in_use_is_told_with_port_and_setting() -> None:
 
     assert str(refused.value) == (
         f"http: cannot listen on 127.0.0.1:{port}: Address already in use; "
-        "free the port or set http (MOLECULE_HTTP) to another"
+        "free the port or set http (MOLECULE_HTTP) to a different address"
     )
 
 

@@ -118,10 +118,10 @@ async def test_one_trace_has_the_spans_of_both_owners_and_of_what_they_called(
             came = trace_context.parse_header(CALLER)
             assert came is not None
             owners.trace = came.packed
-            owners.metrics = WorkerMetrics(node="n1", spans=first)
+            owners.counting = WorkerMetrics(node="n1", spans=first)
             await owners.attempt()
             assert node.ended is None
-            owners.metrics = WorkerMetrics(node="n2", spans=second)
+            owners.counting = WorkerMetrics(node="n2", spans=second)
             await owners.run()
             await client.close()
             metrics = await scraped(url, authority)
