@@ -331,7 +331,8 @@ class Run:
         )
         try:
             await fault.begin(cluster)
-            evidence = await fault.confirm(cluster)
+            # The record needs at least one entry, but a fault may have no details to add.
+            evidence = await fault.confirm(cluster) or {"observed": True}
             self.recorder.add(r.FaultConfirmed, fault=number, evidence=evidence)
             self.confirmed += counts
         except NotConfirmed as reason:

@@ -149,7 +149,7 @@ async def test_a_door_without_descriptors_takes_nobody_until_it_has_some(victim:
 
     told = await fault.confirm(site(victim))
 
-    assert "no answer" in told["refused"]
+    assert "no response" in told["refused"]
     assert told["limits"][str(pid)] < before[0]
     await fault.end(site(victim))
     assert resource.prlimit(pid, resource.RLIMIT_NOFILE) == before
