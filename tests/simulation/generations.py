@@ -1,9 +1,6 @@
-"""A voter's data folder on the simulated disk: generations of journal and state, and which one is
-current.
+"""A voter's data directory on the simulated disk, with generations of journal and state.
 
-What the files mean is left to `molecule.raft` and the register. What must stay true: each step
-from one generation or snapshot to the next is one rename, so that a kill anywhere leaves the old
-one or the new one.
+Invariant: a crash during a switch leaves either the old generation or the new one current.
 """
 
 import json
@@ -64,7 +61,7 @@ class DiskFiles:
 
 
 class Generation:
-    """One generation of a voter's data: a journal and the newest saved state."""
+    """One generation of a voter's data: a journal and the latest saved state."""
 
     def __init__(self, disk: Disk, number: int, bounds: RaftLimits) -> None:
         self._disk = disk
@@ -75,7 +72,7 @@ class Generation:
 
     @classmethod
     def open(cls, disk: Disk, bounds: RaftLimits) -> "Generation":
-        """The current generation; the first one is made in an empty folder."""
+        """Open the current generation, creating the first one in an empty directory."""
         disk.sync_folder(_ROOT)
         if not disk.exists(_CURRENT):
             generation = cls(disk, 1, bounds)
@@ -89,7 +86,7 @@ class Generation:
         return generation
 
     def formation(self, me: str, voters: tuple[str, ...], new_birth: str) -> Formation:
-        """How far this folder is on its way into a cluster; an empty one gets a birth."""
+        """Return the cluster formation state. An empty directory gets `new_birth` as its ID."""
         if not self._disk.exists(_IDENTITY):
             self._put(_IDENTITY, json.dumps([new_birth, {}, False]).encode())
         birth, births, is_formed = json.loads(self._disk.read(_IDENTITY))
@@ -103,17 +100,17 @@ class Generation:
         )
 
     def save_formation(self, record: FormationRecord) -> None:
-        """Keep what this voter promised."""
+        """Persist this voter's formation record."""
         birth, _, _ = json.loads(self._disk.read(_IDENTITY))
         content = json.dumps([birth, dict(record.births), record.is_formed])
         self._put(_IDENTITY, content.encode())
 
     def open_journal(self) -> Journal:
-        """The journal as the disk gives it back; raises DamagedData."""
+        """Open the journal from disk. Raise `DamagedData` if it is corrupt."""
         return open_journal(self.files, bounds=self._bounds)
 
     def load(self) -> tuple[SnapshotMark, bytes] | None:
-        """The newest saved state and its mark."""
+        """Return the latest saved state and its mark, or None."""
         path = f"{self._folder}/state"
         if not self._disk.exists(path):
             return None
@@ -122,13 +119,13 @@ class Generation:
         return SnapshotMark(index, term), content
 
     def save(self, mark: SnapshotMark, content: bytes) -> None:
-        """Put a newer state in place of the saved one."""
+        """Replace the saved state with a newer one."""
         self._put(
             f"{self._folder}/state", json.dumps([mark.index, mark.term]).encode() + b"\n" + content
         )
 
     def replace(self, journal: Journal, mark: SnapshotMark, content: bytes) -> None:
-        """Make the next generation from a received state and what this journal must keep."""
+        """Create the next generation from a received snapshot and the journal's retained data."""
         successor = Generation(self._disk, self._number + 1, self._bounds)
         successor._clear()
         journal.install(successor.files, mark)

@@ -1,6 +1,6 @@
-"""Each guard is needed: without it, and in the unmodified library, an invariant breaks.
+"""Mutation tests: disabling any Raft safety check violates an invariant, as does PySyncObj.
 
-A guard whose removal is not noticed here is not tested anywhere.
+A safety check whose removal goes unnoticed here is not tested anywhere.
 """
 
 import random

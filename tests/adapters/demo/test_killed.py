@@ -18,7 +18,7 @@ import os, sys
 from pathlib import Path
 from molecule.demo.external_systems import ExternalSystems
 world = ExternalSystems(Path(sys.argv[1]), dict(os.environ))
-print(world.start_desk().pid, world.desk_url, flush=True)
+print(world.start_airline_service().pid, world.airline_url, flush=True)
 sys.stdin.read()
 """
 

@@ -1,4 +1,4 @@
-"""Supervisors that a nursery forks, with a real one: what they are, and what becomes of them."""
+"""The lifecycle of supervisors that a real shared fork server starts."""
 
 import asyncio
 import json
@@ -159,11 +159,11 @@ import os, socket
 from molecule import forkserver, nursery
 def full():
     raise BlockingIOError
-os.fork, forkserver.become = full, lambda asked: print(*asked.program, asked.environ)
+os.fork, forkserver.run_as_main = full, lambda asked: print(*asked.program, asked.environ)
 ours, theirs = socket.socketpair()
 ours.send(b"1")
 told = {"program": ["molecule.serve", "n1"], "environ": {}, "folder": "."}
-nursery._begin(told, theirs, os.dup(1))
+nursery._start_node(told, theirs, os.dup(1))
 """
     begun = await asyncio.create_subprocess_exec(
         sys.executable, "-c", code, stdout=asyncio.subprocess.PIPE

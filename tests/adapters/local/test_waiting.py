@@ -1,4 +1,4 @@
-"""Waiting ends with what was waited for, or aloud."""
+"""Polling ends with the awaited value or with a timeout error."""
 
 import pytest
 

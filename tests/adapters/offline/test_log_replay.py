@@ -1,4 +1,4 @@
-"""From a backup to any instant behind it: the log that lies beside it, and what it cannot tell."""
+"""Point-in-time restore from a backup and its archived log, and the limits of that log."""
 
 import asyncio
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Looking into the data folder of a node that runs: it writes on while it is read."""
+"""Inspecting the data directory of a node that keeps running and writing."""
 
 import shutil
 from pathlib import Path

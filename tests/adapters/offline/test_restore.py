@@ -1,4 +1,4 @@
-"""A backup proved and restored; damage of every kind is found before anything is believed."""
+"""Verifying and restoring a backup. Every kind of corruption is detected before use."""
 
 import asyncio
 from dataclasses import asdict

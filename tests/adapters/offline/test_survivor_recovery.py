@@ -1,4 +1,4 @@
-"""One survivor becomes the whole cluster; never over the head of a voter that lives."""
+"""Recovering a cluster from one survivor, which is refused while a lost voter is alive."""
 
 import asyncio
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""What the process that works on files of a stopped node says of an error."""
+"""How the process that works on the files of a stopped node reports errors."""
 
 import errno
 

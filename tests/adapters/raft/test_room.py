@@ -1,4 +1,4 @@
-"""The next segment of the journal: entries may come faster than the disk makes it."""
+"""Journal segment allocation when entries arrive faster than the disk can allocate."""
 
 import asyncio
 import errno

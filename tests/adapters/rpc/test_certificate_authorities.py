@@ -1,4 +1,4 @@
-"""One authority takes over from the other in three steps, and nodes follow only what is proved."""
+"""CA rotation takes three steps, and nodes follow only changes that they can verify."""
 
 from datetime import UTC, datetime, timedelta
 from itertools import pairwise

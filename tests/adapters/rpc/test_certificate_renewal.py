@@ -1,4 +1,4 @@
-"""A certificate is renewed in time, for the names it had, and for nobody else."""
+"""A certificate is renewed in time, with the same names, and only for its own node."""
 
 from datetime import UTC, datetime, timedelta
 

@@ -1,4 +1,4 @@
-"""A certificate for a key that lies elsewhere: the admitted name, never the request's own."""
+"""A signing request is signed for the admitted name, never for the name it asks for."""
 
 from pathlib import Path
 

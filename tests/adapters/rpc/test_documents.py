@@ -1,4 +1,4 @@
-"""Documents travel whole between nodes, and an old owner's are refused."""
+"""Documents travel intact between nodes, and those from a previous owner are rejected."""
 
 import asyncio
 import hashlib

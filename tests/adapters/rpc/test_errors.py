@@ -1,4 +1,4 @@
-"""Every error of the tree arrives as it left; a broken link says what is known."""
+"""Every error survives an RPC unchanged, and a broken link reports what is known."""
 
 import asyncio
 import json

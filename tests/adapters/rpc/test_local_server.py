@@ -1,4 +1,4 @@
-"""The unix socket lets in processes that know the secret, from a folder that is nobody else's."""
+"""The Unix socket lives in a private directory and requires the shared secret."""
 
 import asyncio
 import os

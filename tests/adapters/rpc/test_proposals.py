@@ -1,4 +1,4 @@
-"""Proposals over one stream for each leader: what was not sent is refused, what was is unknown."""
+"""Proposal streams: an unsent proposal fails definitely, a sent one has an unknown outcome."""
 
 import asyncio
 from collections.abc import AsyncIterator

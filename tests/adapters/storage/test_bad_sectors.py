@@ -1,4 +1,4 @@
-"""A part of the disk that cannot be read any more costs nothing that another voter has."""
+"""An unreadable part of the disk loses no data that another voter has."""
 
 import errno
 from collections.abc import AsyncIterator

@@ -42,7 +42,7 @@ async def test_missing_file_is_refused(tmp_path: Path) -> None:
 
 
 async def test_missing_folder_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(DamagedData, match="cannot use .*: No such file"):
+    with pytest.raises(DamagedData, match=r"cannot use .*: No such file"):
         await StateStore.open(tmp_path / "nowhere" / "state.db", limits=LIMITS)
 
 

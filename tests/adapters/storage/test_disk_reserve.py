@@ -1,4 +1,4 @@
-"""The reserve on real volumes: it takes blocks, gives way when they are needed, and returns."""
+"""The disk reserve on real volumes is allocated, released when needed, and restored."""
 
 import os
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""Which process fills the disk, told while the store is open; and what a node sees of itself."""
+"""Disk usage by process while the store is open, and the usage that a node reports."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""What was acknowledged stays, what is damaged is not handed out, what nobody needs goes."""
+"""The document store keeps acknowledged data, hides corrupt data and collects garbage."""
 
 import asyncio
 import hashlib

@@ -1,4 +1,4 @@
-"""Documents that come again, and damaged ones: nothing is written twice, nothing grows for ever."""
+"""Repeated and corrupt documents cause neither duplicate writes nor unbounded growth."""
 
 import errno
 import os

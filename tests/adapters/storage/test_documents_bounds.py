@@ -1,4 +1,4 @@
-"""What the document store does where a process comes to its own bounds."""
+"""The document store when its process reaches a resource limit."""
 
 import asyncio
 import contextlib

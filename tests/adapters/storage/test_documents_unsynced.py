@@ -1,4 +1,4 @@
-"""After a sync or a write that failed, nothing is promised that rests on it."""
+"""After a failed sync or write, nothing that depends on it is acknowledged."""
 
 import asyncio
 import errno

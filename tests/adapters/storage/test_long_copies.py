@@ -1,4 +1,4 @@
-"""A copy of the state that is read for long: what it keeps SQLite from doing has a bound."""
+"""A slow snapshot reader can hold up SQLite only for a limited time and space."""
 
 import asyncio
 from collections.abc import AsyncIterator

@@ -1,4 +1,4 @@
-"""Rows behind a horizon are deleted in slices, by class; the rest stays, and the file shrinks."""
+"""Rows before a retention cutoff are deleted in batches by class, and the file shrinks."""
 
 from collections.abc import AsyncIterator
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Questions that look through all there is, while the leader needs the input of what it starts."""
+"""Full scans do not delay the leader when it reads the inputs of new executions."""
 
 import asyncio
 import threading

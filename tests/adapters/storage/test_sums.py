@@ -1,4 +1,4 @@
-"""A flipped bit in what ended is seen when it is read; files from before there were sums open."""
+"""Row checksums detect a flipped bit on read, and files without checksums still open."""
 
 import sqlite3
 from contextlib import closing

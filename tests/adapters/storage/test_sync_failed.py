@@ -1,4 +1,4 @@
-"""What a sync that failed left in memory is durable before anybody reads it from there."""
+"""Data that a failed sync left in the page cache is made durable before it is read."""
 
 import os
 import shutil

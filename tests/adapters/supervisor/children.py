@@ -1,8 +1,8 @@
-"""A child of a supervisor under test: plays the node, a worker, the gateway or the report.
+"""A fake child of the supervisor under test: the node, a worker, the gateway or the reporter.
 
-Called as `children.py ROLE FOLDER`. The folder holds the story: `node.txt` has one line for each
-life of the node process, and `told.txt` gets a line for everything that happened. Standard library
-only, so that it starts at once.
+Run it as `children.py ROLE FOLDER`. In the folder, `node.txt` scripts each incarnation of the node
+process on one line, and `told.txt` receives a line for each event. The script uses only the
+standard library, so that it starts quickly.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""Children that are forked, by the real fork server: what they are, and what becomes of them."""
+"""The lifecycle of children that the real fork server starts."""
 
 import asyncio
 import ctypes

@@ -1,4 +1,4 @@
-"""Who may call a listener with a key: looked at by a worker, the only one that reads secrets."""
+"""A worker checks the keys of a listener's callers, because only workers read secrets."""
 
 import hmac
 

@@ -1,4 +1,4 @@
-"""Steps and the connections they name: real clients, and keys that are never told."""
+"""Steps use real clients for their connections and never reveal the keys."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What a worker says of components that others have installed beside it."""
+"""What a worker reports about installed extensions."""
 
 import asyncio
 import os

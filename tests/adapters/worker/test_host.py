@@ -1,4 +1,4 @@
-"""Orders of the node process over a stream in memory: what is begun, stopped, answered."""
+"""The worker host starts, stops and answers orders from an in-memory stream."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence

@@ -1,4 +1,4 @@
-"""Stopped while others wait for its key: what was sent is answered, then the last word is said."""
+"""A stopped execution waits for its requests in flight before its final acknowledgement."""
 
 import asyncio
 

@@ -1,9 +1,8 @@
-"""Calls and sessions between nodes over the simulated connections, as the product's RPC means them.
+"""Calls and sessions between nodes over simulated connections, with real RPC semantics.
 
-What is asked on a connection that breaks before the answer has an unknown outcome; without a
-connection nothing was asked. What must stay true: messages travel as bytes, in the order of their
-connection unless a fault holds one call back, and a broken connection ends all that it carried at
-both ends.
+If a connection breaks before the response, the outcome of the call is unknown. Without a
+connection, the call definitely fails. Invariant: messages travel as bytes and in connection order
+unless a fault delays one call, and a broken connection ends all its calls and sessions.
 """
 
 import asyncio
@@ -19,7 +18,7 @@ from tests.simulation.member import Port
 from tests.simulation.whole.loop import ProcessLoop
 
 Answer = Callable[[str, bytes], Awaitable[bytes]]
-"""The caller and what it asks; raises errors of the tree."""
+"""A call handler. It takes the caller and the request, and may raise a `MoleculeError`."""
 Serve = Callable[
     [str, AsyncIterator[p.FromAgent], Callable[[Sequence[p.ToAgent]], Awaitable[None]]],
     Awaitable[None],
@@ -29,7 +28,7 @@ _HEAD_BYTES = 60
 
 @dataclass(frozen=True, slots=True)
 class Spoken:
-    """One frame of a call or session; `about` says what the content is."""
+    """One frame of a call or session. `about` gives the kind of content."""
 
     about: str
     number: int
@@ -39,17 +38,17 @@ class Spoken:
 
 @dataclass(frozen=True, slots=True)
 class Mishap:
-    """What befalls one call while its connection lives: each is a stream of its own."""
+    """A fault that affects one call, which is its own stream, while the connection stays up."""
 
     held_s: float
-    """Its question leaves so much later, and those behind it overtake."""
+    """How long the request is delayed, which lets later ones overtake it."""
     breaks: bool
-    """The caller hears that it broke, and the question arrives all the same."""
+    """Whether the caller sees the call break although the request arrives."""
     met: Callable[[], None]
 
 
 class Calls:
-    """One per life of a node process."""
+    """The RPC layer of one incarnation of a node process."""
 
     def __init__(self, port: Port, loop: ProcessLoop) -> None:
         self._port = port
@@ -62,21 +61,21 @@ class Calls:
         self.answers: dict[str, Answer] = {}
         self.serve: Serve | None = None
         self.mishaps: list[Mishap] = []
-        """They lie in wait, each for one of the next calls."""
+        """Pending faults, each of which applies to one of the next calls."""
         self.is_gone: Callable[[str], bool] = lambda _: False
-        """Who left the cluster is answered nothing, as by the product's service."""
+        """Returns whether a peer was removed from the cluster. Its calls are then rejected."""
 
-    # What the network tells.
+    # Network events.
 
     def link_up(self, peer: str, connection: int) -> None:
-        """A connection is open; the one before is over for what begins now."""
+        """Handle a new connection, which replaces the previous one."""
         former = self._links.get(peer)
         if former is not None:
             self._broke(peer, former)
         self._links[peer] = connection
 
     def link_down(self, peer: str, connection: int) -> None:
-        """A connection is over."""
+        """Handle a closed connection."""
         if self._links.get(peer) == connection:
             del self._links[peer]
         self._broke(peer, connection)
@@ -92,11 +91,11 @@ class Calls:
         for key in [key for key in self._own if is_on(key)]:
             self._own.pop(key).put_nowait(None)
         for key in [key for key in self._served if is_on(key)]:
-            # The library cancels what serves a stream that broke.
+            # gRPC cancels the handler of a broken stream.
             self._served.pop(key)[1].cancel()
 
     def hear(self, peer: str, connection: int, spoken: Spoken) -> None:
-        """A frame arrived."""
+        """Handle a received frame."""
         key = (peer, connection, spoken.number)
         match spoken.about:
             case "ask":
@@ -130,7 +129,7 @@ class Calls:
     # Calls.
 
     async def ask(self, peer: str, name: str, content: bytes) -> bytes:
-        """What the peer answers; raises what it raised."""
+        """Call a peer and return its response, or raise the error that it raised."""
         connection = self._links.get(peer)
         if connection is None:
             raise Unavailable(f"the node {peer} cannot be reached")
@@ -169,7 +168,7 @@ class Calls:
     # Sessions.
 
     def session(self, peer: str) -> "Session":
-        """A session with a leader, opened by its first message."""
+        """Return a session with a leader. Its first message opens it."""
         connection = self._links.get(peer)
         if connection is None:
             raise Unavailable(f"the node {peer} cannot be reached")
@@ -178,18 +177,18 @@ class Calls:
         return Session(self, key, incoming)
 
     def say_in(self, key: tuple[str, int, int], about: str, content: bytes) -> None:
-        """Say something in one's own session; `Unavailable` when it is over."""
+        """Send a message in a session of this node. Raise `Unavailable` if it has ended."""
         if key not in self._own:
             raise Unavailable("the session has ended")
         self._say(key[0], key[1], Spoken(about, key[2], content))
 
     def close(self, key: tuple[str, int, int]) -> None:
-        """End one's own session."""
+        """Close a session that this node opened."""
         if self._own.pop(key, None) is not None:
             self._say(key[0], key[1], Spoken("close", key[2], b""))
 
     def break_sessions(self) -> bool:
-        """One's own end, while their connections live; no when there was none."""
+        """Break this node's sessions but not their connections. Return False if it has none."""
         sessions = dict(self._own)
         for key, incoming in sessions.items():
             self.close(key)
@@ -230,7 +229,7 @@ class Calls:
 
 
 class Session:
-    """The agent's end of a session; an `agent.LeaderSession`."""
+    """The agent's end of a session, as an implementation of `LeaderSession`."""
 
     def __init__(
         self, calls: Calls, key: tuple[str, int, int], incoming: "asyncio.Queue[bytes | None]"
@@ -240,20 +239,20 @@ class Session:
         self._incoming = incoming
 
     async def send(self, message: p.FromAgent) -> None:
-        """Raises `Unavailable` when the session is over."""
+        """Send a message. Raise `Unavailable` if the session has ended."""
         self._calls.say_in(self._key, "say", message.SerializeToString())
 
     async def incoming(self) -> AsyncIterator[p.ToAgent]:
-        """What the leader says, until the session ends."""
+        """Yield the leader's messages until the session ends."""
         while (content := await self._incoming.get()) is not None:
             for message in p.ToAgentBatch.FromString(content).messages:
                 yield message
         raise Unavailable("the leader ended the session")
 
     async def run(self) -> None:
-        """The connection carries it; reading tells its end."""
+        """Wait forever. The connection carries the session, and `incoming` detects its end."""
         await asyncio.Event().wait()
 
     def close(self) -> None:
-        """End it."""
+        """Close the session."""
         self._calls.close(self._key)

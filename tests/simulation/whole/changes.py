@@ -1,8 +1,8 @@
-"""Who changes the members of a whole run: lets machines in, takes them out, loses their disks.
+"""The operator of a whole-node run, who adds and removes machines and destroys their disks.
 
-Says only what a person can say to some node, and again when it was refused; who is promoted, and
-when a node may go, is the product's business. What must stay true: one machine leaves at a time,
-and a disk is lost only where the others keep a majority of theirs.
+The operator uses only public operations and retries them when they are rejected. The product
+decides about promotion and when a node may leave. Invariant: one machine leaves at a time, and a
+disk is destroyed only if a majority of disks stays intact.
 """
 
 import hashlib
@@ -21,15 +21,15 @@ _PATIENCE_S = 6.0
 _VOTERS_MAX = 5
 _DRAIN_MS = 1_000
 _PUT_MAX_S = 10.0
-"""From the moment in which a document is put until the log names it, or never does."""
+"""The longest time between storing a document and the log referencing it."""
 
 Told = Callable[[Any, MoleculeError | None], None]
 Ask = Callable[[Callable[[Node], Coroutine[Any, Any, Any]], Told], None]
-"""Ask some node that is awake; `told` hears the answer if the node lives to give it."""
+"""Sends a request to a running node. The callback gets the result if the node survives."""
 
 
 class Changes(Operator):
-    """One run's changes of the members."""
+    """Makes the membership changes of one whole-node run."""
 
     def __init__(
         self,
@@ -43,7 +43,7 @@ class Changes(Operator):
         kinds: Sequence[str],
         from_s: float,
     ) -> None:
-        """`changed`: called for each configuration that is first seen to be committed."""
+        """Create the operator. `changed` is called when a configuration is first seen committed."""
         super().__init__(site, rng, founders)
         self._ask_some = ask
         self._switch_off = switch_off
@@ -52,12 +52,12 @@ class Changes(Operator):
         self._changed_s = 0.0
         self._turn = 0
         self._waits_until_s = from_s
-        """An answer may come until then."""
+        """The time until which the operator waits for a response."""
         self._leaving: str | None = None
         self._letting_in: Host | None = None
         self._tokens = 0
         self._peers: dict[str, tuple[str, ...]] = {}
-        """By newcomer: who voted when it was let in."""
+        """For each joining node, the voters at the time it was admitted."""
 
     def saw(self, host: Host) -> None:
         before = self.changes
@@ -67,11 +67,11 @@ class Changes(Operator):
             self._changed()
         in_force = self._in_force(host)
         if in_force is not None and in_force.index < self.committed.index:
-            # One that was cut off counts the voters of before, however long ago that was.
+            # A partitioned node still uses the previous voters, however old that configuration is.
             self._changed_s = self._site.queue.now_s
 
     def is_done(self) -> bool:
-        """Nobody is on the way in or out."""
+        """Return whether no node is joining or leaving."""
         enrolled = [host for host in self._site.hosts.values() if host.is_enrolled]
         return (
             self._leaving is None
@@ -80,18 +80,18 @@ class Changes(Operator):
             and super().is_done()
         )
 
-    # Inside.
+    # Internals.
 
     def _round(self) -> None:
         self._later()
         if self.is_finishing:
             for host in self._site.hosts.values():
-                # Without one now and then a leader refuses further changes for lack of room.
+                # Without occasional snapshots, a full configuration history blocks further changes.
                 host.call(lambda member: member.snapshot())
             self._give_new_peers()
         if self._site.queue.now_s < self._waits_until_s:
             return
-        # That it left may be seen later than it is told.
+        # The removal may be observed later than it is reported.
         self._forget_emptied()
         if self._leaving is not None:
             self._take_out(self._leaving)
@@ -101,7 +101,7 @@ class Changes(Operator):
             self._begin()
 
     def _give_new_peers(self) -> None:
-        """A newcomer whose peers have all left finds nobody: a person starts it with others."""
+        """Restart a joining node with new peers if all its original peers have left."""
         for name, peers in list(self._peers.items()):
             host = self._site.hosts[name]
             is_outside = host.is_enrolled and not self._belongs(host)
@@ -114,7 +114,7 @@ class Changes(Operator):
                 self._site.reach_changed()
 
     def _begin(self) -> None:
-        """Something new, by what is known to be committed."""
+        """Start a new change, based on the committed configuration."""
         voters = self.committed.voter_ids
         enrolled = sum(host.is_enrolled for host in self._site.hosts.values())
         kind = self._rng.choice(self._kinds)
@@ -143,7 +143,7 @@ class Changes(Operator):
             self._forget_emptied()
 
         def refused() -> None:
-            # It may have come back since, and with it its work.
+            # The node may have come back in the meantime and taken work again.
             if self.emptied is None:
                 self._drain(name)
 
@@ -170,7 +170,7 @@ class Changes(Operator):
         done: Callable[[], None],
         refused: Callable[[], None] = lambda: None,
     ) -> None:
-        """Once; who hears nothing for a while asks again in a later round."""
+        """Send a request once. Without a response in time, a later round sends it again."""
         self._turn += 1
         turn = self._turn
         self._waits_until_s = self._site.queue.now_s + _PATIENCE_S
@@ -182,7 +182,7 @@ class Changes(Operator):
             self._turn += 1
             self._waits_until_s = 0.0
             self._site.note("was told", "" if error is None else error.message)
-            # It may have gone with an earlier answer, which never came.
+            # An earlier request, whose response was lost, may already have removed the node.
             (done if error is None or isinstance(error, NotFound) else refused)()
 
         self._ask_some(ask, told)
@@ -193,11 +193,11 @@ class Changes(Operator):
         super()._retire(host)
 
     def needed(self, *, is_new: bool) -> int:
-        """So many voters must keep a document: one that the log names for the first time, or any.
+        """Return how many voters must store a new or an already referenced document.
 
-        A new one is on a majority, as its node counted the voters when it was put. Of an even
-        number that others came to or left since, half is enough to outlive each loss that the
-        cluster does; the rest have it by the next repair that reaches them.
+        A new document is on a majority of the voters that its node knew when storing it. If
+        membership changes have since left an even number of voters, half of them are enough to
+        survive any loss that the cluster survives. The next repair copies it to the others.
         """
         count = len(self.committed.voters)
         is_one_lost = self.emptied is not None and self.committed.is_voter(self.emptied)
@@ -206,4 +206,4 @@ class Changes(Operator):
 
 
 def _nothing() -> None:
-    """It is asked again where it did not help."""
+    """Do nothing. A request that had no effect is sent again later."""

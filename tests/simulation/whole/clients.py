@@ -1,8 +1,7 @@
-"""Those who use a simulated cluster: clients that submit, insist and cancel, and a person on duty.
+"""The users of a simulated cluster: clients that submit, retry and cancel, and an operator.
 
-A client knows only what it was told: accepted, refused, or nothing. What must stay true: an answer
-that never came is no answer; a person tells the truth about the target at the moment of asking,
-or gives the effect up.
+A client knows only the responses it received. Invariant: a missing response is never treated as
+success or failure. The operator either reports the true state of the target or abandons the effect.
 """
 
 import random
@@ -35,24 +34,24 @@ _WAY_S = 0.002
 _DUTY_S = 0.7
 _TRIES_MAX = 6
 _GIVES_UP = 0.4
-"""So often a person gives an effect up instead of looking at the target."""
+"""The probability that the operator abandons an effect instead of checking the target."""
 
 Told = Callable[[Any, MoleculeError | None], None]
 
 
 @dataclass(slots=True)
 class _Client:
-    """One client: it asks one thing at a time."""
+    """A client with one request at a time."""
 
     number: int
     turn: int = 0
-    """Grows with each question; an answer to an earlier one comes too late."""
+    """A request counter. Responses to earlier requests are stale."""
     submitted: int = 0
     waiting: bool = False
 
 
 class Users:
-    """All of them. Stands where `clients.Traffic` stands."""
+    """All clients and the operator. This replaces the `Traffic` of a Raft run."""
 
     def __init__(
         self,
@@ -69,7 +68,7 @@ class Users:
         scheduled: bool,
         drains: random.Random | None,
     ) -> None:
-        """`drains`: the chance by which somebody empties nodes all the time; None: nobody does."""
+        """Create the users. `drains` is the RNG for continuous node drains, or None for none."""
         self._queue = queue
         self._rng = rng
         self._hosts = hosts
@@ -88,16 +87,16 @@ class Users:
         self.is_stopping = False
 
     def start(self) -> None:
-        """Deploy, then begin."""
+        """Deploy the processes, then start the clients."""
         self._queue.after(0.5, self._deploy)
         self._queue.after(_DUTY_S, self._on_duty)
         if self._drains is not None:
             self._drains.next()
 
-    # Everybody.
+    # Shared by clients and the operator.
 
     def _ask(self, host: Host, ask: Callable[[Node], Coroutine[Any, Any, Any]], told: Told) -> bool:
-        """Ask a node something; `told` hears the answer if the node lives to give it."""
+        """Send a request to a node. The callback gets the result if the node survives."""
         member = host.member
         if not isinstance(member, NodeMember) or member.node is None:
             return False
@@ -114,7 +113,7 @@ class Users:
         return True
 
     def ask_some(self, ask: Callable[[Node], Coroutine[Any, Any, Any]], told: Told) -> None:
-        """The same, of any node that is there."""
+        """Send a request to a random running node."""
         host = self._choose()
         if host is not None:
             self._ask(host, ask, told)
@@ -150,7 +149,7 @@ class Users:
     # Clients.
 
     def _next(self, client: _Client) -> None:
-        """Ask for something new."""
+        """Send a client's next request."""
         if self.is_stopping:
             return
         rng = self._rng
@@ -192,7 +191,7 @@ class Users:
         def told(found: SubmissionResult | None, error: MoleculeError | None) -> None:
             refusal = error or (found.refusal if found is not None else None)
             if found is not None and refusal is None:
-                # Also an answer that nobody waits for any more was given.
+                # A response counts as an acknowledgement even if the client has stopped waiting.
                 self._promises.acknowledged(key, found.execution)
             if client.turn != turn:
                 return
@@ -227,10 +226,10 @@ class Users:
         if host is not None:
             self._ask(host, lambda node: node.cancel(execution, within_s=_WITHIN_S), told)
 
-    # The person on duty.
+    # The operator on call.
 
     def _on_duty(self) -> None:
-        """Look at what is parked, as some node shows it, and decide."""
+        """Inspect the parked executions on a random node and decide on each."""
         self._queue.after(_DUTY_S * (0.5 + self._rng.random()), self._on_duty)
         if self.is_stopping and self._scheduled:
             self._switch.look()
@@ -250,7 +249,7 @@ class Users:
                 self._decide(host, name)
 
     def say(self, command: c.Command, done: Callable[[], None]) -> None:
-        """Anywhere; `done` when it was heard to be applied."""
+        """Propose a command on any node, and call `done` once it is known to be applied."""
         host = self._choose()
 
         def told(found: Any, error: MoleculeError | None) -> None:
@@ -265,7 +264,7 @@ class Users:
         self._ask(host, lambda node: node.resolve(name, answers, within_s=_WITHIN_S), _ignore)
 
     def _decide(self, host: Host, name: str) -> None:
-        """Let it go on once or twice, then give it up."""
+        """Release a parked execution up to twice, then fail it."""
         self._released[name] = released = self._released.get(name, 0) + 1
         if released > 2:
             self._ask(host, lambda node: node.fail(name, within_s=_WITHIN_S), _ignore)
@@ -279,19 +278,19 @@ class Users:
 
     @property
     def drains(self) -> int:
-        """How often a node was emptied."""
+        """The number of node drains so far."""
         return self._drains.count if self._drains is not None else 0
 
-    # What the world asks (as `clients.Traffic`).
+    # The `Traffic` interface that the world uses.
 
     def is_drained(self) -> bool:
-        """Has every client its answer, and is everything at its end."""
+        """Return whether every client has its response and every execution has finished."""
         if self._scheduled and not self._switch.is_off:
             return False
         return not any(client.waiting for client in self._clients) and not self._promises.open()
 
     def burst(self, host: Host, count: int) -> None:
-        """Many clients at once."""
+        """Submit from several new clients at once."""
         del host
         for number in range(min(count, 10)):
             client = _Client(1000 + len(self._clients) + number)
@@ -300,10 +299,10 @@ class Users:
                 self._queue.after(self._rng.random() * 0.05, self._next, client)
 
     def settled(self, member: str, ticket: int, index: int | None, *, definite: bool) -> None:
-        """Nothing is proposed past the nodes here."""
+        """Do nothing, because all proposals go through the nodes."""
 
     def read_from(self, member: str, ticket: int, index: int | None) -> None:
-        """Nothing is read past them either."""
+        """Do nothing, because all reads go through the nodes."""
 
 
 def _ignore(found: Any, error: MoleculeError | None) -> None:

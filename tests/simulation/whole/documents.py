@@ -1,7 +1,7 @@
-"""The documents of one simulated voter, on its simulated disk: written, synced, named, synced.
+"""A document store on the simulated disk that writes, syncs, renames and syncs again.
 
-Stands where the product's `DocumentStore` stands, whose own writes are tried by the crash points.
-What must stay true: a document is acknowledged only when a loss of power leaves it.
+It replaces `DocumentStore`, whose own writes are covered by the crash point tests. Invariant: a
+document is acknowledged only once it would survive a power loss.
 """
 
 import asyncio
@@ -21,7 +21,7 @@ FOLDER = "/documents"
 
 
 class Documents:
-    """One per life of a node process."""
+    """The document store of one incarnation of a node process."""
 
     def __init__(self, disk: Disk, *, failed: Callable[[str], None], kept_s: float) -> None:
         self._failed = failed
@@ -35,11 +35,11 @@ class Documents:
                 disk.remove(path)
 
     def to_scale(self, age_s: float | None, limits: Limits) -> float | None:
-        """An age as the collector is to see it: what the product keeps for an hour goes sooner."""
+        """Scale an age for the garbage collector, so that documents expire within a run."""
         return None if age_s is None else age_s * limits.document_pin_ms / 1000 / self._kept_s
 
     async def put(self, content: bytes) -> DocumentRef:
-        """On disk when this returns."""
+        """Store a document durably."""
         digest = Digest(hashlib.sha256(content).hexdigest())
         path = f"{FOLDER}/{digest}"
         disk = self._disk
@@ -58,7 +58,7 @@ class Documents:
             except OSError as error:
                 self._raise(error)
         else:
-            # Another put may have named it a moment ago and not synced the folder yet.
+            # A concurrent put may have renamed the file without syncing the directory yet.
             await asyncio.sleep(disk.sync_delay_s())
             try:
                 disk.sync_folder(FOLDER)
@@ -73,7 +73,7 @@ class Documents:
         raise DiskFailed("the document store failed") from error
 
     async def get(self, digest: Digest) -> bytes | None:
-        """The verified bytes, or None when they are not here."""
+        """Return the verified content, or None if the document is not stored here."""
         path = f"{FOLDER}/{digest}"
         if not self._disk.exists(path):
             return None
@@ -81,11 +81,11 @@ class Documents:
         return content if hashlib.sha256(content).hexdigest() == digest else None
 
     async def missing(self, digests: Iterable[str]) -> list[str]:
-        """Those that are not here."""
+        """Return the digests that are not stored here."""
         return [digest for digest in digests if not self._disk.exists(f"{FOLDER}/{digest}")]
 
     async def collect(self, is_referenced: Callable[[str], bool]) -> int:
-        """Delete what nothing refers to and nobody touched for a while; how many."""
+        """Delete unreferenced documents that were not used recently, and return their number."""
         before_s = asyncio.get_running_loop().time() - self._kept_s
         unwanted = [
             digest

@@ -1,6 +1,6 @@
-"""Whoever empties the nodes of a whole run, one after another, and lets them work again.
+"""A simulated operator who drains and undrains one node after another.
 
-What must stay true: it says nothing but what a person could; how a node obeys is the product's.
+Invariant: only commands that a real operator could issue are used.
 """
 
 import random
@@ -11,14 +11,14 @@ from tests.simulation.clock import EventQueue
 
 _PAUSE_S = (0.2, 2.0)
 _WITHIN_MS = (0, 200, 1_000, 5_000)
-"""How long executions may go on: not at all, or long enough for most."""
+"""Drain deadlines, from none at all to long enough for most executions."""
 _EMPTY_S = (0.1, 1.0, 6.0)
 
 Say = Callable[[c.Command, Callable[[], None]], None]
 
 
 class Drains:
-    """Of one run."""
+    """The node drains of one run."""
 
     def __init__(
         self, queue: EventQueue, rng: random.Random, nodes: Iterable[str], say: Say
@@ -30,7 +30,7 @@ class Drains:
         self.count = 0
 
     def next(self) -> None:
-        """Empty another node in a moment, and then the one after it."""
+        """Schedule the next drain, which in turn schedules the one after it."""
         self._queue.after(self._rng.uniform(*_PAUSE_S), self._drain)
 
     def _drain(self) -> None:
@@ -49,4 +49,4 @@ class Drains:
 
 
 def _nothing() -> None:
-    """A node that stays empty is emptied again, and let go on then."""
+    """Do nothing. A node that stays drained is undrained after its next drain."""

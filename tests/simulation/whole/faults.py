@@ -1,4 +1,4 @@
-"""Faults that only whole nodes can have, beside those of `tests.simulation.faults`."""
+"""Faults that apply only to whole nodes, in addition to those of a Raft run."""
 
 import enum
 import itertools
@@ -20,7 +20,7 @@ from tests.simulation.whole.target import Mood, Target
 
 
 class WholeKind(enum.Enum):
-    """What else can go wrong; the names appear in fault lists."""
+    """The additional kinds of fault. Their values appear in printed fault lists."""
 
     KILL_TREE = "kill_tree"
     KILL_WORKER = "kill_worker"
@@ -58,19 +58,19 @@ DISKS = (
 )
 PROCESSES = (FaultKind.KILL, FaultKind.PAUSE, FaultKind.PAUSE_MANY)
 AIMED = (WholeKind.LATE_WORDS, WholeKind.LATE_ANSWERS)
-"""What cuts come to by chance now and then, made on purpose; for the museum."""
+"""Situations that partitions cause only rarely, injected directly for mutation tests."""
 BRIEF = (
     WholeKind.CALL_OVERTAKEN,
     WholeKind.CALL_BREAKS,
     WholeKind.SESSION_BREAKS,
     WholeKind.WORKER_STALLS,
 )
-"""They strike one stream or one worker, and consensus notices nothing."""
+"""Faults that affect one stream or worker and are invisible to Raft."""
 KINDS = (
     *(*PROCESSES, *LINKS, *DISKS),
     *(kind for kind in WholeKind if kind not in (*AIMED, *BRIEF, WholeKind.STUCK)),
 )
-"""Not drift: clocks that differ by more than the margin of a lease are outside of the promise."""
+"""Drift is excluded, because the guarantees assume that it stays within the lease margin."""
 SMALL: tuple[Any, ...] = (
     FaultKind.RESET,
     WholeKind.TARGET_SLOW,
@@ -78,13 +78,13 @@ SMALL: tuple[Any, ...] = (
     WholeKind.TARGET_MUTE,
     *BRIEF,
 )
-"""Nobody has to recover from these, so that they can follow each other closely."""
+"""Faults that need no recovery and can therefore follow each other closely."""
 _WAYLAID_S = 0.5
-"""So long a fault waits for a call."""
+"""How long a call fault waits for a call."""
 
 
 def plans(seed: int, options: Options, small_every_s: float) -> tuple[Fault, ...]:
-    """The faults of a seed: those of its options, and small ones between them."""
+    """Plan the faults of a seed: those of its options, with small ones between them."""
     large = plan(
         random.Random(f"{seed} faults"), options.kinds, options.faults, options.fault_every_s
     )
@@ -98,23 +98,23 @@ def plans(seed: int, options: Options, small_every_s: float) -> tuple[Fault, ...
 
 
 class Whole(Scene, Protocol):
-    """The parts of a whole world that these faults may touch."""
+    """The parts of a whole-node world that these faults may change."""
 
     machines: dict[str, Machine]
     target: Target
     timing: Timing
     clocks_set_s: float
-    """So far all wall clocks were set forward since the beginning."""
+    """The total by which all wall clocks have been set forward."""
 
     def lose_tree(self, host: Host, restart_s: float) -> None:
-        """Kill the supervisor and all below it, and start them again later."""
+        """Kill the supervisor and all its children, and restart them later."""
 
 
 Strike = Callable[[Whole, Fault, random.Random], bool]
 
 
 def strike(scene: Whole, fault: Fault) -> bool:
-    """Do one of these faults to the world and plan its end; no when it found nothing to break."""
+    """Inject a fault and schedule its healing. Return False if it had no effect."""
     did = _STRIKES[fault.kind](scene, fault, random.Random(fault.salt))  # type: ignore[index]
     scene.reach_changed()
     return did
@@ -134,7 +134,7 @@ def _kill_worker(scene: Whole, fault: Fault, rng: random.Random) -> bool:
 
 
 def _freeze_node(scene: Whole, fault: Fault, rng: random.Random) -> bool:
-    """Supervisor, node process and workers, as when a machine is suspended."""
+    """Freeze the supervisor, node process and workers, as when a machine is suspended."""
     host = choose(scene, fault, rng)
     if host is None or host.state is not ProcessState.RUNNING:
         return False
@@ -171,12 +171,12 @@ def _freeze_workers(scene: Whole, fault: Fault, rng: random.Random) -> bool:
 
 
 def _long(fault: Fault, rng: random.Random) -> float:
-    """Some of them longer than a lease, whatever the pace of the run."""
+    """Return a duration that sometimes exceeds a lease, whatever the pace of the run."""
     return rng.choice((fault.seconds, fault.seconds, 3.0, 6.0))
 
 
 def _stuck(scene: Whole, fault: Fault, rng: random.Random) -> bool:
-    """The workers of a node live and get nowhere, for good; once, as one such node is emptied."""
+    """Make the workers of one node permanently stop progressing. This happens once per run."""
     del fault
     machines = [machine for machine in scene.machines.values() if machine.workers]
     if not machines or any(machine.is_stuck for machine in scene.machines.values()):
@@ -220,7 +220,7 @@ def _call_breaks(scene: Whole, fault: Fault, rng: random.Random) -> bool:
 
 
 def _waylay(scene: Whole, fault: Fault, rng: random.Random, *, breaks: bool) -> bool:
-    """The next call of a node, if it makes one soon."""
+    """Delay or break the next call of a node, if it makes one soon."""
     calls = _calls_of_a_follower(scene, fault, rng)
     if calls is None:
         return False
@@ -236,13 +236,13 @@ def _waylay(scene: Whole, fault: Fault, rng: random.Random, *, breaks: bool) -> 
 
 
 def _session_breaks(scene: Whole, fault: Fault, rng: random.Random) -> bool:
-    """The way by which work is assigned, while that of the voters lives."""
+    """Break the session that assigns work, leaving the Raft links intact."""
     calls = _calls_of_a_follower(scene, fault, rng)
     return calls is not None and calls.break_sessions()
 
 
 def _calls_of_a_follower(scene: Whole, fault: Fault, rng: random.Random) -> Calls | None:
-    """A leader has no session to break, and few questions."""
+    """Return the calls of a follower, because a leader has no session and makes few calls."""
     host = choose(scene, replace(fault, target="follower"), rng)
     if host is None or host.state is not ProcessState.RUNNING:
         return None
@@ -261,7 +261,7 @@ def _count(scene: Whole) -> None:
 
 
 def _clocks_set(scene: Whole, fault: Fault, rng: random.Random) -> bool:
-    """All wall clocks were slow and are set: the time of the cluster catches up for a while."""
+    """Set all wall clocks forward, so that cluster time has to catch up for a while."""
     del fault
     if scene.clocks_set_s:
         return False
@@ -270,7 +270,7 @@ def _clocks_set(scene: Whole, fault: Fault, rng: random.Random) -> bool:
 
 
 def _late_words(scene: Whole, fault: Fault, rng: random.Random) -> bool:
-    """What a node says is held up until others have its work, and arrives then."""
+    """Delay a node's commands until its executions have been reassigned."""
     name = _follower_at_work(scene, fault, rng)
     if name is None:
         return False
@@ -279,14 +279,14 @@ def _late_words(scene: Whole, fault: Fault, rng: random.Random) -> bool:
 
 
 def _late_answers(scene: Whole, fault: Fault, rng: random.Random) -> bool:
-    """A node hears late that its lease goes on, when it was not heard any more for long."""
+    """Deliver a lease renewal late, long after the leader last heard from the node."""
     name = _follower_at_work(scene, fault, rng)
     if name is None:
         return False
     peers = [peer for peer in scene.hosts if peer != name]
     lease_s = scene.timing.lease_ms / 1000
     _hold(scene, [(peer, name) for peer in peers], lease_s * (0.4 + 0.4 * rng.random()))
-    # One more question is heard, and answered.
+    # One more heartbeat gets through and is answered.
     asks_s = 1.2 * scene.timing.heartbeat_ms / 1000
     ways = [(name, peer) for peer in peers]
     scene.queue.after(asks_s, _hold, scene, ways, 2 * _verdict_s(scene, rng))
@@ -294,7 +294,7 @@ def _late_answers(scene: Whole, fault: Fault, rng: random.Random) -> bool:
 
 
 def _follower_at_work(scene: Whole, fault: Fault, rng: random.Random) -> str | None:
-    """One at a time: a leader that hears too few calls nobody lost."""
+    """Pick a busy follower, one at a time: a leader without a majority declares no losses."""
     if any(scene.network.is_blocked(*way) for way in itertools.permutations(scene.hosts, 2)):
         return None
     host = choose(scene, replace(fault, target="follower"), rng)
@@ -302,14 +302,14 @@ def _follower_at_work(scene: Whole, fault: Fault, rng: random.Random) -> str | N
 
 
 def _verdict_s(scene: Whole, rng: random.Random) -> float:
-    """A little longer than it takes until a silent node is called lost."""
+    """Return a little more than the time after which a silent node is declared lost."""
     timing = scene.timing
     later_s = rng.choice((0.5, 3.0)) * rng.random()
     return (timing.lease_ms + timing.lease_margin_ms) / 1000 + 0.1 + later_s
 
 
 def _hold(scene: Whole, ways: list[tuple[str, str]], seconds: float) -> None:
-    """Cut these ways; what is said on them meanwhile arrives behind it."""
+    """Block these directions. Messages sent in the meantime arrive afterwards."""
     if scene.is_calm:
         return
     for way in ways:

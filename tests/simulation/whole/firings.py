@@ -1,7 +1,7 @@
-"""A schedule of a whole run: what must be true of its times, and the person who switches it off.
+"""Check the firings of a schedule trigger, and disable the trigger at the end of a run.
 
-What must stay true: times are judged as they are committed, in true time; a schedule that fires no
-more after all faults are healed is stuck, and nothing here helps it.
+Invariant: firings are checked in true time as they are committed. A schedule that stops firing
+after all faults are healed fails the run.
 """
 
 from collections.abc import Callable
@@ -10,32 +10,32 @@ from molecule.wire.v1 import commands_pb2 as c
 from tests.simulation.whole import processes
 
 _DRIFT_MS = 100
-"""A clock that nobody corrects for as long as a lease runs ahead by less."""
+"""The most that an uncorrected clock gains during one lease."""
 _SILENT_MS = 1_000
 _HEARS_WITHIN_MS = 2_000
-"""So long after its claim, or after a silence, a leader has heard the clocks of a majority."""
+"""The time a leader needs to hear a majority of clocks after its claim or after a silence."""
 _CORRECTS = 0.4
-"""For each second it takes back so much: half of one, less what its own clock is off."""
+"""The correction per second: half a second, minus the error of the leader's own clock."""
 Missed = Callable[[str, str], None]
 
 
 class Lead:
-    """How far the time of the cluster may be ahead of every wall clock, by drift alone.
+    """How far drift alone may put cluster time ahead of every wall clock.
 
-    While nobody leads or no clocks are heard, it runs as fast as the clock of one machine: what
-    that gains lasts until a leader has heard the others, and some time longer.
+    Without a leader or clock reports, cluster time follows the clock of one machine. What that
+    clock gains lasts until some time after a leader has heard the others.
     """
 
     def __init__(self, drift: float) -> None:
-        """`drift`: so much faster than true time the fastest clock runs."""
+        """Start tracking. `drift` is how much faster than true time the fastest clock runs."""
         self._drift = drift
         self._last_ms: int | None = None
         self._alone_ms = 0
-        """Since when nobody can be sure that clocks were heard."""
+        """The time since which clock reports may have been missing."""
         self._gained_ms = 0.0
 
     def entry(self, at_ms: int, *, is_claim: bool) -> None:
-        """An entry was committed at this true instant; with a claim to lead, or without."""
+        """Record an entry committed at this true time, and whether it claims leadership."""
         passed_ms = at_ms - (at_ms if self._last_ms is None else self._last_ms)
         self._last_ms = at_ms
         if is_claim or passed_ms > _SILENT_MS:
@@ -47,15 +47,15 @@ class Lead:
 
     @property
     def most_ms(self) -> float:
-        """As of the last entry."""
+        """The largest possible lead as of the last entry."""
         return _DRIFT_MS + self._gained_ms
 
 
 class Firings:
-    """The times of one schedule with `missed: all`, as the log tells them."""
+    """Checks the firings, in the log, of one schedule with `missed: all`."""
 
     def __init__(self, missed: Missed, latest_ms: Callable[[], int], drift: float) -> None:
-        """`latest_ms`: what the foremost of all wall clocks shows; `drift` as in `Lead`."""
+        """Start checking. `latest_ms` returns the time of the wall clock that is furthest ahead."""
         self._missed = missed
         self._lead = Lead(drift)
         self._latest_ms = latest_ms
@@ -64,16 +64,16 @@ class Firings:
         self.count = 0
 
     def entry(self, *, is_claim: bool) -> None:
-        """An entry was applied; before what it holds is told."""
+        """Record an applied entry. Call this before reporting its commands."""
         self._lead.entry(self._latest_ms(), is_claim=is_claim)
 
     def switched(self, word: c.ActivateVersion) -> None:
-        """A version was made active, with its trigger on or off."""
+        """Record the activation of a version, with its trigger enabled or disabled."""
         if word.process == processes.TICKS:
             self._is_on = word.trigger_on
 
     def fired(self, key: str) -> None:
-        """An execution of this key was accepted."""
+        """Check an accepted firing with this idempotency key."""
         due_ms = int(key.rpartition("/")[2])
         if not self._is_on:
             self._missed("a trigger that is switched off is silent", key)
@@ -88,7 +88,7 @@ class Firings:
 
 
 class Switch:
-    """Whoever switches the schedule off at the end, once it has shown that it still fires."""
+    """Disables the schedule at the end of a run, once it has shown that it still fires."""
 
     def __init__(self, firings: Firings, ask: Callable[[c.Command, Callable[[], None]], None]):
         self._firings = firings
@@ -97,7 +97,7 @@ class Switch:
         self.is_off = False
 
     def look(self) -> None:
-        """Called again and again when the end has begun."""
+        """Poll the schedule. This is called repeatedly during recovery."""
         if self._before is None:
             self._before = self._firings.count
         elif self._firings.count > self._before and not self.is_off:

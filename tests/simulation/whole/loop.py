@@ -1,8 +1,8 @@
-"""The event loop of one simulated process: the product's coroutines run on it in virtual time.
+"""The event loop of one simulated process, which runs real coroutines in simulated time.
 
-Each process has its own, so that a process can be stopped, woken and killed as a whole, and reads
-the clock of its machine. What must stay true: nothing of a stopped process runs before it is woken,
-nothing of a dead one ever; the order of all that runs follows from the seed.
+Each process has its own loop, so it can be stopped, resumed and killed as a whole, and it reads its
+machine's clock. Invariant: a stopped process runs nothing until it resumes, a dead one never runs
+again, and the seed determines the order of everything.
 """
 
 import asyncio
@@ -16,20 +16,20 @@ from typing import Any
 from tests.simulation.clock import EventQueue, MemberClock
 
 _TURN_MAX_S = 0.0002
-"""A turn begins up to so long after there is something to do, as another process may run."""
+"""The longest scheduling delay before an iteration starts, as if another process ran first."""
 _GOES_ON = 0.7
-"""So often the next turn follows with nothing between them, as where no other process may run."""
+"""The probability that the next iteration follows without another process running between."""
 _THREAD_S = 0.001
 _TASKS_KEPT = 256
 
 Failed = Callable[[str], None]
 
 RUNNING: "list[ProcessLoop | None]" = [None]
-"""The last one runs now; to ask asyncio for it takes a call of the kernel each time."""
+"""A stack whose last item is the running loop. Asking asyncio would cost a system call."""
 
 
 class _Task(asyncio.Task[Any]):
-    """A task whose place in a set follows from its number and not from where it lies in memory."""
+    """A task that hashes to its number, not its address, so that sets iterate deterministically."""
 
     def __init__(self, coroutine: Coroutine[Any, Any, Any], number: int, **options: Any) -> None:
         self._sim_number = number
@@ -40,7 +40,7 @@ class _Task(asyncio.Task[Any]):
 
 
 class _Future(asyncio.Future[Any]):
-    """The same for a future; numbered by whoever makes it, for there are many."""
+    """A future that hashes to its number. Its creator assigns the number, which is faster."""
 
     _sim_number: int
 
@@ -49,7 +49,7 @@ class _Future(asyncio.Future[Any]):
 
 
 class _Call:
-    """What a process is to do, now or at `due_s`: asyncio's handles without their debugging."""
+    """A callback that runs now or at `due_s`: an asyncio handle without the debug support."""
 
     __slots__ = ("action", "args", "context", "due_s")
     due_s: float
@@ -65,12 +65,12 @@ class _Call:
         self.context = contextvars.copy_context() if context is None else context
 
     def cancel(self) -> None:
-        """It stays where it waits and is passed over."""
+        """Cancel the callback. It stays in its queue and is skipped."""
         self.action, self.args = None, ()
 
 
 class _Entered:
-    """While it is entered its process is the running one; cheap, for it happens at every input."""
+    """A context manager that makes a loop the running one. It must be cheap."""
 
     __slots__ = ("_loop",)
 
@@ -87,7 +87,7 @@ class _Entered:
 
 
 class ProcessLoop(asyncio.AbstractEventLoop):
-    """One process. `failed` hears of what its coroutines raised and nobody caught."""
+    """One process. Uncaught exceptions of its coroutines are reported to `failed`."""
 
     def __init__(
         self,
@@ -112,41 +112,42 @@ class ProcessLoop(asyncio.AbstractEventLoop):
         self._turn_is_due = False
         self._stall: tuple[float, Callable[[], None]] | None = None
         self._number = 0
-        # Of a dead process nothing may be cleaned up by the interpreter: it had no time to.
+        # Keep references, because the interpreter must not finalize the tasks of a killed process.
         self._tasks: list[_Task] = []
         self._tasks_max = _TASKS_KEPT
         self.generators: list[Any] = []
-        """Asynchronous generators that it began."""
+        """The asynchronous generators that this process started."""
         self._entered = _Entered(self)
 
-    # What faults do to it.
+    # Fault injection.
 
     def stop(self) -> None:
-        """SIGSTOP."""
+        """Pause the process, like SIGSTOP."""
         self.is_stopped = True
 
     def resume(self) -> None:
-        """SIGCONT: everything that came meanwhile is there at once."""
+        """Resume the process, like SIGCONT. Everything that arrived in the meantime is ready."""
         self.is_stopped = False
         self._wake()
 
     def stall(self, seconds: float, met: Callable[[], None]) -> None:
-        """It gets no processor for so long; `met` if there was something to do meanwhile."""
+        """Starve the process of CPU. Call `met` if it had work to do in that time."""
         self._stall = (self._queue.now_s + seconds, met)
 
     def kill(self) -> None:
-        """Nothing of it runs any more."""
+        """Kill the process, so that none of its code runs again."""
         self.is_dead = True
         self._ready.clear()
 
     def wall_s(self) -> float:
-        """The wall clock of its machine, from the beginning of the run."""
+        """Return the machine's wall clock time since the start of the run."""
         return self._queue.now_s + self._wall_off_s()
 
     def bury(self) -> None:
-        """The run is over: close what a dead process left half way, and let nothing come of it.
+        """Close the unfinished coroutines of a dead process after the run, ignoring the effects.
 
-        Left to the collector it would happen anywhere, and be told as errors of whoever runs then.
+        The garbage collector would close them at an arbitrary time, and their errors would be
+        attributed to whichever process was running.
         """
         self.kill()
         for task in self._tasks:
@@ -159,10 +160,10 @@ class ProcessLoop(asyncio.AbstractEventLoop):
                 generator.aclose().send(None)
         self._ready.clear()
 
-    # What the world does.
+    # Calls from the world.
 
     def post(self, action: Callable[..., object], *args: object) -> None:
-        """Have the process do something when it is awake; from outside."""
+        """Schedule a callback from outside. It runs when the process is not stopped."""
         if not self.is_dead:
             self._ready.append(_Call(action, args, None))
             self._wake()
@@ -170,7 +171,7 @@ class ProcessLoop(asyncio.AbstractEventLoop):
     def start(
         self, main: Coroutine[Any, Any, Any], ended: Callable[[BaseException | None], None]
     ) -> None:
-        """Run the process; `ended` when its main function returns or raises."""
+        """Start the process, and call `ended` when its main coroutine returns or raises."""
 
         def done(task: asyncio.Task[Any]) -> None:
             ended(None if task.cancelled() else task.exception())
@@ -195,13 +196,13 @@ class ProcessLoop(asyncio.AbstractEventLoop):
                 self._queue.at(until_s, self._turn)
                 return
         with self._entered:
-            # What that made ready follows at once, or behind what others do meanwhile.
+            # Newly ready callbacks run either immediately or after other processes have run.
             while self._run_ready() and self.rng.random() < _GOES_ON:
                 pass
         self._wake()
 
     def _run_ready(self) -> bool:
-        """Do what is ready now; whether there is more that could be done."""
+        """Run the ready callbacks, and return whether more have become ready."""
         ready = self._ready
         for _ in range(len(ready)):
             call = ready.popleft()
@@ -218,20 +219,20 @@ class ProcessLoop(asyncio.AbstractEventLoop):
         return bool(ready) and not (self.is_dead or self.is_stopped)
 
     def entered(self) -> _Entered:
-        """Within it the process runs: its clock is the time, and it is the running loop."""
+        """Return a context in which this is the running loop and its clock is the time."""
         return self._entered
 
     def _due(self, timer: _Call) -> None:
         if self.is_dead or timer.action is None:
             return
         if self.clock.now_s() < timer.due_s - 1e-7:
-            # The clock was slowed down since.
+            # The clock was slowed down after the timer was set.
             self._queue.at(self.clock.true_s(timer.due_s), self._due, timer)
             return
         self._ready.append(timer)
         self._wake()
 
-    # What coroutines do (`asyncio.AbstractEventLoop`).
+    # The `asyncio.AbstractEventLoop` interface.
 
     def time(self) -> float:
         return self.clock.now_s()
@@ -297,7 +298,7 @@ class ProcessLoop(asyncio.AbstractEventLoop):
     def run_in_executor(  # type: ignore[override]
         self, executor: object, func: Callable[..., Any], *args: Any
     ) -> asyncio.Future[Any]:
-        """A thread that takes a moment, in which other things happen."""
+        """Simulate a thread that takes a moment, during which other events happen."""
         del executor
         future = self.create_future()
 
@@ -317,7 +318,7 @@ class ProcessLoop(asyncio.AbstractEventLoop):
             error = context.get("exception")
             self._failed(f"{context['message']}: {error!r}")
 
-    # Asked for each future that is made; a function of the interpreter's own is faster.
+    # This is called for every new future, and a builtin is faster than a method.
     get_debug = staticmethod(bool)
 
     def is_running(self) -> bool:

@@ -1,9 +1,8 @@
-"""One simulated machine: a supervisor, the workers of its node process, and their kernel timers.
+"""One simulated machine: a supervisor, its workers and their kernel timers.
 
-The supervisor is a model of `molecule.serve`: it starts and kills workers as the node process asks,
-reaps them, kills them all when the node process ends, and reports that end. What must stay true: a
-worker outlives neither its supervisor nor its node process for long, and its timer fires although
-it is stopped.
+The supervisor models `molecule.serve`. It starts, kills and reaps workers on request, kills them
+all when the node process ends, and reports that death. Invariant: a worker does not outlive its
+supervisor or node process for long, and its timer fires even while it is stopped.
 """
 
 import asyncio
@@ -24,20 +23,20 @@ _PIDS = itertools.count(10_000_000)
 
 
 class Worker(Protocol):
-    """One worker process; built by `worker.py`."""
+    """One worker process."""
 
     name: str
 
     @property
     def loop(self) -> ProcessLoop:
-        """What it runs on."""
+        """The event loop of the worker."""
 
     @property
     def is_leased(self) -> bool:
-        """True while its kernel lets it run."""
+        """Whether the worker's kernel lease is still valid."""
 
     def stick(self) -> None:
-        """From now on it lives and gets nowhere."""
+        """Make the worker stay alive but stop making progress."""
 
 
 @dataclass(slots=True)
@@ -45,12 +44,12 @@ class _Running:
     worker: Worker
     pid: int
     dies_by: int | None = None
-    """A signal that is pending, for a process that is stopped."""
+    """The pending fatal signal of a stopped process."""
 
 
 @dataclass(slots=True)
 class Control:
-    """The line between one life of a node process and its supervisor; stands for `Control`."""
+    """The control channel between one incarnation of a node process and its supervisor."""
 
     machine: "Machine"
     life: int
@@ -60,21 +59,21 @@ class Control:
     told: "asyncio.Queue[WorkerDied]" = field(default_factory=asyncio.Queue)
 
     async def start_worker(self, worker: str, *, memory_bytes_max: int) -> None:
-        """Ask for a new worker process."""
+        """Request a new worker process."""
         del memory_bytes_max
         self.machine.asked_to_start(self, worker)
 
     async def kill_worker(self, worker: str) -> None:
-        """Ask for its end."""
+        """Request that a worker is killed."""
         self.machine.asked_to_kill(self, worker)
 
     async def deaths(self) -> AsyncIterator[WorkerDied]:
-        """Deaths as they are told."""
+        """Yield worker deaths as the supervisor reports them."""
         while True:
             yield await self.told.get()
 
     def close(self) -> None:
-        """The supervisor sees the line end with the process."""
+        """Do nothing, because the channel closes with the process."""
 
 
 MakeWorker = Callable[["Machine", str], Worker]
@@ -82,7 +81,7 @@ ReportDeath = Callable[[str], None]
 
 
 class Machine:
-    """Everything of one node but the node process; the kernel and the supervisor."""
+    """The kernel and the supervisor of one node."""
 
     def __init__(
         self, name: str, queue: EventQueue, clock: MemberClock, rng: random.Random
@@ -93,9 +92,9 @@ class Machine:
         self.rng = rng
         self.is_frozen = False
         self.is_stuck = False
-        """Its workers were once made to get nowhere."""
+        """Whether the machine's workers were ever made to stop progressing."""
         self.enforces_leases = True
-        """Off: the kernel timers of workers are never armed; for the museum alone."""
+        """Whether the kernel timers of workers take effect. Only a mutation test disables them."""
         self.workers: dict[str, _Running] = {}
         self.control: Control | None = None
         self.make_worker: MakeWorker
@@ -106,7 +105,7 @@ class Machine:
     # The supervisor.
 
     def _do(self, delay_s: float, action: Callable[[], None]) -> None:
-        """Something that the supervisor does a moment later, if it is awake then."""
+        """Schedule an action of the supervisor. It is deferred while the supervisor is frozen."""
 
         turn = self._turn
 
@@ -121,13 +120,13 @@ class Machine:
         self.queue.after(delay_s, due)
 
     def node_started(self, control: Control) -> None:
-        """A new life of the node process begins, behind the end of all workers of the last one."""
+        """Start a new incarnation of the node process, after killing all earlier workers."""
         for name in list(self.workers):
             self._remove(name, -signal.SIGKILL)
         self.control = control
 
     def node_ended(self, life: str, *, reports: bool) -> None:
-        """The node process ended: no worker outlives it, and others are told."""
+        """Kill all workers of a node process that ended, and optionally report its death."""
         self.control = None
         doomed = dict(self.workers)
 
@@ -141,7 +140,7 @@ class Machine:
         self._do(_REAP_S * self.rng.random(), reaped)
 
     def power_lost(self) -> None:
-        """Everything is gone at once, or the supervisor was killed with all below it."""
+        """Kill the supervisor and all its children at once."""
         self.control = None
         self._turn += 1
         self._backlog.clear()
@@ -151,11 +150,11 @@ class Machine:
         self.workers.clear()
 
     def forget(self) -> None:
-        """The supervisor died with the rest: what it was about to do is not done."""
+        """Discard the pending actions of a supervisor that has died."""
         self._turn += 1
 
     def asked_to_start(self, control: Control, name: str) -> None:
-        """Start a worker for this life of the node process."""
+        """Start a worker for this incarnation of the node process."""
 
         def start() -> None:
             if self.control is not control or name in self.workers:
@@ -167,7 +166,7 @@ class Machine:
         self._do(self.rng.uniform(*_START_S), start)
 
     def asked_to_kill(self, control: Control, name: str) -> None:
-        """Kill a worker."""
+        """Kill a worker on request of the node process."""
 
         def kill() -> None:
             if self.control is control and name in self.workers:
@@ -176,7 +175,7 @@ class Machine:
         self._do(0.0005, kill)
 
     def _remove(self, name: str, code: int) -> None:
-        """The kernel ended it; the supervisor reaps it and tells the node process."""
+        """Reap a dead worker and report it to the node process."""
         running = self.workers.pop(name)
         running.worker.loop.kill()
         control = self.control
@@ -194,18 +193,18 @@ class Machine:
     # The kernel.
 
     def leased(self) -> str:
-        """The name of a worker that is allowed to run on, or nothing."""
+        """Return the name of a worker with a valid lease, or an empty string."""
         running = (each.worker for each in self.workers.values())
         return next((worker.name for worker in running if worker.is_leased), "")
 
     def exited(self, worker: Worker, code: int) -> None:
-        """A worker ended by itself, or by a signal that it was awake for."""
+        """Handle a worker that exited by itself or by a signal while it was running."""
         running = self.workers.get(worker.name)
         if running is not None and running.worker is worker:
             self._remove(worker.name, code)
 
     def alarm(self, worker: Worker) -> None:
-        """Its timer fired: it dies now, or before it executes anything once it is woken."""
+        """Kill a worker whose timer fired: now, or as soon as it resumes."""
         running = self.workers.get(worker.name)
         if running is None or running.worker is not worker or not self.enforces_leases:
             return
@@ -214,23 +213,23 @@ class Machine:
         else:
             self._remove(worker.name, -signal.SIGALRM)
 
-    # What faults do.
+    # Fault injection.
 
     def kill_worker(self, rng: random.Random) -> bool:
-        """Kill one of the workers; no when there is none."""
+        """Kill a random worker. Return False if there is none."""
         if not self.workers:
             return False
         self._remove(rng.choice(list(self.workers)), -signal.SIGKILL)
         return True
 
     def stick_workers(self) -> None:
-        """Those that run now live on and get nowhere."""
+        """Make all current workers stay alive but stop making progress."""
         self.is_stuck = True
         for running in self.workers.values():
             running.worker.stick()
 
     def stop_workers(self) -> list[Worker]:
-        """SIGSTOP for all workers that run; those that it reached."""
+        """Send SIGSTOP to all running workers and return them."""
         stopped = []
         for running in self.workers.values():
             if not running.worker.loop.is_stopped:
@@ -239,7 +238,7 @@ class Machine:
         return stopped
 
     def resume_worker(self, worker: Worker) -> None:
-        """SIGCONT."""
+        """Send SIGCONT to a worker."""
         running = self.workers.get(worker.name)
         if running is None or running.worker is not worker or not worker.loop.is_stopped:
             return
@@ -249,11 +248,11 @@ class Machine:
             worker.loop.resume()
 
     def freeze(self) -> None:
-        """SIGSTOP of the supervisor."""
+        """Send SIGSTOP to the supervisor."""
         self.is_frozen = True
 
     def thaw(self) -> None:
-        """SIGCONT of the supervisor."""
+        """Send SIGCONT to the supervisor."""
         self.is_frozen = False
         backlog, self._backlog = self._backlog, []
         for action in backlog:

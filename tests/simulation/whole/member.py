@@ -1,7 +1,7 @@
-"""A whole node process as a member of the simulated world: consensus, and the node on top of it.
+"""A whole node process as a member of the simulated world: Raft with the node on top.
 
-`ReplicaMember` does the driver's duties towards disk and network; here is its other side, towards
-the node. What must stay true: what the node is told comes in the driver's order.
+`ReplicaMember` does the driver's disk and network work, and this module adds the driver's interface
+to the node. Invariant: the node gets its callbacks in the same order as from the real driver.
 """
 
 import time
@@ -26,9 +26,9 @@ MakeNode = Callable[["NodeMember"], Node]
 
 
 class NodeMember(MembershipApi, ReplicaMember):
-    """One life of a node process; a `node.Consensus` for its node."""
+    """One incarnation of a node process. It implements `Consensus` for its node."""
 
-    # As in the product, a segment has room for two of the largest entries: an append may hold them.
+    # As in the product, a segment fits two of the largest entries, which one append may hold.
     bounds = replace(BOUNDS, segment_bytes=128 * 1024, entry_bytes_max=56 * 1024)
 
     def __init__(
@@ -42,7 +42,7 @@ class NodeMember(MembershipApi, ReplicaMember):
         soon: Callable[[], None],
         changes: bool,
     ) -> None:
-        """`changes`: members come and go in this run, and the world looks at them."""
+        """Start the process. `changes` says whether the run has membership changes to observe."""
         self.loop = self._loop = loop
         self._changes = changes
         self.calls = Calls(port, loop)
@@ -52,7 +52,7 @@ class NodeMember(MembershipApi, ReplicaMember):
         self._waiters = Waiters()
         self._role: Role | None = None
         self._applied_last = 0
-        # The seam is typed for consensus alone; whole worlds give this.
+        # The port is typed for Raft runs, but a whole-node world passes a `Replicated`.
         self.copy: Replicated = cast("Any", port.register)
         super().__init__(port, guards, Timing())
         with loop.entered():
@@ -84,15 +84,15 @@ class NodeMember(MembershipApi, ReplicaMember):
             super().settle()
 
     def view(self) -> View:
-        """With the members only where they change: it is made and compared after each round."""
+        """Return the view. For speed, it includes the configuration only if that can change."""
         return super().view() if self._changes else self._seen()
 
     def _tell_role(self) -> None:
-        """What came before there was a node."""
+        """Deliver the current role, which may have changed before the node existed."""
         if self._role is not None and self.node is not None:
             self.node.role_changed(self._role)
 
-    # What the node asks (`node.Consensus`).
+    # The `Consensus` interface that the node uses.
 
     @property
     def leader_id(self) -> str | None:
@@ -118,13 +118,13 @@ class NodeMember(MembershipApi, ReplicaMember):
         self._soon()
 
     def _require_running(self) -> None:
-        """A driver that stands still belongs to a process that is about to end."""
+        """Do nothing, because the process of a stopped driver is about to end."""
 
     def _wake(self) -> None:
         self._soon()
 
     async def commit(self, data: bytes) -> object:
-        """As the driver's `propose`."""
+        """Propose an entry and return its result, like the driver's `propose`."""
         if self._waiters.count >= self._limits.proposals_queued_max:
             raise Overloaded("too many proposals wait for their commit")
         ticket = self._waiters.next_ticket()
@@ -135,7 +135,7 @@ class NodeMember(MembershipApi, ReplicaMember):
         return await future
 
     async def fresh(self, *, at_once: bool = True) -> int:
-        """As the driver's `barrier`."""
+        """Run a read barrier and return its index, like the driver's `barrier`."""
         ticket = self._waiters.next_ticket()
         self._replica.barrier(ticket, self._port.now_s(), at_once=at_once)
         future = self.loop.create_future()
@@ -146,13 +146,13 @@ class NodeMember(MembershipApi, ReplicaMember):
         return index
 
     async def until_applied(self, index: int) -> None:
-        """As the driver's."""
+        """Wait until `index` has been applied."""
         if index > self.applied_index:
             future = self.loop.create_future()
             self._waiters.until_applied(index, future)
             await future
 
-    # What comes of a round, in the driver's order.
+    # The results of a round, handled in the driver's order.
 
     def _apply(self, out: Outbox) -> None:
         waiting, port = self._waiters, self._port

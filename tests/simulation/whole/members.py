@@ -1,7 +1,7 @@
-"""How one life of a simulated node process knows who takes part, and how it comes and goes.
+"""The membership components of a simulated node process.
 
-The product's parts, wired as its runtime wires them, over simulated calls. No decision is made
-here.
+These are the product's components, wired as in the real runtime but over simulated calls. This
+module makes no decisions.
 """
 
 import asyncio
@@ -34,27 +34,27 @@ from tests.simulation.whole.calls import Calls
 
 
 class Places:
-    """Stands where the product's `Addresses` stands, without a file beside the data."""
+    """An in-memory replacement for `MemberAddresses`."""
 
     def __init__(self, voters: Sequence[str]) -> None:
         self.voters = tuple(voters)
         self.learners: tuple[str, ...] = ()
 
     def address_of(self, node: str) -> str:
-        """Where a node is."""
+        """Return the address of a node."""
         return f"{node}:1"
 
     def add_if_unknown(self, node: str, address: str) -> None:
-        """Each is where its name says."""
+        """Do nothing, because addresses are derived from node names."""
 
     def update(self, configuration: Configuration) -> None:
-        """These are the members now."""
+        """Adopt the members of a configuration."""
         if configuration.voters:
             self.voters, self.learners = configuration.voter_ids, configuration.learner_ids
 
 
 class Members:
-    """One per life."""
+    """The membership components of one incarnation."""
 
     def __init__(
         self,
@@ -73,7 +73,7 @@ class Members:
         limits: Limits,
         read_behind: Callable[[], Awaitable[None]],
     ) -> None:
-        """`joins`: it was not there from the beginning."""
+        """Wire the components. `joins` is true for a node that is not a founding member."""
         self._read_behind = read_behind
         self._calls = calls
         self._limits = limits
@@ -116,7 +116,7 @@ class Members:
         self._serve(calls)
 
     def _serve(self, calls: Calls) -> None:
-        """Answer other nodes."""
+        """Register the handlers for calls from other nodes."""
         calls.answers |= {
             "join": self._answer_join,
             "members": self._answer_members,
@@ -125,13 +125,13 @@ class Members:
         }
 
     async def run(self) -> None:
-        """Get this node in, then promote learners while it leads, for ever."""
+        """Join the cluster, then promote learners whenever this node leads."""
         await self._parts.membership.run(self._parts.joining)
 
-    # What people ask.
+    # Operator requests.
 
     async def let_in(self, node: str, digest: str, *, within_s: float) -> None:
-        """Make a token and use it for this node; the same digest again is no error."""
+        """Create a join token and admit a node with it. Repeating the same digest is allowed."""
         token = c.CreateJoinToken(digest=digest, role="voter", lifetime_ms=3_600_000)
         admit = c.AdmitNode(digest=digest, node=node, role="voter", request=digest)
         for command in (
@@ -144,25 +144,25 @@ class Members:
                 raise rejections.rejection_error(outcome, node=node)
 
     async def leave(self, node: str, *, within_s: float) -> None:
-        """Take a node out: an empty one, or one that is lost."""
-        # As the door does it: the copy of a newcomer may never have heard of the node.
+        """Remove a node that is drained or lost."""
+        # Catch up first, as the API does, because a new replica may not know the node yet.
         await ReadBarrier(self._read_behind, within_s).catch_up()
         known = self._replica.state.nodes.get(NodeId(node))
         fields = {"dead": known is not None and not known.is_up}
         await self._actions.leave(ADMIN, node, fields, within_s=within_s)
 
-    # What the parts ask of other nodes (`joining.MemberClients`).
+    # Calls to other nodes.
 
     async def join(self, node: str, *, birth: str, address: str) -> int:
-        """Ask the leader `node` to let this one receive the log."""
+        """Ask the leader `node` to add this node as a learner."""
         return int(await self._ask(node, "join", json.dumps([birth, address]).encode()))
 
     async def members(self, node: str) -> p.MembersReply:
-        """Who votes, as `node` knows it."""
+        """Return the voters that `node` knows."""
         return p.MembersReply.FromString(await self._ask(node, "members", b""))
 
     async def change(self, node: str, request: p.ChangeRequest) -> int:
-        """Ask the leader `node` for a change of members."""
+        """Ask the leader `node` for a membership change."""
         return int(await self._ask(node, "change", request.SerializeToString()))
 
     async def _missing_at(self, node: str, index: int) -> MissingDocuments:
@@ -174,10 +174,10 @@ class Members:
             async with asyncio.timeout(self._limits.change_members_ms_max / 1000):
                 return await self._calls.ask(node, name, content)
         except TimeoutError:
-            # As the product's calls translate it.
+            # The real client translates a timeout in the same way.
             raise OutcomeUnknown(f"the node {node} did not answer in time") from None
 
-    # What other nodes ask.
+    # Calls from other nodes.
 
     async def _answer_join(self, peer: str, content: bytes) -> bytes:
         birth, address = json.loads(content)

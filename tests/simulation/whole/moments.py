@@ -1,8 +1,8 @@
-"""Virtual time and chance for code that asks the interpreter for them.
+"""Patch the standard library so that simulated processes get simulated time and randomness.
 
-Inside of a simulated process the functions of `time` and `secrets` that the product uses answer by
-the clock of its machine and the chance of its seed; outside they are what they were. Replaced, too,
-is what would measure the simulator itself or do the same work again for each simulated worker.
+Inside a simulated process, the `time` and `secrets` functions that the product uses follow the
+machine's clock and the seed. Outside, they are unchanged. Functions that would measure the
+simulator itself, or repeat the same work for every worker, are patched too.
 """
 
 import asyncio
@@ -43,26 +43,29 @@ def _chance(
 
 
 def _began(generator: Any) -> None:
-    """An abandoned generator is kept by its process, and not closed behind the back of it."""
+    """Keep a generator alive in its process, so that the garbage collector cannot close it."""
     process = RUNNING[-1]
     if process is not None:
         process.generators.append(generator)
 
 
 def _nothing(_: object) -> None:
-    """What is abandoned is closed when the run is over; tasks are listed by their process."""
+    """Do nothing.
+
+    Each process tracks its own tasks and generators and closes them after the run.
+    """
 
 
 _MEMORY_BYTES = 100_000_000
 
 
 def _memory() -> int:
-    """That of the simulator says nothing about a simulated process."""
+    """Return a fixed memory use, because the simulator's own is meaningless here."""
     return _MEMORY_BYTES
 
 
 def _opener() -> Callable[..., RunnableProcess]:
-    """Opens each package of a run once: for all its workers the same bytes are the same process."""
+    """Return an `open_package` that opens each package only once per run."""
     opened: dict[tuple[bytes, bytes], RunnableProcess] = {}
     open_package = package.open_package
 
@@ -77,7 +80,7 @@ def _opener() -> Callable[..., RunnableProcess]:
 
 @contextlib.contextmanager
 def virtual() -> Iterator[None]:
-    """Within it simulated processes know no other time and chance than their own."""
+    """Apply the patches inside the block."""
     replaced: list[tuple[Any, str, Callable[..., Any]]] = [
         (time, "monotonic", _clock(time.monotonic, 1)),
         (time, "monotonic_ns", _clock(time.monotonic_ns, 1e9)),
@@ -92,9 +95,9 @@ def virtual() -> Iterator[None]:
         (kernel_lease, "resident_bytes", _memory),
         (package, "open_package", _opener()),
     ]
-    # The interpreter's list of all tasks: nobody asks for it, and keeping it takes long.
+    # Nothing reads the interpreter's set of all tasks, and maintaining it is slow.
     tasks = getattr(asyncio.tasks, "_all_tasks", None)
-    if tasks is not None:  # it has other names in later versions
+    if tasks is not None:  # renamed in later Python versions
         replaced.append((tasks, "add", _nothing))
     with contextlib.ExitStack() as stack:
         stack.callback(sys.set_asyncgen_hooks, *sys.get_asyncgen_hooks())

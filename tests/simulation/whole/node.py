@@ -1,7 +1,7 @@
-"""What a simulated node process is made of: the product's parts, wired as its runtime wires them.
+"""A simulated node process: the product's components, wired as in the real runtime.
 
-Where the product has gRPC, aiosqlite and a supervisor, there are `calls.py`, `replicated.py` and
-`machine.py`. No decision is made here.
+Simulated calls, in-memory rows and a simulated machine replace gRPC, SQLite and the supervisor.
+This module makes no decisions.
 """
 
 import asyncio
@@ -52,7 +52,7 @@ _SLOTS = 6
 
 
 class Consensus(RaftGroup, Protocol):
-    """What a node asks of its part in consensus; as `raft.driver.RaftDriver`."""
+    """The part of the Raft driver's interface that a node uses."""
 
     @property
     def leader_id(self) -> str | None: ...
@@ -70,19 +70,19 @@ class Consensus(RaftGroup, Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Around:
-    """What the world gives to a node process."""
+    """The environment that the world provides to a node process."""
 
     name: str
     life: str
     voters: tuple[str, ...]
-    """Whom it was told of: the founders, or those who vote when it joins."""
+    """The initial peers: the founders, or the voters at the time this node joins."""
     birth: str
     joins: bool
-    """It was not there from the beginning."""
+    """Whether the node joins an existing cluster."""
     changes: bool
-    """Members come and go in this run."""
+    """Whether the run has membership changes."""
     watched: bool
-    """The leader looks for nodes that get nowhere."""
+    """Whether the leader checks for nodes that make no progress."""
     timing: Timing
     limits: Limits
     consensus: Consensus
@@ -96,7 +96,7 @@ class Around:
 
 
 class Node:
-    """One life. Built inside of its loop."""
+    """One incarnation of a node. It must be created inside its event loop."""
 
     def __init__(self, around: Around) -> None:
         self._around = around
@@ -159,7 +159,7 @@ class Node:
         self._serve(around.calls)
 
     def _serve(self, calls: Calls) -> None:
-        """Answer other nodes."""
+        """Register the handlers for calls from other nodes."""
         calls.serve = self.leader.serve
         calls.answers |= {
             "propose": self._answer_propose,
@@ -214,7 +214,7 @@ class Node:
             ),
             heartbeat_s=timing.heartbeat_ms / 1000,
             report_s=limits.report_ms_max / 1000,
-            # Nobody's memory is measured here: it would be that of the simulator.
+            # Do not sample memory, which would measure the simulator.
             memory_sample_s=1e9,
             supervisor=around.control,  # type: ignore[arg-type]
             forwarder=self.forwarder,
@@ -242,7 +242,7 @@ class Node:
         self.workers = WorkerStreams(desk, self._packages.needed_by, limits)
 
     async def run(self) -> None:
-        """Until something in it fails."""
+        """Run all components until one fails."""
         async with asyncio.TaskGroup() as group:
             for part in (self._proposer, self.forwarder, self.leader, self.workers, self.agent):
                 group.create_task(part.run())
@@ -265,48 +265,48 @@ class Node:
         )
 
     def role_changed(self, role: Role) -> None:
-        """Consensus has another leader or term."""
+        """Handle a change of the Raft leader or term."""
         self.leader.role_changed(role.term if role.is_leader else None)
         self.forwarder.leader_changed()
         self.agent.leader_changed()
 
-    # ---- what clients, people and supervisors ask
+    # Requests from clients, operators and supervisors.
 
     async def submit(self, request: d.SubmitRequest, *, within_s: float) -> SubmissionResult:
-        """One submission."""
+        """Submit one execution."""
         answers, _ = await self._door.submit(ADMIN, request, within_s=within_s)
         return answers[0]
 
     async def propose(self, commands: Commands, *, within_s: float) -> GroupResult:
-        """What a person says, wherever the leader is."""
+        """Propose operator commands through the current leader."""
         return await self.forwarder.propose_with_retry(commands, within_s=within_s)
 
     async def cancel(self, execution: str, *, within_s: float) -> None:
-        """End it."""
+        """Cancel an execution."""
         await self._actions.cancel(ADMIN, execution, {}, within_s=within_s)
 
     async def release(self, execution: str, *, within_s: float) -> None:
-        """Let one that is parked go on."""
+        """Release a parked execution."""
         await self._actions.release(ADMIN, execution, {}, within_s=within_s)
 
     async def fail(self, execution: str, *, within_s: float) -> None:
-        """Give one up that is parked."""
+        """Fail a parked execution."""
         await self._actions.fail(ADMIN, execution, {}, within_s=within_s)
 
     async def resolve(
         self, execution: str, answers: Sequence[dict[str, str]], *, within_s: float
     ) -> None:
-        """Answer for what is in doubt."""
+        """Resolve in-doubt effects."""
         fields = {"answers": answers}
         await self._actions.resolve(ADMIN, execution, fields, within_s=within_s)
 
     async def report_death(self, node: str, life: str) -> bool:
-        """A supervisor tells the end of a life; `NoLeader` where nobody leads."""
+        """Report the death of a node's incarnation. Raise `NoLeader` unless this node leads."""
         said = c.ReportNodeDeath(node=node, life=life, evidence="reaped")
         result = await self._proposer.propose([c.Command(version=1, report_node_death=said)])
         return wire_conversion.outcome_to_wire(result.outcomes[0]).applied
 
-    # ---- what the parts ask of each other
+    # Calls between the components.
 
     def _leader_id(self) -> str | None:
         return self._around.consensus.leader_id
@@ -332,7 +332,7 @@ class Node:
                 async with asyncio.timeout(self._around.limits.read_index_ms_max / 1000):
                     index = await self._around.calls.ask(leader, "read_index", b"")
             except TimeoutError:
-                # As the product's calls translate it.
+                # The real client translates a timeout in the same way.
                 raise Unavailable("the leader does not answer") from None
             await consensus.until_applied(int(index))
 
@@ -340,7 +340,7 @@ class Node:
         self.workers.send(worker, message)
 
     async def _dispatch(self, asked: w.DispatchAsk) -> w.WordOutcome:
-        # The door needs the agent, which needs this.
+        # Created here to break a cycle: the submitter needs the agent, which needs this method.
         dispatching = Dispatcher(
             submit=self._door,
             forwarder=self.forwarder,
@@ -353,7 +353,7 @@ class Node:
         self.agent.request_worker()
         return await self.workers.request(request)
 
-    # ---- calls to and of other nodes
+    # Calls to and from other nodes.
 
     async def _propose_at(self, node: str, groups: Sequence[Commands]) -> list[GroupResult]:
         request = p.ProposeRequest(groups=[p.CommandGroup(commands=group) for group in groups])
@@ -385,7 +385,7 @@ class Node:
         put = w.DocumentPut.FromString(content)
         if put.execution:
             self.replica.check_writer(put.execution, put.token)
-        # As of the check: while the disk syncs the execution may be given to another one.
+        # Read the token at the time of the check, because it may change while the disk syncs.
         known = self.replica.state.executions.get(ExecutionId(put.execution))
         token = int(known.token) if known is not None else 0
         await self._around.documents.put(put.content)

@@ -1,7 +1,7 @@
-"""The stream between a worker and its node process: a unix socket of one machine.
+"""A simulated Unix socket between a worker and its node process.
 
-What must stay true: what the worker said before it died is still read, and a process whose other
-end is gone sees the end behind it.
+Invariant: messages that a worker sent before it died are still delivered, followed by the end of
+the stream.
 """
 
 import asyncio
@@ -23,7 +23,7 @@ ServeWorker = Callable[
 
 
 class Pipe:
-    """One stream. `serve` runs in the node process, `open_stream` in the worker."""
+    """One stream. `serve` runs in the node process and `open_stream` in the worker."""
 
     def __init__(
         self,
@@ -42,10 +42,12 @@ class Pipe:
         self._to_worker: asyncio.Queue[bytes | None] = asyncio.Queue()
         self._last_s = {"node": 0.0, "worker": 0.0}
         self.is_stuck = False
-        """What the worker says of its work gets no further, for good; it lives and tells so."""
+        """If true, the worker's reports on its work are blocked forever, but its status gets
+        through.
+        """
 
     def _carry(self, to: str, content: bytes | None) -> None:
-        """One message, behind all that went before it."""
+        """Deliver one message, after all earlier ones."""
         loop, inbox = (
             (self._node, self._to_node) if to == "node" else (self._worker, self._to_worker)
         )
@@ -54,13 +56,13 @@ class Pipe:
         self._queue.at(at_s, loop.post, inbox.put_nowait, content)
 
     def worker_ended(self) -> None:
-        """The kernel closed its end."""
+        """Close the worker's end, as the kernel does when the worker dies."""
         self._carry("node", None)
 
     async def open_stream(
         self, outgoing: AsyncIterator[Sequence[w.FromWorker]]
     ) -> AsyncIterable[Sequence[w.ToWorker]]:
-        """The worker's end; a `stream.OpenStream`."""
+        """Open the worker's end of the stream."""
         self._node.post(lambda: self._node.create_task(self._served()))
         sending = self._worker.create_task(self._send(outgoing))
         try:

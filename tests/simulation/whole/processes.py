@@ -1,4 +1,4 @@
-"""What is deployed in a simulated cluster: built once by the product, proposed as apply would."""
+"""The processes of a simulated cluster, packaged once and deployed as `apply` would."""
 
 import functools
 import hashlib
@@ -20,7 +20,7 @@ def _put(step: str, timeout: str = "1s") -> str:
 
 
 def _tell(step: str, *, verified: bool, timeout: str = "1s", below: str = "") -> str:
-    """`below`: the path that leads to it, with its last slash."""
+    """Return the YAML of a `once` step. `below` is its parent path with a trailing slash."""
     told = f"  - id: {step}\n    type: target.tell\n    connection: desk\n    timeout: {timeout}\n"
     if not verified:
         return told
@@ -33,7 +33,7 @@ def _tell(step: str, *, verified: bool, timeout: str = "1s", below: str = "") ->
 
 
 def _inside(steps: str, columns: int) -> str:
-    """The same steps, below a path."""
+    """Indent steps to nest them in a branch."""
     return "".join(" " * columns + line + "\n" for line in steps.splitlines())
 
 
@@ -50,7 +50,7 @@ _SCHEDULED = (
     f"trigger: {{type: schedule, every: {TICK_MS}ms, missed: all}}\n"
     f"steps:\n{_put('tick')}"
 )
-"""Submitted by its schedule alone; only in runs that have one."""
+"""A process that only its schedule submits, in runs that have one."""
 LEGS = (1, 2, 3, 4)
 ORDERED = "{concurrency: {by: lane, limit: 1, on_park: block}}"
 REPLACED = "{concurrency: {by: lane, limit: 1, on_park: block}, overlap: replace}"
@@ -60,7 +60,7 @@ _PATHS = (
     + "      back:\n"
     + _inside(_put("stock", "8s"), 6)
 )
-"""What is sent once beside a request that takes its time."""
+"""Steps that send a `once` request concurrently with a slow request."""
 PROCESSES = {
     "orders": _process("orders", _put("reserve") + _tell("charge", verified=True) + _put("ship")),
     "lanes": _process("lanes", _put("note") + _tell("call", verified=True), ORDERED),
@@ -97,18 +97,18 @@ PROCESSES = {
     ),
 }
 _GATE = b"breaker: {failures: 3, within: 5s, open: 1s}\nrate: {limit: 20, per: 1s, burst: 5}\n"
-"""Of the connection of all processes, where those with options are deployed."""
+"""The gate of the shared connection, in runs that deploy the optional processes."""
 _THREE = _put("one") + _tell("two", verified=True) + _put("three")
 
 
 def _row(step: str) -> str:
-    """Written a second time it would conflict with itself."""
+    """Return a step that writes a row and would conflict with itself if it were repeated."""
     asked = "key: n, value: {at: '${n}'}, if: absent"
     return f"  - {{id: {step}, type: table.put, table: {step}, {asked}}}\n"
 
 
 def _claim(step: str) -> str:
-    """Claimed for another effect it would drop the document, and what comes behind."""
+    """Return a `dedup` step. If another effect held its claim, the document would be dropped."""
     return f"  - {{id: {step}, type: dedup, scope: {step}, key: n, window: 1h}}\n"
 
 
@@ -116,7 +116,7 @@ _QUEUED = (
     "  - {id: hand, type: queue.put, queue: common, key: n}\n"
     "  - {id: fetch, type: queue.get, queue: common, output: {into: fetched}}\n"
 )
-"""Each takes what it or another one has put there."""
+"""Queue steps. Each execution takes an item that it or another one has put."""
 
 _GUARDED = (
     "  - id: lot\n    type: guard\n    name: lot\n"
@@ -124,14 +124,14 @@ _GUARDED = (
     + _inside(_put("one") + _tell("two", verified=True, below="lot/"), 6)
     + _put("three")
 )
-"""Two gates, one behind the other."""
+"""Steps that pass two gates in sequence."""
 
 SPREAD = "spread"
 _ROUNDS = (
     "  - id: each\n    type: foreach\n    at_once: 3\n    spread: true\n    steps:\n"
     + _inside(_put("one") + _tell("two", verified=True, below="each/"), 4)
 )
-"""Its rounds run on any node."""
+"""A distributed `foreach`, whose iterations run on any node."""
 
 OPTIONAL = {
     SPREAD: _process(SPREAD, _ROUNDS + _put("three"), ORDERED),
@@ -154,7 +154,7 @@ OPTIONAL = {
         + _put("three"),
     ),
 }
-"""With options and steps that the others do not have; deployed only where a run asks for them."""
+"""Processes with further options and steps, deployed only in runs that request them."""
 LONG = {
     "treks": _process(
         "treks",
@@ -169,7 +169,7 @@ LONG = {
         + _inside(_tell("call", verified=True, timeout="8s", below="each/"), 4),
     ),
 }
-"""Whose steps take seconds: a late word finds the next holder where the last one was."""
+"""Processes with slow steps, so that a stale command finds the new owner at the same step."""
 STEPS: dict[str, tuple[str, ...]] = {
     "treks": tuple(f"{step}{number}" for number in LEGS for step in ("leg", "toll")),
     "calls": ("each/call",),
@@ -191,18 +191,18 @@ STEPS: dict[str, tuple[str, ...]] = {
     TICKS: ("tick",),
     "journey": tuple(f"{step}{number}" for number in LEGS for step in ("leg", "toll")),
 }
-"""The steps of each process that must have had their effect once it completed."""
+"""For each process, the steps whose effects must have happened once it has completed."""
 
 
 @functools.cache
 def registry() -> Registry:
-    """One for all workers of this interpreter: it is only read."""
+    """Return the registry that all simulated workers share, which is safe as it is read-only."""
     return target.registry()
 
 
 @functools.cache
 def deployment(*, scheduled: bool, optional: bool = False, long: bool = False) -> tuple[bytes, ...]:
-    """The commands that make all of them active, as `molecule apply` would say them."""
+    """Return the commands with which `molecule apply` would activate the processes."""
     texts = {**PROCESSES, **({TICKS: _SCHEDULED} if scheduled else {})}
     texts |= OPTIONAL if optional else {}
     texts |= LONG if long else {}
@@ -243,7 +243,7 @@ def deployment(*, scheduled: bool, optional: bool = False, long: bool = False) -
 
 
 def silence() -> c.Command:
-    """The command that switches the schedule off."""
+    """Return the command that disables the schedule."""
     for content in deployment(scheduled=True):
         command = c.Command.FromString(content)
         if command.activate_version.process == TICKS:
@@ -253,11 +253,11 @@ def silence() -> c.Command:
 
 
 DOCUMENTS = {"many": 4, "batch": 2, SPREAD: 4, "lists": 12, "calls": 12}
-"""Of one submission; one where nothing is said."""
+"""The number of documents per submission. Processes that are not listed have one."""
 
 
 def documents_of(process: str, key: str) -> tuple[str, ...]:
-    """The documents of a submission of this key that go through each step, by id."""
+    """Return the IDs of the documents that pass through each step of this submission."""
     if process == TICKS:
         return (f"{key}/0",)
     return tuple(str(number) for number in range(DOCUMENTS.get(process, 1)))

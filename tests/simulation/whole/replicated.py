@@ -1,7 +1,7 @@
-"""A node's copy of the replicated state in a whole simulation: the product's, with rows in memory.
+"""A node's replica in a whole-node run: the product's replica with its rows in memory.
 
-Stands where `register.Register` stands in the simulation of consensus alone. What must stay true:
-what a snapshot brings back is all that the product would read from its `state.db`.
+It replaces the `Register` of a Raft run. Invariant: a snapshot restores exactly what the product
+would read from its `state.db`.
 """
 
 from collections.abc import Mapping, Sequence
@@ -20,13 +20,13 @@ PayloadName = tuple[str, str]
 
 
 class Rows:
-    """The rows of `state.db` that the parts of a node read."""
+    """The rows of `state.db` that a node's components read."""
 
     def __init__(self) -> None:
         self.kept: dict[PayloadName, PayloadRow] = {}
 
     def stage(self, batch: Batch) -> None:
-        """Readable at once."""
+        """Stage a batch, which makes it readable immediately."""
         for row in batch.payloads:
             name = (row.execution, row.slot)
             if row.inline is None and row.digest is None:
@@ -35,20 +35,20 @@ class Rows:
                 self.kept[name] = row
 
     async def flush(self) -> Mark | None:
-        """Snapshots are taken whole here."""
+        """Do nothing, because the simulation takes complete snapshots."""
         return None
 
     async def payload(self, execution: str, slot: str) -> PayloadRow | None:
-        """The bytes or the digest in a slot."""
+        """Return the payload row of a slot, or None."""
         return self.kept.get((execution, slot))
 
     async def payloads(self, names: Sequence[PayloadName]) -> Mapping[PayloadName, PayloadRow]:
-        """Those that hold something."""
+        """Return the payload rows that exist among `names`."""
         return {name: self.kept[name] for name in names if name in self.kept}
 
 
 class Replicated(StateCopy):
-    """One life's copy; changed by `apply` and replaced by `load` only."""
+    """The replica of one incarnation. Only `apply` and `load` change it."""
 
     def __init__(self, limits: Limits) -> None:
         self._limits = limits
@@ -62,7 +62,7 @@ class Replicated(StateCopy):
         self._machine = machine
         self.last: EntryResult | None = None
         self.said: tuple[Said, ...] = ()
-        # The store is a stranger to the type only: it is asked for `stage` here.
+        # `Rows` is not a real state store, but the replica only needs its `stage`.
         self.replica = Replica(machine, self.rows, self._limits)
         self.replica.add_listener(self._keep_last)
 
@@ -78,10 +78,10 @@ class Replicated(StateCopy):
         return Outcome(epoch=self.epoch, leader=self._machine.state.leader)
 
     def dump(self) -> bytes:
-        """The state as bytes, for a snapshot.
+        """Serialize the state for a snapshot.
 
-        As in the product only rows that were marked as changed are written anew: one whose mark was
-        forgotten comes back old, and the copy differs from the others.
+        As in the product, only rows marked as dirty are rewritten. A row that was changed without
+        being marked is restored with its old value, and the replica then diverges.
         """
         dirty = self._machine.take_dirty()
         for table, key, value in dirty.rows:
@@ -97,7 +97,7 @@ class Replicated(StateCopy):
         return orjson.dumps([*head, list(self._written.values()), kept])
 
     def load(self, content: bytes) -> None:
-        """Become the state that `dump` wrote."""
+        """Load a state written by `dump`."""
         index, term, chain, table, kept = orjson.loads(content)
         self._written = {(name, key): (name, key, value) for name, key, value in table}
         self.rows.kept = {

@@ -1,7 +1,7 @@
-"""The world outside: one target that remembers all that reached it, and the operations that send.
+"""A simulated target system that records every request, and the operations that call it.
 
-It answers at once, late, twice, with an error, or not at all, and a request may be on its way until
-the deadline of its step. What must stay true: only what arrived here happened.
+The target responds immediately, late, twice, with an error or never. A request may stay in flight
+until the deadline of its step. Invariant: an effect has happened only if it arrived here.
 """
 
 import asyncio
@@ -25,43 +25,45 @@ from tests.simulation.whole.loop import ProcessLoop
 
 _PATIENT_S = 5.0
 _LATE = 1.5
-"""A late answer takes up to so many times what its asker would still wait."""
+"""The longest delay of a late response, as a multiple of the caller's remaining time."""
 _SLOW = 0.5
-"""A step that gives its request so long needs it that often."""
+"""The share of slow requests among those with a long timeout."""
 
 
 @dataclass(frozen=True, slots=True)
 class Sent:
-    """A request as it leaves a worker."""
+    """A request as a worker sends it."""
 
     key: str
     effect: Effect
     body: bytes
     process: str
     deadline_s: float
-    """True time after which nothing of it may arrive."""
+    """The true time after which the request can no longer arrive."""
 
 
 @dataclass(slots=True)
 class Mood:
-    """How the target behaves just now; changed by faults only."""
+    """The current probabilities of misbehaviour. Only faults change them."""
 
     refuses: float = 0.0
     slow: float = 0.0
-    """What arrives late."""
+    """The probability that a request arrives late."""
     late: float = 0.0
-    """What is answered late, also behind the deadline."""
+    """The probability that a response is late, possibly after the deadline."""
     twice: float = 0.0
-    """What a proxy answers as lost while it is on its way, and the target when it has arrived."""
+    """The probability that a proxy reports a request as lost, and the target then answers
+    it too.
+    """
     mute: float = 0.0
-    """What happened and is never answered."""
+    """The probability that a request takes effect but is never answered."""
     was_felt: bool = False
-    """Some request met it."""
+    """Whether any request was affected."""
 
 
 @dataclass
 class Target:
-    """All effects, in the order in which they arrived. `told` hears of each."""
+    """Records all effects in order of arrival, and reports each to a callback."""
 
     queue: EventQueue
     rng: random.Random
@@ -71,12 +73,12 @@ class Target:
     arrived: dict[str, int] = field(default_factory=dict)
 
     def send(self, sent: Sent, answer: Callable[[str], None]) -> None:
-        """A request is on its way; `answer` with `taken`, `refused`, first `lost`, or never."""
+        """Send a request. `answer` gets `taken` or `refused`, possibly after `lost`, or nothing."""
         rng, mood = self.rng, self.mood
         left_s = max(0.0, sent.deadline_s - self.queue.now_s)
         way_s = min(rng.choice((0.001, 0.01, 0.05)) * (0.5 + rng.random()), left_s)
         if rng.random() < max(mood.slow, self.slow, _SLOW if left_s > _PATIENT_S else 0.0):
-            # Rather late than soon: what arrives in the last instant tells most.
+            # Favour long delays, because arrivals just before the deadline expose the most bugs.
             way_s = left_s * math.sqrt(rng.random())
             mood.was_felt |= mood.slow > 0
         if rng.random() < mood.refuses:
@@ -99,7 +101,7 @@ class Target:
             self.mood.was_felt = True
 
     def ask(self, key: str, deadline_s: float, answer: Callable[[int | str], None]) -> None:
-        """How often it had arrived when the question came; or `refused`, or no answer."""
+        """Ask how often an effect has arrived. `answer` gets the count, `refused` or nothing."""
         way_s = 0.001 + self.rng.random() * 0.02
 
         def look() -> None:
@@ -122,7 +124,7 @@ class Target:
 
 
 class WorkerLoop(ProcessLoop):
-    """A process that can reach the target."""
+    """The event loop of a process that can reach the target."""
 
     target: Target
     leaves: Callable[[Sent], None]
@@ -130,7 +132,7 @@ class WorkerLoop(ProcessLoop):
     dies: Callable[[], None]
 
     def send(self, sent: Sent, answer: Callable[[str], None]) -> None:
-        """The first byte leaves."""
+        """Send the first byte of a request."""
         self.leaves(sent)
         self.target.send(sent, answer)
 
@@ -145,23 +147,23 @@ class WorkerLoop(ProcessLoop):
     ),
 )
 class Client:
-    """The client of one worker; its requests leave one turn after they were checked."""
+    """The client of one worker. Requests are sent one loop iteration after the lease check."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         del settings, credential
 
     async def open(self) -> None:
-        """Nothing is sent."""
+        """Do nothing."""
 
     async def close(self) -> None:
-        """Nothing is kept."""
+        """Do nothing."""
 
     async def test(self) -> str:
-        """Nothing is asked."""
+        """Report success without contacting the target."""
         return "there"
 
     async def send(self, effect: Effect, request: Request, call: CallContext) -> None:
-        """Send and wait for the answer."""
+        """Send a request and wait for the response."""
         loop = asyncio.get_running_loop()
         assert isinstance(loop, WorkerLoop)
         answered, answer = _awaited(loop)
@@ -169,12 +171,12 @@ class Client:
         body = payload.encode_value(request.body)
         sent = Sent(call.effect_key, effect, body, loop.name, deadline_s)
         call.before_send()
-        # Between the check and the first byte the kernel may stop the process for any time.
+        # The kernel may pause the process for any time between the check and the first byte.
         loop.call_later(loop.rng.random() * loop.leaving_s, loop.send, sent, answer)
         await _heard(answered, call)
 
     async def count(self, key: str, call: CallContext) -> int:
-        """How often an effect arrived."""
+        """Return how often an effect has arrived."""
         loop = asyncio.get_running_loop()
         assert isinstance(loop, WorkerLoop)
         answered, answer = _awaited(loop)
@@ -184,7 +186,7 @@ class Client:
 
 
 def _awaited(loop: WorkerLoop) -> tuple[asyncio.Future[int | str], Callable[[int | str], None]]:
-    """The first answer to one request, and how the target gives one."""
+    """Return a future for the first response to a request, and the callback that sets it."""
     answered = loop.create_future()
 
     def answer(said: int | str) -> None:
@@ -223,14 +225,14 @@ _SPEC = Spec(
 
 @operation("target.tell", _SPEC)
 class Tell(_Sending):
-    """Repeating it does harm."""
+    """An operation that must not be repeated."""
 
     effect = Effect.ONCE
 
 
 @operation("target.put", _SPEC)
 class Put(_Sending):
-    """The target takes its key."""
+    """An operation that the target deduplicates by its effect key."""
 
     effect = Effect.IDEMPOTENT
 
@@ -246,17 +248,17 @@ class Put(_Sending):
     ),
 )
 class Ask(fakes.Ask):
-    """For `verify`."""
+    """The query that `verify` uses."""
 
     async def perform(self, client: Any, request: Request, call: CallContext) -> Reply:
-        # The question has a key of its own; the effect asked for is named by its origin and step.
+        # The query has its own effect key. Build the queried one from its origin and step.
         origin = call.effect_key.split("/", 1)[0]
         return Reply(({"count": await client.count(f"{origin}/{request.body}", call)},))
 
 
 @step("target.crash", Spec(summary="End the worker that runs it.", fields={}, errors="None."))
 class Crash:
-    """Poison."""
+    """A poison step that kills its worker."""
 
     def __init__(self, config: Config) -> None:
         del config
@@ -270,7 +272,7 @@ class Crash:
 
 
 def registry() -> Registry:
-    """The built-in steps and triggers, and the operations of the target."""
+    """Return a registry with the built-in steps and triggers and the target's operations."""
     found = discover(("molecule.steps", "molecule.triggers"), extensions=False)
     for component in (Client, Tell, Put, Ask, Crash):
         found.add(component)

@@ -1,4 +1,4 @@
-"""Each guard of the execution contract is needed: without it a promise breaks."""
+"""Mutation tests: disabling any safety check of the execution contract is detected."""
 
 import random
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""The leader's look at who is alive and gets nowhere, in runs that ask for it."""
+"""The leader's gray failure monitor, for runs that enable it."""
 
 from types import SimpleNamespace
 from typing import Any
@@ -10,17 +10,17 @@ from molecule.node.replication.proposer import Proposer
 from molecule.node.replication.replica import Replica
 
 LIMITS = {"watchdog_stuck_ms": 5_000, "watchdog_stuck_min": 3}
-"""Soon, and with the few executions that a run has."""
+"""Limits low enough to trigger quickly with the few executions of a run."""
 
 
 class _Uncounted:
-    """A metric that nobody reads."""
+    """A metric that discards its updates."""
 
     def labels(self, *_: str) -> "_Uncounted":
         return self
 
     def inc(self) -> None:
-        """Nothing is counted."""
+        """Do nothing."""
 
 
 def gray_watch(
@@ -32,7 +32,7 @@ def gray_watch(
     proposer: Proposer,
     limits: Limits,
 ) -> GrayFailureMonitor:
-    """As the product's node has it."""
+    """Return a monitor that is wired as in a real node."""
     metrics: Any = SimpleNamespace(alarms=_Uncounted())
     return GrayFailureMonitor(
         me=name,

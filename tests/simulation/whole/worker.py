@@ -1,6 +1,6 @@
-"""A worker process of a simulated machine: the product's host, runner and engine on a loop.
+"""A simulated worker process: the product's host, runner and engine on a simulated loop.
 
-Wiring only, as `molecule.worker.__main__` does it.
+This module only wires them, as `molecule.worker.__main__` does.
 """
 
 import random
@@ -29,7 +29,7 @@ Sees = Callable[["SimWorker", w.ToWorker], None]
 
 
 class _Timer(KernelTimer):
-    """The timer of a simulated kernel."""
+    """A simulated kernel timer."""
 
     def __init__(self, arm: Callable[[float], None], fired: Callable[[], None]) -> None:
         self._arm = arm
@@ -43,7 +43,7 @@ class _Timer(KernelTimer):
 
 
 class SimWorker:
-    """One worker, from its start to its death."""
+    """One worker process, from its start to its death."""
 
     def __init__(
         self,
@@ -77,7 +77,7 @@ class SimWorker:
         self.loop.leaves = lambda sent: leaves(self, sent)
         self.loop.dies = lambda: machine.exited(self, -signal.SIGKILL)
         self.tokens: dict[str, int] = {}
-        """What it was told to run, by execution."""
+        """The fencing token of each execution that the worker was ordered to run."""
         self._armed_until_s = 0.0
         self._pipe = Pipe(machine.queue, rng, node, self.loop, serve)
         self._sees = sees
@@ -91,7 +91,7 @@ class SimWorker:
         self.loop.kill = killed  # type: ignore[method-assign]
 
     def _start(self, limits: Limits, timing: Timing) -> None:
-        """The main function of a worker process."""
+        """Run the main function of a worker process."""
         registry = processes.registry()
         with self.loop.entered():
             stream = NodeStream(MessageQueue(limits))
@@ -119,18 +119,18 @@ class SimWorker:
             self.loop.start(host.run(hello, self._pipe.open_stream), self._ended)
 
     def stick(self) -> None:
-        """From now on it lives and gets nowhere."""
+        """Make the worker stay alive but stop making progress."""
         self._pipe.is_stuck = True
 
     @property
     def is_leased(self) -> bool:
-        """True while its kernel lets it run."""
-        # Clocks are floats: the instant of the alarm itself is none of these.
+        """Whether the worker's kernel lease is still valid."""
+        # Allow for float rounding, so that the instant of the alarm counts as expired.
         left_s = self._armed_until_s - self._machine.clock.now_s()
         return left_s > _INSTANT_S and not self.loop.is_dead
 
     def _arm(self, seconds: float) -> None:
-        """The kernel's timer, which needs nothing of the process."""
+        """Arm the kernel timer, which fires even if the process is stopped."""
         machine = self._machine
         self._armed_until_s = until_s = machine.clock.now_s() + seconds
         machine.queue.at(machine.clock.true_s(until_s), self._alarm, until_s)

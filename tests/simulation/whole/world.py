@@ -1,8 +1,7 @@
-"""A simulated cluster of whole nodes: everything that decides, in one thread, from one seed.
+"""A simulated cluster of whole nodes, running all decision logic in one thread from one seed.
 
-Wires what `tests.simulation.world` does not have: processes above consensus, workers, the target
-and those who use the cluster. What must stay true: as there, a run is a function of its seed, its
-options and its fault list.
+This extends the Raft world with node processes, workers, a target system and users. Invariant: a
+run is determined by its seed, options and fault list.
 """
 
 from functools import partial
@@ -41,10 +40,10 @@ _WALL_SET_AT_S = 3.0
 
 
 class WholeHost(Host):
-    """A machine whose one process is a node process with workers beside it."""
+    """A machine that runs a node process and its workers."""
 
     scene: "WholeWorld"
-    # Rounds of consensus are half of the work; a loaded process gathers for as long.
+    # Raft rounds are half the simulation's cost, and a busy process batches inputs this long.
     gathering_s = 0.005
 
     def kill(self, *, silently: bool = False) -> None:
@@ -76,11 +75,11 @@ class WholeHost(Host):
             self.scene.promises.applied(index, data, copy.last, copy.said, state)
 
     def round_soon(self) -> None:
-        """The node asked its part in consensus for something."""
+        """Schedule a Raft round, because the node has made a request."""
         self.call(_nothing)
 
     def documents_failed(self, reason: str) -> None:
-        """The document store is broken: the life ends, and begins anew on what the disk holds."""
+        """End this incarnation because the document store failed. It restarts from its disk."""
         self._queue.after(0.0, self._failed_now, self.life, reason)
 
     def _failed_now(self, life: int, reason: str) -> None:
@@ -88,20 +87,20 @@ class WholeHost(Host):
             self._end(reason, restart_s=None)
 
     def refused(self, reason: str) -> None:
-        """The cluster has no place for this node: the process ends."""
+        """End the process because the cluster has rejected this node."""
         self._queue.after(0.0, self._failed_now, self.life, reason)
 
     def died_in_disk_operation(self) -> None:
-        """A disk operation of the node killed the process."""
+        """End the process because it was killed in a disk operation of the node."""
         self._end("killed in a disk operation", restart_s=0.0)
 
 
 class WholeWorld(World):
-    """One run."""
+    """One whole-node run."""
 
-    # Executions may have to wait behind each other for slots and keys, or for people.
+    # Executions may have to wait for slots, concurrency keys or the operator.
     draining_max_s = 150.0
-    # That leaders stay under full load is for the simulator of consensus to show, which is faster.
+    # The faster Raft simulator checks that leaders stay stable under full load.
     steady_elections = 1
     stops_early = True
     operator: Changes
@@ -147,7 +146,7 @@ class WholeWorld(World):
         foremost_s = max(self._wall_off_s(name) for name in self.hosts)
         return int((WALL_EPOCH_S + self.queue.now_s + foremost_s) * 1000)
 
-    # Parts.
+    # Components.
 
     def _make_host(self, name: str, founders: tuple[str, ...], factory: MemberFactory) -> Host:
         make: Any = lambda: Replicated(self.limits)  # noqa: E731 - the type of the seam
@@ -200,13 +199,13 @@ class WholeWorld(World):
         )
 
     def _members_changed(self) -> None:
-        """No change may endanger a document."""
+        """Check that a membership change has left every document sufficiently replicated."""
         newest = max(self.hosts.values(), key=lambda host: host.register.applied).register
         assert isinstance(newest, Replicated)
         self.promises.recount(newest.replica.state)
 
     def life_of(self, host: Host) -> str:
-        """The name of the life that a node process has now."""
+        """Return the name of the current incarnation of a node process."""
         return f"{host.name}.{host.life}"
 
     def _make_member(self, port: Port) -> Member:
@@ -219,7 +218,7 @@ class WholeWorld(World):
             self.checker.missed("a process does not fail by itself", f"{host.name}: {what}")
 
         def ended(error: BaseException | None) -> None:
-            # A store that failed has ended this life already, whoever else met it first.
+            # A failed store has already ended this incarnation, whichever task noticed it first.
             if not isinstance(error, ExceptionGroup) or error.split(DiskFailed)[1] is not None:
                 failed(f"ended: {error!r}")
 
@@ -327,7 +326,7 @@ class WholeWorld(World):
         self._struck += (whole_faults.strike if is_whole else strike)(self, fault)
 
     def lose_tree(self, host: Host, restart_s: float) -> None:
-        """Kill the supervisor with all below it; connections close as with any process."""
+        """Kill the supervisor and all its children. Their connections close normally."""
         machine = self.machines[host.name]
         machine.power_lost()
         if isinstance(host.member, NodeMember):
@@ -337,7 +336,7 @@ class WholeWorld(World):
 
     def _start_of(self, host: Host, turn: int) -> None:
         if self.machines[host.name].is_frozen:
-            # Its supervisor starts it, once it is awake.
+            # The supervisor starts the process only after it is thawed.
             self.queue.after(0.1, self._start_of, host, turn)
             return
         super()._start_of(host, turn)
@@ -347,7 +346,7 @@ class WholeWorld(World):
             machine.thaw()
         super().heal_all()
 
-    # What is seen.
+    # Observations for the contract checker.
 
     def _worker_told(self, worker: SimWorker, order: w.ToWorker) -> None:
         if order.WhichOneof("kind") == "run":
@@ -363,27 +362,27 @@ class WholeWorld(World):
         self.promises.arrived(sent, self.target.arrived[sent.key])
 
     def leased(self, node: str) -> str:
-        """A worker of this node that the kernel lets run on, or nothing."""
+        """Return a worker of this node with a valid lease, or an empty string."""
         return self.machines[node].leased()
 
     def is_alive_beyond_doubt(self, node: str) -> bool:
-        """Nothing was wrong with it, nor with anybody, for a whole lease."""
+        """Return whether the node and all others were free of faults for a whole lease."""
         return 1000 * self._calm.well_for_s(node) > self.timing.lease_ms
 
     def holders(self, digest: str) -> int:
-        """Voters whose disk keeps this document whatever happens."""
+        """Return the number of voters that store this document durably."""
         voters = self.operator.committed.voter_ids
         return sum(self.hosts[name].disk.is_durable(f"{FOLDER}/{digest}") for name in voters)
 
     def holders_needed(self, *, is_new: bool) -> int:
-        """So many of them must."""
+        """Return the number of voters that must store a document."""
         return self.operator.needed(is_new=is_new)
 
     def end(self) -> None:
-        """No process runs any more."""
+        """Kill all processes and close their coroutines."""
         for loop in self._loops:
             loop.bury()
 
 
 def _nothing(_: Member) -> None:
-    """A round is all that is wanted."""
+    """Do nothing, so that a round runs without an input."""

@@ -1,4 +1,4 @@
-"""What a worker does with places: it takes one, gives it back, and keeps it where it must."""
+"""A worker acquires and releases concurrency slots, and holds them when it must."""
 
 import asyncio
 from collections.abc import Awaitable, Callable

@@ -1,4 +1,4 @@
-"""What a worker does with the word of its node about one call through a gate."""
+"""How a worker acts on its node's decision about a call through a connection gate."""
 
 from dataclasses import dataclass, field
 from typing import Final

@@ -1,4 +1,4 @@
-"""Requests through the runner: what may leave, when, and that only those wait who must."""
+"""When the runner may send a request, and which requests have to wait."""
 
 import asyncio
 from collections.abc import Awaitable

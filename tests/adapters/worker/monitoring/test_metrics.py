@@ -1,4 +1,4 @@
-"""What a worker tells of its work, after real processes with real connections ran in it."""
+"""The metrics that a worker reports after running real processes and connections."""
 
 import base64
 import socket

@@ -1,4 +1,4 @@
-"""Stored documents in a worker: fetched part by part, and gone on with by the next owner."""
+"""A worker fetches stored documents part by part, and the next owner resumes reading."""
 
 import asyncio
 import threading

@@ -1,4 +1,4 @@
-"""Connections with credentials of the cluster: opened where they are used, made anew by version."""
+"""Cluster credentials are decrypted where they are used and reloaded for a new version."""
 
 import base64
 from collections.abc import Callable, Iterator

@@ -1,4 +1,4 @@
-"""What connections may have of a node's machine: never what belongs to the node itself."""
+"""Connections cannot access the node's own keys, tokens or data."""
 
 import os
 import subprocess

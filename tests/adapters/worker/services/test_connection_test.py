@@ -1,4 +1,4 @@
-"""A worker opens a connection for a moment: what it tells of a target, and of what goes wrong."""
+"""What a connection test reports about a target system and about failures."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""What a worker answers when the machine has no room for a request at the moment."""
+"""How a worker answers requests while its machine is out of resources."""
 
 import errno
 
