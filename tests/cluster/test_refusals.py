@@ -77,7 +77,7 @@ DAMAGES = [
     (of_a_newer_version, "format 999"),
     (without_identity, "identity.json"),
     (without_journal, "journal"),
-    (with_a_flipped_byte_in_the_journal, "damaged"),
+    (with_a_flipped_byte_in_the_journal, "corrupt"),
     (with_a_ruined_snapshot, "state.db"),
     (with_a_newer_snapshot, "newer version"),
 ]
@@ -179,7 +179,7 @@ async def test_a_data_folder_is_refused_with_its_reason(
 ) -> None:
     damage(stopped.data)
     said = await refused(rest, stopped)
-    assert "keeps crashing" in said
+    assert "cannot run" in said
     assert word in said
     assert "Traceback" not in said
     await works(rest)

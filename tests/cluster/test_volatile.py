@@ -206,7 +206,8 @@ async def test_nobody_waits_is_refused_and_so_is_a_process_that_writes(cluster: 
     )
     answer = await cluster.post("/api/v1/apply", {"files": files}, environment="test")
     assert (answer.status_code, answer.json()["code"]) == (422, "invalid_process"), answer.text
-    assert "step tell (http.request): has the effect once" in answer.text
+    assert "step tell (http.request): steps must be read-only" in answer.text
+    assert "this step has effect once" in answer.text
 
 
 def _seen(waiting: list[str], count: int) -> Callable[[], Awaitable[bool | None]]:

@@ -216,4 +216,4 @@ async def test_a_voter_without_a_majority_says_so(cluster: Cluster) -> None:
     reasons = await poll_until(
         unready, what="a probe that sends no callers", within_s=MOVED_WITHIN_S
     )
-    assert reasons == ["no node leads at the moment"]
+    assert reasons == ["the cluster currently has no leader"]

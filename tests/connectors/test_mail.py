@@ -206,7 +206,7 @@ async def test_what_nobody_can_read_is_kept_and_does_not_hold_up_the_rest(boxes:
     ):
         (value,) = await life.taken(1, letters=1)
     assert value["subject"] == "good"
-    assert "more than 1000 parts" in cluster.bad[0][1]
+    assert "more than 1000 MIME parts" in cluster.bad[0][1]
     assert left(boxes, "Odd") == 0
 
 

@@ -147,7 +147,7 @@ async def test_a_lost_answer_is_unknown_and_the_stream_drops_the_repeat(
         found = await error_of(far, key="e1/tell/0")
         assert found == (ErrorClass.TRANSIENT_UNKNOWN, "unreachable")
         line.cuts_answers = False
-        assert "already done" in (await performed(far, SEND, ROW, key="e1/tell/0")).detail
+        assert "(duplicate)" in (await performed(far, SEND, ROW, key="e1/tell/0")).detail
         await far.close()
     assert await count(server) == 2
 
@@ -187,7 +187,7 @@ async def test_a_certificate_is_checked_unless_tls_is_off(client: Nats, server: 
 async def test_a_test_of_the_connection_tells_who_answers_or_why_nobody_does(
     client: Nats, server: Program
 ) -> None:
-    assert (await client.test()).startswith("NATS 2.")
+    assert (await client.test()).startswith("logged in to NATS 2.")
     nobody = await opened(free_port())
     with pytest.raises(StepError) as raised:
         await nobody.test()

@@ -138,7 +138,7 @@ async def test_a_group_may_begin_at_the_end_and_reads_one_subject(
     async with living(a_trigger("nats", **TAKE, **more), client, Cluster()) as life:
         assert await life.taken(1) == ["UA2"]
     early = a_trigger("nats", connection="n", subject="'early.*'", group="other")
-    with pytest.raises(StepError, match="reads late"):
+    with pytest.raises(StepError, match="already consumes late"):
         await early.run(life.context)
 
 

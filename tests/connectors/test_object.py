@@ -141,10 +141,10 @@ async def test_a_slow_answer_is_unknown_and_nothing_more_is_sent(
     async with wire.between(server.program.port) as line:
         behind = await a_lake(server, endpoint=f"http://127.0.0.1:{line.port}")
         line.loses_answers = True
-        with pytest.raises(StepError, match="no answer in time, after sending") as raised:
+        with pytest.raises(StepError, match="timed out, after sending") as raised:
             await line.outlast(performed(behind, PUT % "", ROW))
         assert raised.value.error_class is ErrorClass.TRANSIENT_UNKNOWN
-        with pytest.raises(StepError, match="no answer in time") as raised:
+        with pytest.raises(StepError, match="timed out") as raised:
             await performed(behind, NEW, ROW, timeout_s=0.5)
         assert raised.value.error_class is ErrorClass.TRANSIENT_DEFINITE  # it only looked
         await behind.close()
@@ -189,7 +189,7 @@ async def test_a_large_object_is_stored_part_by_part(
         await server.bucket().put_async("a", b"b\n1\n2\n")
         return reference_of(content)
 
-    with pytest.raises(StepError, match="a: changed while it was read") as raised:
+    with pytest.raises(StepError, match="a: the file changed while it was being read") as raised:
         await performed(client, read, {"path": "a"}, keep=replace)
     assert raised.value.error_class is ErrorClass.TRANSIENT_DEFINITE
     monkeypatch.setattr(file_read, "_PARTS_MAX", 1)
@@ -199,7 +199,9 @@ async def test_a_large_object_is_stored_part_by_part(
 
 async def test_an_object_is_read_in_its_format(client: ObjectClient, server: Server) -> None:
     await server.bucket().put_async("a.csv.gz", gzip.compress(b"a,b\n1,2\n3\n"))
-    with pytest.raises(StepError, match=r"a.csv.gz:3: 1 fields, the header has 2") as raised:
+    with pytest.raises(
+        StepError, match=r"a.csv.gz:3: the row has 1 fields, but the header has 2"
+    ) as raised:
         await performed(client, GET % ", format: csv, compression: gzip", {"path": "a.csv.gz"})
     assert raised.value.error_class is ErrorClass.DATA
     parquet = "{type: object.put, connection: lake, path: a.parquet, format: parquet}"
@@ -228,8 +230,8 @@ async def test_what_is_not_there_or_not_allowed_is_permanent(
     reader = await a_lake(server, access_key=READER)
     for asked, config, told in (
         (client, GET % "", "no such object"),
-        (stranger, GET % "", "not allowed: SignatureDoesNotMatch"),
-        (reader, PUT % "", "not allowed: AccessDenied"),
+        (stranger, GET % "", "access denied: SignatureDoesNotMatch"),
+        (reader, PUT % "", "access denied: AccessDenied"),
     ):
         with pytest.raises(StepError, match=told) as raised:
             await performed(asked, config, {"path": "none", "name": "none"})
@@ -345,7 +347,7 @@ async def test_an_object_that_is_too_large_for_a_copy_goes_to_failed(
 
 async def test_a_watch_tells_why_it_cannot_look(server: Server) -> None:
     stranger = await a_lake(server, credential="env:WRONG")
-    with pytest.raises(StepError, match="not allowed: SignatureDoesNotMatch"):
+    with pytest.raises(StepError, match="access denied: SignatureDoesNotMatch"):
         await live(stranger, Cluster())
 
 

@@ -74,7 +74,7 @@ async def test_a_key_is_added_once_and_its_answer_is_the_same(
     again = await performed(client, ONCE, ROW, key="e1/tell/0")
     await performed(client, ONCE, ROW, key="e2/tell/0")
     assert again.values == first.values
-    assert "already done" in again.detail
+    assert "(duplicate)" in again.detail
     assert len(await entries(server, "late")) == 2
 
 
@@ -160,7 +160,7 @@ async def test_a_lost_answer_is_unknown_and_a_repeat_of_its_key_adds_nothing(
         found = await error_of(far, ONCE, key="e1/tell/0")
         assert found == (ErrorClass.TRANSIENT_UNKNOWN, "unreachable")
         line.cuts_answers = False
-        assert "already done" in (await performed(far, ONCE, ROW, key="e1/tell/0")).detail
+        assert "(duplicate)" in (await performed(far, ONCE, ROW, key="e1/tell/0")).detail
         await far.close()
     assert len(await entries(server, "late")) == 2
 

@@ -185,7 +185,7 @@ async def test_a_refusal_is_told_without_the_secret(
         monkeypatch.setenv("ROUTE_KEY", value)
         told = await deliver(receiver.url, "chat")
         assert (told.delivered, told.code) == (False, "http_404")
-        assert "answered 404" in told.error
+        assert "responded with 404" in told.error
         assert SECRET not in told.error
     receiver.status = 503
     assert (await deliver(receiver.url, "hook")).code == "http_503"

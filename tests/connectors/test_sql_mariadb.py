@@ -238,7 +238,7 @@ async def test_functions_and_procedures_are_called_by_the_names_of_their_paramet
     assert await rows(server) == [("UA1", 42)]
     assert await call("shop.late_ones", {}, "{least: 0}", key="e3") == ({"flight": "UA1"},)
     for routine, parameters, told in (
-        ("doubled", "", "n: doubled needs a value"),
+        ("doubled", "", "n: doubled requires a value"),
         ("doubled", "{m: 1}", "m: doubled has no such parameter"),
         ("nothing", "", "function or procedure nothing does not exist"),
         ("hasty", "", "hasty committed the transaction"),

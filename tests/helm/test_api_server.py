@@ -143,7 +143,7 @@ def test_a_cluster_is_installed_grows_and_is_removed_under_the_restricted_profil
         )
 
         installing = helm(server, "install", "molecule", str(CHART), "--set=workers.replicas=1")
-        assert "secret molecule-authority was made" in run_job(server, tmp_path / "account")
+        assert "secret molecule-authority was created" in run_job(server, tmp_path / "account")
         assert "helm -n shop test molecule" in finished(installing)
         pods(server, "voter", 3)
         pods(server, "worker", 1)
@@ -153,7 +153,7 @@ def test_a_cluster_is_installed_grows_and_is_removed_under_the_restricted_profil
         kept = "--reset-then-reuse-values"
         more = (kept, "--set=voters.replicas=5", "--set=voters.founders=0")
         upgrading = helm(server, "upgrade", "molecule", str(CHART), *more)
-        assert "secret molecule-authority is there already" in run_job(server, tmp_path / "account")
+        assert "secret molecule-authority already exists" in run_job(server, tmp_path / "account")
         assert "molecule cluster admit molecule-4" in finished(upgrading)
         pods(server, "voter", 5)
 
