@@ -240,7 +240,7 @@ async def test_functions_and_procedures_are_called_by_the_names_of_their_paramet
     for routine, parameters, told in (
         ("doubled", "", "n: doubled requires a value"),
         ("doubled", "{m: 1}", "m: doubled has no such parameter"),
-        ("nothing", "", "function or procedure nothing does not exist"),
+        ("nothing", "", "nothing does not exist, or it names both"),
         ("hasty", "", "hasty committed the transaction"),
     ):
         with pytest.raises(StepError, match=told):
