@@ -6,6 +6,7 @@ import os
 import sys
 import tarfile
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
@@ -146,8 +147,8 @@ async def test_a_leader_whose_disk_is_slow_hands_over_and_says_why(cluster: Clus
     slow = fsync_faults.SyncFault(
         "sync_slow", (leader,), unseats=True, change=change, mark=mark, seconds=0
     )
-    # Of a site it only asks for the processes of a node.
-    await slow.begin(cast("ClusterUnderTest", cluster))
+    # The fault only needs to list the processes of a node.
+    await slow.begin(cast("ClusterUnderTest", SimpleNamespace(processes=cluster.members)))
     name = cluster.name("slow")
     # On a busy machine its disk may have been slow before, or it was emptied.
     since = str((await cluster.status(fresh="true"))["time_ms"])

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 import sys
 from pathlib import Path
 from typing import Any
@@ -73,5 +74,5 @@ async def test_a_hook_that_does_nothing_makes_the_run_prove_nothing(
     )
 
     assert code == 3, said
-    assert "not confirmed: the cluster to detect the fault" in said
-    assert "proves nothing" in said
+    assert re.search("not confirmed: timed out .* the cluster to detect the fault", said), said
+    assert "proves nothing" in said, said

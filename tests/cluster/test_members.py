@@ -162,7 +162,7 @@ async def test_a_newcomer_with_a_wrong_token_address_or_name_is_told_so(
         JoinToken("local", good.fingerprint, "guess")
     )
     assert "already" in await refused(good, node="n1")
-    assert "does not answer" in await refused(good, at="127.0.0.1:1")
+    assert "did not respond as a Molecule node" in await refused(good, at="127.0.0.1:1")
     short = JoinToken.parse(await cluster.token(lifetime_ms=1))
     await cluster.accepted("nothing", cluster.name("tick"))
     assert "expired" in await refused(short)
