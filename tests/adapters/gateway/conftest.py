@@ -48,7 +48,7 @@ def authority(tmp_path_factory: pytest.TempPathFactory) -> Authority:
 
 
 @pytest.fixture
-def door() -> FakeDoor:
+def node_client() -> FakeDoor:
     return FakeDoor()
 
 
@@ -58,10 +58,10 @@ def limits() -> Limits:
 
 
 @pytest.fixture
-async def port(door: FakeDoor, limits: Limits, authority: Authority) -> AsyncIterator[int]:
+async def port(node_client: FakeDoor, limits: Limits, authority: Authority) -> AsyncIterator[int]:
     context = api_server.tls_context(authority.files, setting="http_tls")
     listening = api_server.bind("127.0.0.1:0", setting="http")
-    server = api_server.create_server(build(door, limits), context, limits=limits)
+    server = api_server.create_server(build(node_client, limits), context, limits=limits)
     async with asyncio.TaskGroup() as group:
         group.create_task(server.serve(sockets=[listening]))
         yield listening.getsockname()[1]

@@ -32,9 +32,9 @@ def _context(folder: Path, *ports: int, ca: str) -> None:
 
 
 async def test_cli_trusts_the_authority_and_passes_over_a_silent_node(
-    port: int, free_port: int, authority: Authority, door: FakeDoor, tmp_path: Path
+    port: int, free_port: int, authority: Authority, node_client: FakeDoor, tmp_path: Path
 ) -> None:
-    door.resources["cluster"] = {"leader": "n1"}
+    node_client.resources["cluster"] = {"leader": "n1"}
     _context(tmp_path, free_port, port, ca=authority.files.ca)
 
     assert await asyncio.to_thread(_ask, tmp_path) == {"leader": "n1"}

@@ -38,10 +38,10 @@ sys.exit(child.wait())
 
 
 class DoorService(DoorServicer):
-    """The fake door over gRPC."""
+    """Serves the fake node client over gRPC."""
 
-    def __init__(self, door: FakeDoor) -> None:
-        self._door = door
+    def __init__(self, node_client: FakeDoor) -> None:
+        self._door = node_client
 
     async def Await(self, request: Any, context: Any) -> Any:
         return await _told(self._door.wait_for(request, timeout_s=0), context)
@@ -56,8 +56,8 @@ class DoorService(DoorServicer):
 class SubmissionsService:
     """The same for what comes over a stream."""
 
-    def __init__(self, door: FakeDoor) -> None:
-        self._door = door
+    def __init__(self, node_client: FakeDoor) -> None:
+        self._door = node_client
 
     async def Carry(self, request_iterator: Any, context: Any) -> None:
         async def write(answers: Any) -> None:
@@ -85,7 +85,7 @@ class Node:
     folder: Path
     authority: Authority
     port: int
-    door: FakeDoor = field(default_factory=FakeDoor)
+    node_client: FakeDoor = field(default_factory=FakeDoor)
     started: list[asyncio.subprocess.Process] = field(default_factory=list)
 
     @property
@@ -131,8 +131,8 @@ class Node:
 
     async def serve_door(self) -> LocalServer:
         server = LocalServer(self.socket, secret=SECRET, limits=Limits())
-        server.register(add_DoorServicer_to_server, DoorService(self.door))
-        server.register(add_SubmissionsServicer_to_server, SubmissionsService(self.door))
+        server.register(add_DoorServicer_to_server, DoorService(self.node_client))
+        server.register(add_SubmissionsServicer_to_server, SubmissionsService(self.node_client))
         await server.start()
         return server
 
@@ -173,7 +173,7 @@ async def test_gateway_answers_through_the_unix_socket_and_ends_well(node: Node)
 
 
 async def test_gateway_holds_a_caller_while_the_node_process_restarts(node: Node) -> None:
-    node.door.stuck = True
+    node.node_client.stuck = True
     server = await node.serve_door()
     await node.start_gateway()
     async with node.http() as http, asyncio.TaskGroup() as group:
@@ -182,17 +182,17 @@ async def test_gateway_holds_a_caller_while_the_node_process_restarts(node: Node
             http.post("/api/v1/executions?wait=60s", json={"process": "echo", "input": 7})
         )
         server = await node.serve_door()
-        await node.door.called(1)
+        await node.node_client.called(1)
         # It dies again, now with the call in its hands: what it accepted is asked for by key.
         await server.stop()
-        node.door.stuck = False
+        node.node_client.stuck = False
         server = await node.serve_door()
         answer = await asked
     await server.stop()
 
     assert answer.status_code == 200
     assert answer.json()["documents"][0]["value"] == 7
-    assert len(node.door.keys) == 1
+    assert len(node.node_client.keys) == 1
 
 
 async def test_gateway_that_stops_tells_a_held_caller_the_key_to_ask_again_with(
@@ -201,11 +201,11 @@ async def test_gateway_that_stops_tells_a_held_caller_the_key_to_ask_again_with(
     server = await node.serve_door()
     gateway = await node.start_gateway()
     async with node.http() as http, asyncio.TaskGroup() as group:
-        node.door.stuck = True
+        node.node_client.stuck = True
         asked = group.create_task(
             http.post("/api/v1/executions?wait=60s", json={"process": "echo"})
         )
-        await node.door.called(1)
+        await node.node_client.called(1)
         await server.stop()
         gateway.send_signal(signal.SIGTERM)
         answer = await asked
@@ -213,7 +213,7 @@ async def test_gateway_that_stops_tells_a_held_caller_the_key_to_ask_again_with(
 
     told = answer.json()
     assert (answer.status_code, told["code"], told["definite"]) == (504, "outcome_unknown", False)
-    assert told["idempotency_key"] in node.door.keys
+    assert told["idempotency_key"] in node.node_client.keys
 
 
 async def test_gateway_that_stops_in_the_middle_of_a_call_says_that_nobody_knows(
@@ -222,11 +222,11 @@ async def test_gateway_that_stops_in_the_middle_of_a_call_says_that_nobody_knows
     server = await node.serve_door()
     gateway = await node.start_gateway()
     async with node.http() as http, asyncio.TaskGroup() as group:
-        node.door.stuck = True
+        node.node_client.stuck = True
         asked = group.create_task(
             http.post("/api/v1/executions?wait=60s", json={"process": "echo"})
         )
-        await node.door.called(1)
+        await node.node_client.called(1)
         gateway.send_signal(signal.SIGTERM)
         answer = await asked
     await gateway.wait()

@@ -80,7 +80,7 @@ async def test_a_stranger_with_a_large_body_is_told_so_and_not_by_a_broken_conne
 
 @pytest.mark.parametrize("length", ["Content-Length: 28", "Transfer-Encoding: chunked"])
 async def test_a_body_behind_an_offer_of_http_2_is_refused_and_never_lost(
-    port: int, authority: Authority, door: FakeDoor, length: str
+    port: int, authority: Authority, node_client: FakeDoor, length: str
 ) -> None:
     """The parser takes such a body for the next request: one of a stranger, behind a proxy."""
     head = f"{HEAD}Connection: Upgrade, close\r\nUpgrade: h2c\r\n{length}\r\n\r\n"
@@ -90,7 +90,7 @@ async def test_a_body_behind_an_offer_of_http_2_is_refused_and_never_lost(
     assert answer.startswith(b"HTTP/1.1 400 ")
     assert answer.count(b"HTTP/1.1") == 1
     assert b"must not have an Upgrade header" in answer
-    assert door.calls == []
+    assert node_client.calls == []
 
 
 async def test_an_offer_of_http_2_without_a_body_is_answered(
@@ -208,11 +208,11 @@ class TestBounds:
         writer.close()
 
     async def test_caller_that_never_reads_is_given_up(
-        self, door: FakeDoor, limits: Limits, authority: Authority
+        self, node_client: FakeDoor, limits: Limits, authority: Authority
     ) -> None:
         context = api_server.tls_context(authority.files, setting="http_tls")
         listening = api_server.bind("127.0.0.1:0", setting="http")
-        server = api_server.create_server(build(door, limits), context, limits=limits)
+        server = api_server.create_server(build(node_client, limits), context, limits=limits)
         async with asyncio.timeout(120), asyncio.TaskGroup() as group:
             group.create_task(server.serve(sockets=[listening]))
             _, writer = await asyncio.open_connection(
@@ -229,16 +229,16 @@ class TestBounds:
 
 
 async def test_caller_that_goes_away_is_waited_for_by_nobody(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.stuck = True
+    node_client.stuck = True
     async with asyncio.TaskGroup() as group:
         asked = group.create_task(
             http.post("/api/v1/executions?wait=30s", json={"process": "echo"})
         )
-        await door.called(1)
+        await node_client.called(1)
         asked.cancel()
-    await door.left.wait()
+    await node_client.left.wait()
 
 
 class TestHolding:
@@ -247,13 +247,13 @@ class TestHolding:
         return Limits(gateway_retry_ms=10)
 
     async def test_waiting_caller_is_held_over_a_restart_of_the_node_process(
-        self, http: httpx2.AsyncClient, door: FakeDoor
+        self, http: httpx2.AsyncClient, node_client: FakeDoor
     ) -> None:
-        door.down = NoLeader("the node process is away")
+        node_client.down = NoLeader("the node process is away")
 
         async def come_back() -> None:
-            await door.called(5)
-            door.down = None
+            await node_client.called(5)
+            node_client.down = None
 
         async with asyncio.TaskGroup() as group:
             asked = group.create_task(
@@ -262,16 +262,18 @@ class TestHolding:
             group.create_task(come_back())
 
         assert asked.result().status_code == 200
-        assert len({call.submissions[0].idempotency_key for call in door.calls}) == 1
+        assert len({call.submissions[0].idempotency_key for call in node_client.calls}) == 1
 
     async def test_caller_gets_its_key_at_its_deadline(
-        self, http: httpx2.AsyncClient, door: FakeDoor
+        self, http: httpx2.AsyncClient, node_client: FakeDoor
     ) -> None:
-        door.down = NoLeader("the node process is away")
+        node_client.down = NoLeader("the node process is away")
         answer = await http.post("/api/v1/executions?wait=100ms", json={"process": "echo"})
 
         assert answer.status_code == 504
-        assert answer.json()["idempotency_key"] == door.calls[0].submissions[0].idempotency_key
+        assert (
+            answer.json()["idempotency_key"] == node_client.calls[0].submissions[0].idempotency_key
+        )
 
 
 def test_port_in_use_is_told_with_port_and_setting() -> None:

@@ -59,8 +59,8 @@ def a_process() -> RunnableProcess:
     assert parsed.definition is not None, [str(finding) for finding in parsed.findings]
     environment, version = Environment("test"), VersionId("v1")
     definition = parsed.definition
-    door = ProcessStamper(definition.options, environment, definition.name, version, Limits())
-    return RunnableProcess(definition, version, environment, {}, {}, door)
+    stamper = ProcessStamper(definition.options, environment, definition.name, version, Limits())
+    return RunnableProcess(definition, version, environment, {}, {}, stamper)
 
 
 @contextmanager
@@ -74,11 +74,13 @@ def spans_of(node: str, role: str, collector: Collector, **settings: Any) -> Ite
 
 @asynccontextmanager
 async def a_gateway(
-    door: FakeDoor, authority: Authority, spans: SpanRecorder
+    node_client: FakeDoor, authority: Authority, spans: SpanRecorder
 ) -> AsyncIterator[str]:
     context = api_server.tls_context(authority.files, setting="http_tls")
     listening = api_server.bind("127.0.0.1:0", setting="http")
-    server = api_server.create_server(build(door, Limits(), spans=spans), context, limits=Limits())
+    server = api_server.create_server(
+        build(node_client, Limits(), spans=spans), context, limits=Limits()
+    )
     async with asyncio.TaskGroup() as group:
         group.create_task(server.serve(sockets=[listening]))
         yield f"https://127.0.0.1:{listening.getsockname()[1]}"
@@ -102,17 +104,17 @@ async def scraped(url: str, authority: Authority) -> str:
 
 
 async def test_one_trace_has_the_spans_of_both_owners_and_of_what_they_called(
-    door: FakeDoor, authority: Authority, collector: Collector
+    node_client: FakeDoor, authority: Authority, collector: Collector
 ) -> None:
     listeners = [a_listener(method=method, reply="accepted") for method in ("POST", "GET")]
-    door.resources["listeners"] = {"items": listeners}
+    node_client.resources["listeners"] = {"items": listeners}
     node = NodeSide(after=_die_behind_the_first_request())
     with (
         spans_of("n1", "worker/1", collector) as first,
         spans_of("n2", "worker/1", collector) as second,
         spans_of("n3", "gateway", collector) as front,
     ):
-        async with a_gateway(door, authority, front) as url:
+        async with a_gateway(node_client, authority, front) as url:
             client = await a_desk(url, authority)
             owners = Owners(a_process(), documents({"name": CANARY}), node, target=client)
             came = trace_context.parse_header(CALLER)
@@ -140,7 +142,7 @@ async def test_one_trace_has_the_spans_of_both_owners_and_of_what_they_called(
     answered = [span for span in collector.spans if span.told[instance] == "n3/gateway"]
     assert {span.parent for span in answered} == {span.span for span in requests}
     assert {span.name for span in answered} == {"POST /in/{below:path}", "GET /in/{below:path}"}
-    asked = [call for call in door.calls if isinstance(call, SubmitRequest)]
+    asked = [call for call in node_client.calls if isinstance(call, SubmitRequest)]
     caused = [trace_context.unpack(call.credentials.trace) for call in asked]
     assert {one.span.hex() for one in caused if one} == {span.span for span in answered}
     ends = re.findall(r"http_request_duration_seconds_bucket.* # {trace_id=\"(.*?)\"}", metrics)

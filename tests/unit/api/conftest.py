@@ -12,7 +12,7 @@ from tests.fakes.patience import VirtualTime
 
 
 @pytest.fixture
-def door() -> FakeDoor:
+def node_client() -> FakeDoor:
     return FakeDoor()
 
 
@@ -28,9 +28,9 @@ def time() -> VirtualTime:
 
 @pytest.fixture
 async def http(
-    door: FakeDoor, limits: Limits, time: VirtualTime
+    node_client: FakeDoor, limits: Limits, time: VirtualTime
 ) -> AsyncIterator[httpx2.AsyncClient]:
-    app = build(door, limits, retry_timing=time.retry_timing())
+    app = build(node_client, limits, retry_timing=time.retry_timing())
     transport = httpx2.ASGITransport(app=app, raise_app_exceptions=False)
     async with httpx2.AsyncClient(
         transport=transport,

@@ -25,9 +25,9 @@ BATCH = "/api/v1/executions:batch"
 
 
 async def test_a_refusal_after_a_lost_answer_is_not_called_definite(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.troubles = deque([OutcomeUnknown("the node process went away"), Overloaded("full")])
+    node_client.troubles = deque([OutcomeUnknown("the node process went away"), Overloaded("full")])
     answer = await http.post(
         EXECUTIONS, json={"process": "echo"}, headers={"Idempotency-Key": "k1"}
     )
@@ -38,15 +38,15 @@ async def test_a_refusal_after_a_lost_answer_is_not_called_definite(
 
 
 async def test_a_batch_of_which_a_part_is_unknown_is_not_refused_for_certain(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     class Last(deque[MoleculeError]):
         def popleft(self) -> MoleculeError:
-            door.down = Overloaded("too many")  # for whoever asks next
+            node_client.down = Overloaded("too many")  # for whoever asks next
             return super().popleft()
 
-    door.refusals["a"] = deque([KeyConflict("used before")])
-    door.refusals["b"] = Last([OutcomeUnknown("nobody knows")])
+    node_client.refusals["a"] = deque([KeyConflict("used before")])
+    node_client.refusals["b"] = Last([OutcomeUnknown("nobody knows")])
     items = [{"input": 1, "idempotency_key": key} for key in ("a", "b")]
     told = (await http.post(BATCH, json={"process": "echo", "submissions": items})).json()
 
@@ -55,20 +55,20 @@ async def test_a_batch_of_which_a_part_is_unknown_is_not_refused_for_certain(
 
 
 async def test_a_batch_whose_answer_was_lost_is_told_the_keys_that_were_made_for_it(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.troubles = deque([OutcomeUnknown("the node process went away"), Overloaded("full")])
+    node_client.troubles = deque([OutcomeUnknown("the node process went away"), Overloaded("full")])
     told = (await http.post(BATCH, json={"process": "echo", "submissions": [{}, {}]})).json()
 
-    keys = [item.idempotency_key for item in door.calls[0].submissions]
+    keys = [item.idempotency_key for item in node_client.calls[0].submissions]
     assert [result["idempotency_key"] for result in told["results"]] == keys
     assert all(not result["problem"]["definite"] for result in told["results"])
 
 
 async def test_a_fault_of_ours_tells_the_key_that_may_have_been_accepted(
-    http: httpx2.AsyncClient, door: FakeDoor, monkeypatch: pytest.MonkeyPatch
+    http: httpx2.AsyncClient, node_client: FakeDoor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(door, "submit", None)
+    monkeypatch.setattr(node_client, "submit", None)
     answer = await http.post(EXECUTIONS, json={"process": "echo"})
 
     assert (answer.status_code, answer.json()["definite"]) == (500, False)
@@ -77,19 +77,19 @@ async def test_a_fault_of_ours_tells_the_key_that_may_have_been_accepted(
 
 @pytest.mark.parametrize("last", [NoLeader, Draining])
 async def test_a_refusal_behind_a_lost_answer_to_a_change_is_not_called_definite(
-    http: httpx2.AsyncClient, door: FakeDoor, last: type[MoleculeError]
+    http: httpx2.AsyncClient, node_client: FakeDoor, last: type[MoleculeError]
 ) -> None:
-    door.troubles.append(OutcomeUnknown("the link broke"))
-    door.troubles.extend([last("not now")] * 10_000)
+    node_client.troubles.append(OutcomeUnknown("the link broke"))
+    node_client.troubles.extend([last("not now")] * 10_000)
     answer = await http.post("/api/v1/nodes/n1/drain", json={})
 
     assert (answer.status_code, answer.json()["definite"]) == (504, False)
 
 
 async def test_what_is_gone_behind_a_lost_answer_may_be_gone_by_it(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.troubles.extend([OutcomeUnknown("the link broke"), NotFound("there is no node n3")])
+    node_client.troubles.extend([OutcomeUnknown("the link broke"), NotFound("there is no node n3")])
     answer = await http.post("/api/v1/cluster/leave/n3", json={})
 
     assert (answer.status_code, answer.json()["definite"]) == (504, False)
@@ -98,21 +98,24 @@ async def test_what_is_gone_behind_a_lost_answer_may_be_gone_by_it(
 
 @pytest.mark.parametrize("path", [EXECUTIONS, f"{EXECUTIONS}/e1/retry"])
 async def test_who_is_cut_off_by_a_stopping_gateway_is_told_the_key_that_it_made(
-    http: httpx2.AsyncClient, door: FakeDoor, path: str
+    http: httpx2.AsyncClient, node_client: FakeDoor, path: str
 ) -> None:
-    door.stuck = True
+    node_client.stuck = True
     body = {"process": "echo"} if path == EXECUTIONS else {}
     asked = asyncio.create_task(http.post(path, json=body))
-    await door.called(1)
+    await node_client.called(1)
     asked.cancel()  # as the server does when it has waited long enough
     told = (await asked).json()
 
     assert told["definite"] is False
-    assert told["idempotency_key"] == door.calls[0].submissions[0].idempotency_key
+    assert told["idempotency_key"] == node_client.calls[0].submissions[0].idempotency_key
 
 
 async def test_a_repository_that_a_worker_reads_for_a_while_can_be_applied(
-    http: httpx2.AsyncClient, door: FakeDoor, time: VirtualTime, monkeypatch: pytest.MonkeyPatch
+    http: httpx2.AsyncClient,
+    node_client: FakeDoor,
+    time: VirtualTime,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """900 processes take longer than any wait for a leader: no try came to its end."""
 
@@ -122,7 +125,7 @@ async def test_a_repository_that_a_worker_reads_for_a_while_can_be_applied(
             raise OutcomeUnknown("the node process did not answer in time")
         return ReadReply(json=b"{}")
 
-    monkeypatch.setattr(door, "act", build)
+    monkeypatch.setattr(node_client, "act", build)
     body = {"files": {"processes/a.yaml": "process: a"}}
     answer = await http.post("/api/v1/apply?environment=dev", json=body)
     assert answer.status_code == 200, answer.text
@@ -130,7 +133,7 @@ async def test_a_repository_that_a_worker_reads_for_a_while_can_be_applied(
 
 async def test_that_no_node_led_all_the_time_is_heard_and_not_taken_for_silence(
     http: httpx2.AsyncClient,
-    door: FakeDoor,
+    node_client: FakeDoor,
     limits: Limits,
     time: VirtualTime,
     monkeypatch: pytest.MonkeyPatch,
@@ -144,6 +147,6 @@ async def test_that_no_node_led_all_the_time_is_heard_and_not_taken_for_silence(
             raise OutcomeUnknown("the node process did not answer in time")
         raise NoLeader("no node led in time")
 
-    monkeypatch.setattr(door, "act", act)
+    monkeypatch.setattr(node_client, "act", act)
     told = (await http.post(f"{EXECUTIONS}/e1/cancel", json={})).json()
     assert (told["code"], told["definite"]) == ("no_leader", True)

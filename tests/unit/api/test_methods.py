@@ -7,8 +7,8 @@ from tests.fakes.door import FakeDoor, an_execution
 EXECUTIONS = "/api/v1/executions"
 
 
-async def test_head_is_answered_like_get(http: httpx2.AsyncClient, door: FakeDoor) -> None:
-    door.resources["execution/e1"] = an_execution()
+async def test_head_is_answered_like_get(http: httpx2.AsyncClient, node_client: FakeDoor) -> None:
+    node_client.resources["execution/e1"] = an_execution()
     got = await http.get(f"{EXECUTIONS}/e1")
     head = await http.head(f"{EXECUTIONS}/e1")
 
@@ -24,8 +24,8 @@ async def test_refused_method_names_all_that_are_possible(http: httpx2.AsyncClie
 
 
 async def test_filters_of_a_form_that_were_left_empty_are_none(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.resources["executions"] = {"items": [], "next": None}
+    node_client.resources["executions"] = {"items": [], "next": None}
 
     assert (await http.get(f"{EXECUTIONS}?process=&environment=dev&key=")).status_code == 200

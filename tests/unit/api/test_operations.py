@@ -34,7 +34,7 @@ async def body_with_every_field(_request: object, model: type[BaseModel], **_: A
 
 @pytest.fixture
 async def sent(
-    http: httpx2.AsyncClient, door: FakeDoor, monkeypatch: pytest.MonkeyPatch
+    http: httpx2.AsyncClient, node_client: FakeDoor, monkeypatch: pytest.MonkeyPatch
 ) -> list[Any]:
     """The requests that reach the node when every documented route is called once."""
     monkeypatch.setattr(bodies, "read", body_with_every_field)
@@ -44,7 +44,7 @@ async def sent(
             applies = method == "post" and "settings_only" in names
             query = {"environment": "dev"} if applies else {}
             await http.request(method, re.sub(r"\{.*?\}", "x", template), params=query, json={})
-    return door.calls
+    return node_client.calls
 
 
 def test_wire_names_are_unique() -> None:

@@ -20,15 +20,15 @@ EXECUTIONS = "/api/v1/executions"
 
 
 async def test_list_passes_filters_on_in_the_form_of_the_door(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.resources["executions"] = {"items": [], "next": None}
+    node_client.resources["executions"] = {"items": [], "next": None}
     await http.get(
         f"{EXECUTIONS}?process=echo&state=in_doubt&track.plane=N14228&limit=5"
         "&since=2026-01-31T12:00:00Z&until=1769860800001"
     )
 
-    call = door.calls[0]
+    call = node_client.calls[0]
     assert call.resource == "executions"
     assert dict(call.query) == {
         "process": "echo",
@@ -41,39 +41,39 @@ async def test_list_passes_filters_on_in_the_form_of_the_door(
 
 
 async def test_read_tells_how_old_it_is_and_fresh_reads_are_asked_for_as_such(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.resources["execution/e1"] = an_execution()
+    node_client.resources["execution/e1"] = an_execution()
     old = await http.get(f"{EXECUTIONS}/e1")
     fresh = await http.get(f"{EXECUTIONS}/e1?fresh=true")
 
     assert old.json() == an_execution()
     assert (old.headers["molecule-age-ms"], fresh.headers["molecule-age-ms"]) == ("12", "0")
-    assert [call.fresh for call in door.calls] == [False, True]
+    assert [call.fresh for call in node_client.calls] == [False, True]
 
 
 async def test_an_instant_before_all_others_is_one(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.resources["executions"] = {"items": [], "next": None}
+    node_client.resources["executions"] = {"items": [], "next": None}
     answer = await http.get("/api/v1/executions?since=0001-01-01T00:00:00Z")
-    assert (answer.status_code, door.calls[-1].query["since"]) == (200, "1")
+    assert (answer.status_code, node_client.calls[-1].query["since"]) == (200, "1")
 
 
 async def test_read_is_repeated_while_the_node_process_restarts(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.resources["cluster"] = {"leader": "n1"}
-    door.troubles.extend([NoLeader("electing"), OutcomeUnknown("the link broke")])
+    node_client.resources["cluster"] = {"leader": "n1"}
+    node_client.troubles.extend([NoLeader("electing"), OutcomeUnknown("the link broke")])
     answer = await http.get("/api/v1/cluster")
 
     assert answer.json() == {"leader": "n1"}
 
 
 async def test_read_gives_the_last_reason_when_its_time_is_over(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.down = NoLeader("electing")
+    node_client.down = NoLeader("electing")
     answer = await http.get("/api/v1/cluster")
 
     assert (answer.status_code, answer.json()["code"]) == (503, "no_leader")
@@ -81,9 +81,9 @@ async def test_read_gives_the_last_reason_when_its_time_is_over(
 
 
 async def test_read_whose_answer_was_lost_is_a_definite_failure(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.down = OutcomeUnknown("the link broke")
+    node_client.down = OutcomeUnknown("the link broke")
     answer = await http.get("/api/v1/cluster")
 
     assert (answer.status_code, answer.json()["code"]) == (503, "unavailable")
@@ -91,20 +91,20 @@ async def test_read_whose_answer_was_lost_is_a_definite_failure(
 
 
 async def test_node_process_learns_who_asks_but_not_what_the_gateway_thinks_of_it(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     answer = await http.get("/api/v1/nodes")
 
-    credentials = door.calls[0].credentials
+    credentials = node_client.calls[0].credentials
     assert credentials.bearer == TOKEN
     assert credentials.request == answer.headers["molecule-request"]
     assert credentials.address.startswith("127.0.0.1:")
 
 
 async def test_result_of_an_active_execution_is_202(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.ends = False
+    node_client.ends = False
     await http.post(EXECUTIONS, json={"process": "echo"})
     answer = await http.get(f"{EXECUTIONS}/e1/result?wait=1s")
 
@@ -118,15 +118,15 @@ async def test_result_of_an_unknown_execution_is_404(http: httpx2.AsyncClient) -
     assert answer.status_code == 404
 
 
-async def test_life_needs_nobody_else(http: httpx2.AsyncClient, door: FakeDoor) -> None:
+async def test_life_needs_nobody_else(http: httpx2.AsyncClient, node_client: FakeDoor) -> None:
     answer = await http.get("/livez", headers={"authorization": ""})
 
     assert (answer.status_code, answer.json()) == (200, {"alive": True})
-    assert door.calls == []
+    assert node_client.calls == []
 
 
-async def test_readiness_says_why_not(http: httpx2.AsyncClient, door: FakeDoor) -> None:
-    door.resources["health"] = {
+async def test_readiness_says_why_not(http: httpx2.AsyncClient, node_client: FakeDoor) -> None:
+    node_client.resources["health"] = {
         "ready": False,
         "started": True,
         "reasons": ["no node leads"],
@@ -141,22 +141,22 @@ async def test_readiness_says_why_not(http: httpx2.AsyncClient, door: FakeDoor) 
 
 
 async def test_readiness_does_not_hold_the_prober(
-    http: httpx2.AsyncClient, door: FakeDoor, limits: Limits
+    http: httpx2.AsyncClient, node_client: FakeDoor, limits: Limits
 ) -> None:
-    door.down = NoLeader("the node process is away")
+    node_client.down = NoLeader("the node process is away")
     answer = await http.get("/readyz")
 
     assert answer.status_code == 503
     assert answer.json()["reasons"] == [
         "the node process is not responding: the node process is away"
     ]
-    assert door.timeouts_s == [limits.probe_ms_max / 1000]
+    assert node_client.timeouts_s == [limits.probe_ms_max / 1000]
 
 
 async def test_metrics_join_the_node_process_and_the_gateway(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.resources["metrics"] = {"text": "molecule_raft_term 4"}
+    node_client.resources["metrics"] = {"text": "molecule_raft_term 4"}
     await http.get("/api/v1/executions/e1")
     await http.get("/nothing/here")
     text = (await http.get("/metrics")).text
@@ -172,9 +172,11 @@ async def test_metrics_join_the_node_process_and_the_gateway(
 
 
 async def test_who_accepts_openmetrics_gets_it_with_one_end(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.resources["metrics"] = {"text": "# TYPE molecule_raft_term gauge\nmolecule_raft_term 4"}
+    node_client.resources["metrics"] = {
+        "text": "# TYPE molecule_raft_term gauge\nmolecule_raft_term 4"
+    }
     answer = await http.get("/metrics", headers={"accept": "application/openmetrics-text;q=0.5"})
     assert answer.headers["content-type"].startswith("application/openmetrics-text; version=1.0.0")
     assert answer.text.count("# EOF") == 1
@@ -191,9 +193,9 @@ def test_a_gateway_tells_how_often_it_was_started_again(monkeypatch: pytest.Monk
 
 
 async def test_metrics_without_the_node_process_say_so(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.down = NoLeader("away")
+    node_client.down = NoLeader("away")
     answer = await http.get("/metrics")
 
     assert answer.status_code == 200
@@ -362,13 +364,13 @@ def test_shape_of_the_document_is_the_shape_of_the_fake(
 
 
 async def test_rows_with_long_keys_are_reached_and_those_behind_them_too(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     """The cursor behind a row is its key, and a row may have 4,096 bytes."""
     key = "https://example.com/" + "a" * 3_000
-    door.resources["rows/dev/pages"] = {"items": [], "next": None}
-    door.resources[f"row/dev/pages/{key}"] = {"key": key, "value": 1}
+    node_client.resources["rows/dev/pages"] = {"items": [], "next": None}
+    node_client.resources[f"row/dev/pages/{key}"] = {"key": key, "value": 1}
     page = await http.get("/api/v1/tables/dev/pages", params={"cursor": key})
 
-    assert (page.status_code, door.calls[-1].query["cursor"]) == (200, key)
+    assert (page.status_code, node_client.calls[-1].query["cursor"]) == (200, key)
     assert (await http.get(f"/api/v1/tables/dev/pages/{key}")).status_code == 200

@@ -77,7 +77,7 @@ async def test_body_of_another_type_is_refused(http: httpx2.AsyncClient) -> None
 
 
 async def test_all_faults_of_a_body_are_told_at_once_and_unknown_fields_by_name(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     answer = await http.post(
         EXECUTIONS, json={"proces": "echo", "version": 3, "input": 1, "documents": []}
@@ -91,7 +91,7 @@ async def test_all_faults_of_a_body_are_told_at_once_and_unknown_fields_by_name(
         {"field": "version", "what": "input should be a valid string"},
         {"field": "proces", "what": "unknown field"},
     ]
-    assert door.calls == []
+    assert node_client.calls == []
 
 
 async def test_input_and_documents_together_are_refused(http: httpx2.AsyncClient) -> None:
@@ -122,13 +122,13 @@ async def test_input_and_documents_together_are_refused(http: httpx2.AsyncClient
     ],
 )
 async def test_query_that_cannot_be_meant_is_refused(
-    http: httpx2.AsyncClient, door: FakeDoor, query: str, detail: str
+    http: httpx2.AsyncClient, node_client: FakeDoor, query: str, detail: str
 ) -> None:
     answer = await http.get(f"{EXECUTIONS}?{query}")
 
     assert answer.status_code == 400
     assert answer.json()["detail"].startswith(detail)
-    assert door.calls == []
+    assert node_client.calls == []
 
 
 async def test_page_over_the_limit_names_it(http: httpx2.AsyncClient) -> None:
@@ -148,9 +148,11 @@ async def test_unknown_address_and_method_are_problems_too(http: httpx2.AsyncCli
 
 
 async def test_fault_of_ours_is_logged_and_never_shown(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.resources["cluster"] = object()  # the fake cannot encode it: a TypeError within the route
+    node_client.resources["cluster"] = (
+        object()
+    )  # the fake cannot encode it: a TypeError within the route
     with capture_logs() as logs:
         answer = await http.get("/api/v1/cluster")
 
@@ -164,10 +166,10 @@ async def test_fault_of_ours_is_logged_and_never_shown(
 
 
 async def test_findings_of_a_process_reach_the_caller_with_their_places(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     finding = Finding("processes/a.yaml", 3, 5, "steps[0].type", "unknown step mapp", "map?")
-    door.down = InvalidProcess((finding,))
+    node_client.down = InvalidProcess((finding,))
     answer = await http.post("/api/v1/apply?environment=dev", json={"files": {"a.yaml": "x"}})
 
     assert answer.status_code == 422
@@ -185,23 +187,23 @@ async def test_findings_of_a_process_reach_the_caller_with_their_places(
 
 @pytest.mark.parametrize("path", ["/etc/passwd", "../x", "a//b", "a/./b", "a\\b", "", "a\nb"])
 async def test_apply_refuses_paths_that_leave_the_repository(
-    http: httpx2.AsyncClient, door: FakeDoor, path: str
+    http: httpx2.AsyncClient, node_client: FakeDoor, path: str
 ) -> None:
     answer = await http.post("/api/v1/apply?environment=dev", json={"files": {path: "x"}})
 
     assert answer.status_code == 400
-    assert door.calls == []
+    assert node_client.calls == []
 
 
 async def test_a_maintenance_for_longer_than_the_log_can_hold_is_refused(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     answer = await http.post(
         "/api/v1/cluster/maintenance", json={"mode": "accept", "for_ms": 2**63}
     )
 
     assert (answer.status_code, answer.json()["faults"][0]["field"]) == (400, "for_ms")
-    assert door.calls == []
+    assert node_client.calls == []
 
 
 async def test_apply_needs_an_environment(http: httpx2.AsyncClient) -> None:
@@ -211,16 +213,16 @@ async def test_apply_needs_an_environment(http: httpx2.AsyncClient) -> None:
 
 
 async def test_apply_sends_text_and_base64_as_bytes(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.resources["apply/dev"] = {"environment": "dev", "processes": []}
+    node_client.resources["apply/dev"] = {"environment": "dev", "processes": []}
     encoded = base64.b64encode(b"\xff\x00").decode()
     await http.post(
         "/api/v1/apply?environment=dev",
         json={"files": {"a.yaml": "ä", "tables/t.csv": {"base64": encoded}}},
     )
 
-    assert dict(door.calls[0].files) == {"a.yaml": "ä".encode(), "tables/t.csv": b"\xff\x00"}
+    assert dict(node_client.calls[0].files) == {"a.yaml": "ä".encode(), "tables/t.csv": b"\xff\x00"}
 
 
 async def test_apply_refuses_what_is_not_base64_by_path(http: httpx2.AsyncClient) -> None:
@@ -251,54 +253,56 @@ class TestPackageLimits:
 
 
 async def test_cancel_is_not_repeated_when_its_outcome_is_unknown(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.troubles.append(OutcomeUnknown("the link broke"))
+    node_client.troubles.append(OutcomeUnknown("the link broke"))
     answer = await http.post(f"{EXECUTIONS}/e1/cancel", json={"reason": "no longer needed"})
 
     assert (answer.status_code, answer.json()["definite"]) == (504, False)
-    assert len(door.calls) == 1
+    assert len(node_client.calls) == 1
 
 
 @pytest.mark.parametrize("method", ["PUT", "DELETE"])
 async def test_a_row_is_not_changed_again_when_its_outcome_is_unknown(
-    http: httpx2.AsyncClient, door: FakeDoor, method: str
+    http: httpx2.AsyncClient, node_client: FakeDoor, method: str
 ) -> None:
     # A second time it would take back what somebody wrote behind the first.
-    door.troubles.append(OutcomeUnknown("the link broke"))
+    node_client.troubles.append(OutcomeUnknown("the link broke"))
     body = {"json": {"value": 1}} if method == "PUT" else {}
     answer = await http.request(method, "/api/v1/tables/dev/orders/a", **body)  # type: ignore[arg-type]
 
     assert (answer.status_code, answer.json()["definite"]) == (504, False)
-    assert len(door.calls) == 1
+    assert len(node_client.calls) == 1
 
 
 @pytest.mark.parametrize("action", ["release", "fail"])
 async def test_second_chance_is_not_repeated_when_its_outcome_is_unknown(
-    http: httpx2.AsyncClient, door: FakeDoor, action: str
+    http: httpx2.AsyncClient, node_client: FakeDoor, action: str
 ) -> None:
-    door.troubles.append(OutcomeUnknown("the link broke"))
+    node_client.troubles.append(OutcomeUnknown("the link broke"))
     answer = await http.post(f"{EXECUTIONS}/e1/{action}", json={"reason": "looked at it"})
 
     assert (answer.status_code, answer.json()["definite"]) == (504, False)
-    assert [call.action for call in door.calls] == [action]
+    assert [call.action for call in node_client.calls] == [action]
 
 
 async def test_a_signal_is_repeated_with_its_key_when_its_outcome_is_unknown(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.resources["signal/e1"] = {"execution": "e1", "signal": "go"}
-    door.troubles.append(OutcomeUnknown("the link broke"))
+    node_client.resources["signal/e1"] = {"execution": "e1", "signal": "go"}
+    node_client.troubles.append(OutcomeUnknown("the link broke"))
     answer = await http.post(f"{EXECUTIONS}/e1/signals/go?correlation=a", json=[1])
 
     assert answer.status_code == 200
-    first, second = (json.loads(call.json) for call in door.calls)
+    first, second = (json.loads(call.json) for call in node_client.calls)
     assert first == second
     assert (first["value"], first["correlation"], first["name"]) == ([1], "a", "go")
 
 
-async def test_a_refused_signal_names_its_key(http: httpx2.AsyncClient, door: FakeDoor) -> None:
-    door.troubles.append(WrongState("execution e1 is COMPLETED: nobody waits"))
+async def test_a_refused_signal_names_its_key(
+    http: httpx2.AsyncClient, node_client: FakeDoor
+) -> None:
+    node_client.troubles.append(WrongState("execution e1 is COMPLETED: nobody waits"))
     answer = await http.post(f"{EXECUTIONS}/e1/signals/go", headers={"idempotency-key": "k1"})
 
     assert (answer.status_code, answer.json()["idempotency_key"]) == (409, "k1")
@@ -312,13 +316,15 @@ async def test_a_signal_that_is_no_json_or_too_large_is_refused(http: httpx2.Asy
     assert (large.status_code, large.json()["limit"]) == (413, "signal_body_bytes_max")
 
 
-async def test_cancel_is_held_while_nobody_leads(http: httpx2.AsyncClient, door: FakeDoor) -> None:
-    door.resources["cancel/e1"] = an_execution(state="CANCELLED")
-    door.troubles.extend([NoLeader("electing")] * 3)
+async def test_cancel_is_held_while_nobody_leads(
+    http: httpx2.AsyncClient, node_client: FakeDoor
+) -> None:
+    node_client.resources["cancel/e1"] = an_execution(state="CANCELLED")
+    node_client.troubles.extend([NoLeader("electing")] * 3)
     answer = await http.post(f"{EXECUTIONS}/e1/cancel", json={})
 
     assert answer.json()["state"] == "CANCELLED"
-    assert len(door.calls) == 4
+    assert len(node_client.calls) == 4
 
 
 @pytest.mark.parametrize(
@@ -326,36 +332,38 @@ async def test_cancel_is_held_while_nobody_leads(http: httpx2.AsyncClient, door:
     [{}, {"all": "done", "answers": []}, {"all": "maybe"}, {"answers": [{"effect": "e"}]}],
 )
 async def test_resolve_refuses_answers_that_say_nothing_or_too_much(
-    http: httpx2.AsyncClient, door: FakeDoor, body: dict[str, object]
+    http: httpx2.AsyncClient, node_client: FakeDoor, body: dict[str, object]
 ) -> None:
     answer = await http.post(f"{EXECUTIONS}/e1/resolve", json=body)
 
     assert answer.status_code == 400
-    assert door.calls == []
+    assert node_client.calls == []
 
 
-async def test_resolve_passes_the_answers_on(http: httpx2.AsyncClient, door: FakeDoor) -> None:
-    door.resources["resolve/e1"] = an_execution(state="PENDING")
+async def test_resolve_passes_the_answers_on(
+    http: httpx2.AsyncClient, node_client: FakeDoor
+) -> None:
+    node_client.resources["resolve/e1"] = an_execution(state="PENDING")
     body = {"answers": [{"effect": "e1/tell/0", "answer": "not_done"}], "reason": "asked them"}
     answer = await http.post(f"{EXECUTIONS}/e1/resolve", json=body)
 
     assert answer.status_code == 200
-    assert httpx2.Response(200, content=door.calls[0].json).json() == body
+    assert httpx2.Response(200, content=node_client.calls[0].json).json() == body
 
 
 async def test_a_limit_that_the_node_process_knows_is_named(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.down = LimitExceeded(limit="reason_length_max", allowed=1024, asked=1025)
+    node_client.down = LimitExceeded(limit="reason_length_max", allowed=1024, asked=1025)
     answer = await http.post(f"{EXECUTIONS}/e1/cancel", json={"reason": "x" * 1025})
 
     assert (answer.status_code, answer.json()["limit"]) == (413, "reason_length_max")
 
 
 async def test_refusal_names_the_right_that_is_missing(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.down = Forbidden("the right cluster.read is missing")
+    node_client.down = Forbidden("the right cluster.read is missing")
     answer = await http.get("/api/v1/cluster")
 
     assert answer.status_code == 403
@@ -384,11 +392,11 @@ def _families(root: type[MoleculeError]) -> list[type[MoleculeError]]:
 
 @pytest.mark.parametrize("kind", _families(MoleculeError), ids=lambda kind: kind.__name__)
 async def test_every_error_of_the_tree_answers_as_the_tree_says(
-    http: httpx2.AsyncClient, door: FakeDoor, kind: type[MoleculeError]
+    http: httpx2.AsyncClient, node_client: FakeDoor, kind: type[MoleculeError]
 ) -> None:
     error = kind.__new__(kind)
     MoleculeError.__init__(error, "what happened", fact=1)
-    door.down = error
+    node_client.down = error
     answer = await http.post(f"{EXECUTIONS}/e1/cancel", json={})
 
     told = answer.json()

@@ -43,13 +43,13 @@ async def test_submit_answers_the_execution_and_the_key_it_came_with(
 
 
 async def test_submit_makes_a_key_that_holds_its_time_when_the_caller_has_none(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     answer = await http.post(EXECUTIONS, json={"process": "echo"})
 
     key = answer.headers["idempotency-key"]
     assert created_at_ms(key) is not None
-    assert [item.idempotency_key for item in door.calls[0].submissions] == [key]
+    assert [item.idempotency_key for item in node_client.calls[0].submissions] == [key]
 
 
 async def test_submit_twice_with_one_key_gives_the_first_execution(
@@ -85,16 +85,16 @@ async def test_submit_of_another_body_with_the_same_key_is_a_conflict(
 
 
 async def test_retry_is_a_submission_that_is_asked_again_by_its_key(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.lost_answers = 1
-    door.troubles.append(OutcomeUnknown("the link broke"))
+    node_client.lost_answers = 1
+    node_client.troubles.append(OutcomeUnknown("the link broke"))
     headers = {"Idempotency-Key": "again"}
     answer = await http.post(f"{EXECUTIONS}/e7/retry", json={}, headers=headers)
 
     assert (answer.status_code, answer.json()["execution"]) == (202, "e1")
-    assert [call.retry_of for call in door.calls] == ["e7", "e7"]
-    assert {call.submissions[0].idempotency_key for call in door.calls} == {"again"}
+    assert [call.retry_of for call in node_client.calls] == ["e7", "e7"]
+    assert {call.submissions[0].idempotency_key for call in node_client.calls} == {"again"}
 
 
 async def test_submit_with_wait_answers_the_documents_of_the_result(
@@ -109,11 +109,11 @@ async def test_submit_with_wait_answers_the_documents_of_the_result(
 
 
 async def test_submit_sends_each_value_as_a_document_of_its_own(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     await http.post(EXECUTIONS, json={"process": "echo", "documents": [None, "x"]})
 
-    documents = payload.decode_documents(door.calls[0].submissions[0].input)
+    documents = payload.decode_documents(node_client.calls[0].submissions[0].input)
     assert [(document.id, document.value) for document in documents] == [("0", None), ("1", "x")]
 
 
@@ -174,17 +174,22 @@ async def test_batch_answers_each_submission_by_itself(http: httpx2.AsyncClient)
 
 
 async def test_batch_with_one_key_names_its_submissions_after_it(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     body = {"process": "echo", "submissions": [{"input": 1}, {"input": 2}]}
     await http.post(BATCH, json=body, headers={"Idempotency-Key": "night"})
     answer = await http.post(BATCH, json=body, headers={"Idempotency-Key": "night"})
 
-    assert [item.idempotency_key for item in door.calls[0].submissions] == ["night/0", "night/1"]
+    assert [item.idempotency_key for item in node_client.calls[0].submissions] == [
+        "night/0",
+        "night/1",
+    ]
     assert [item["repeated_key"] for item in answer.json()["results"]] == [True, True]
 
 
-async def test_batch_refuses_a_key_given_twice(http: httpx2.AsyncClient, door: FakeDoor) -> None:
+async def test_batch_refuses_a_key_given_twice(
+    http: httpx2.AsyncClient, node_client: FakeDoor
+) -> None:
     item = {"idempotency_key": "a"}
     answer = await http.post(BATCH, json={"process": "echo", "submissions": [item, item]})
 
@@ -192,18 +197,18 @@ async def test_batch_refuses_a_key_given_twice(http: httpx2.AsyncClient, door: F
     assert answer.json()["detail"] == (
         "submissions.1: idempotency key a appears more than once in this batch"
     )
-    assert door.calls == []
+    assert node_client.calls == []
 
 
 async def test_batch_of_1001_is_refused_with_the_name_of_the_limit(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     answer = await http.post(BATCH, json={"process": "echo", "submissions": [{}] * 1001})
 
     assert answer.status_code == 413
     assert answer.json()["limit"] == "submissions_per_batch_max"
     assert answer.json()["allowed"] == 1000
-    assert door.calls == []
+    assert node_client.calls == []
 
 
 async def test_batch_of_1000_is_accepted(http: httpx2.AsyncClient) -> None:
@@ -242,34 +247,34 @@ class TestLimits:
 
 
 async def test_waiting_caller_is_held_while_the_node_process_is_away(
-    http: httpx2.AsyncClient, door: FakeDoor, time: VirtualTime
+    http: httpx2.AsyncClient, node_client: FakeDoor, time: VirtualTime
 ) -> None:
-    door.troubles.extend([NoLeader("no node leads")] * 20)
+    node_client.troubles.extend([NoLeader("no node leads")] * 20)
     answer = await http.post(f"{EXECUTIONS}?wait=30s", json={"process": "echo", "input": 1})
 
     assert answer.status_code == 200
-    assert len(door.calls) == 21
-    assert len({call.submissions[0].idempotency_key for call in door.calls}) == 1
+    assert len(node_client.calls) == 21
+    assert len({call.submissions[0].idempotency_key for call in node_client.calls}) == 1
     assert time.now_s == pytest.approx(2.0)
-    assert door.calls[-1].wait_ms == 28_000
+    assert node_client.calls[-1].wait_ms == 28_000
 
 
 async def test_lost_answer_is_asked_for_again_and_nothing_runs_twice(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.lost_answers = 1
-    door.troubles.append(NoLeader("the link broke"))
+    node_client.lost_answers = 1
+    node_client.troubles.append(NoLeader("the link broke"))
     answer = await http.post(EXECUTIONS, json={"process": "echo", "input": 1})
 
     assert answer.status_code == 202
     assert answer.json()["repeated_key"] is True
-    assert len(door.keys) == 1
+    assert len(node_client.keys) == 1
 
 
 async def test_caller_is_told_the_key_when_its_deadline_comes_first(
-    http: httpx2.AsyncClient, door: FakeDoor, time: VirtualTime
+    http: httpx2.AsyncClient, node_client: FakeDoor, time: VirtualTime
 ) -> None:
-    door.down = NoLeader("no node leads")
+    node_client.down = NoLeader("no node leads")
     answer = await http.post(
         f"{EXECUTIONS}?wait=5s", json={"process": "echo"}, headers={"Idempotency-Key": "k1"}
     )
@@ -296,9 +301,9 @@ async def test_caller_is_told_the_key_when_its_deadline_comes_first(
 
 
 async def test_caller_that_does_not_wait_is_held_for_an_election(
-    http: httpx2.AsyncClient, door: FakeDoor, time: VirtualTime, limits: Limits
+    http: httpx2.AsyncClient, node_client: FakeDoor, time: VirtualTime, limits: Limits
 ) -> None:
-    door.down = NoLeader("no node leads")
+    node_client.down = NoLeader("no node leads")
     answer = await http.post(EXECUTIONS, json={"process": "echo"})
 
     assert answer.status_code == 504
@@ -315,21 +320,21 @@ async def test_caller_that_does_not_wait_is_held_for_an_election(
     ],
 )
 async def test_refusal_under_load_is_answered_at_once_with_a_time_to_come_back(
-    http: httpx2.AsyncClient, door: FakeDoor, error: Overloaded, status: int
+    http: httpx2.AsyncClient, node_client: FakeDoor, error: Overloaded, status: int
 ) -> None:
-    door.down = error
+    node_client.down = error
     answer = await http.post(EXECUTIONS, json={"process": "echo"})
 
     assert answer.status_code == status
     assert answer.headers["retry-after"] == ("3" if status == 429 else "1")
     assert answer.json()["idempotency_key"] == answer.headers["idempotency-key"]
-    assert len(door.calls) == 1
+    assert len(node_client.calls) == 1
 
 
 async def test_batch_asks_again_only_for_what_was_refused_for_now(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.refusals["b"] = deque([NoLeader("moving")])
+    node_client.refusals["b"] = deque([NoLeader("moving")])
     answer = await http.post(
         BATCH,
         json={
@@ -339,18 +344,18 @@ async def test_batch_asks_again_only_for_what_was_refused_for_now(
     )
 
     assert answer.json()["accepted"] == 2
-    asked = [[item.idempotency_key for item in call.submissions] for call in door.calls]
+    asked = [[item.idempotency_key for item in call.submissions] for call in node_client.calls]
     assert asked == [["a", "b"], ["b"]]
 
 
 async def test_result_of_bytes_is_passed_on_with_its_mark(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     await http.post(EXECUTIONS, json={"process": "echo"}, headers={"Idempotency-Key": "k"})
     encoded = orjson.dumps(
         [{"id": "0", "value": {"$bytes": "AA=="}, "media_type": "x/y", "properties": {}}]
     )
-    door.keys["k"] = (b"echo" + encoded, "e1")
+    node_client.keys["k"] = (b"echo" + encoded, "e1")
     answer = await http.get(f"{EXECUTIONS}/e1/result?wait=1s")
 
     assert answer.json()["documents"] == orjson.loads(encoded)

@@ -37,7 +37,7 @@ class VolatileDoor(FakeDoor):
 
 
 @pytest.fixture
-def door() -> VolatileDoor:
+def node_client() -> VolatileDoor:
     return VolatileDoor()
 
 
@@ -54,29 +54,29 @@ async def test_the_result_says_that_it_was_volatile_and_names_no_place_to_look(
 
 
 async def test_a_bound_is_told_at_once_with_a_time_to_come_back(
-    http: httpx2.AsyncClient, door: VolatileDoor
+    http: httpx2.AsyncClient, node_client: VolatileDoor
 ) -> None:
-    door.refuse(Overloaded("as many run as volatile_executions_max allows"))
+    node_client.refuse(Overloaded("as many run as volatile_executions_max allows"))
     answer = await submit(http)
     assert (answer.status_code, answer.headers["retry-after"]) == (429, "1")
-    assert door.asked == 1
+    assert node_client.asked == 1
 
 
 async def test_without_a_majority_it_is_asked_again_and_then_refused_for_certain(
-    http: httpx2.AsyncClient, door: VolatileDoor
+    http: httpx2.AsyncClient, node_client: VolatileDoor
 ) -> None:
-    door.refuse(NoLeader("no lease"))
+    node_client.refuse(NoLeader("no lease"))
     answer = await submit(http)
     told = answer.json()
     assert (answer.status_code, told["code"], told["definite"]) == (503, "no_leader", True)
     assert answer.headers["retry-after"] == "1"
-    assert door.asked > 1
+    assert node_client.asked > 1
 
 
 async def test_the_caller_of_a_listener_whose_time_ran_out_gets_504(
-    http: httpx2.AsyncClient, door: VolatileDoor
+    http: httpx2.AsyncClient, node_client: VolatileDoor
 ) -> None:
-    door.result = SubmitResult(
+    node_client.result = SubmitResult(
         execution="v1", state="FAILED", error_code="deadline_exceeded", volatile=True
     )
     answer = await http.post("/in/dev/orders/7", json=1)

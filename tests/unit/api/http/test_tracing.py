@@ -23,8 +23,8 @@ class Kept(SpanRecorder):
         self.ended.append(span)
 
 
-async def ask(door: FakeDoor, spans: SpanRecorder | None, *paths: str) -> None:
-    app = build(door, Limits(), spans=spans)
+async def ask(node_client: FakeDoor, spans: SpanRecorder | None, *paths: str) -> None:
+    app = build(node_client, Limits(), spans=spans)
     headers = {"authorization": f"Bearer {TOKEN}", "traceparent": CALLER}
     async with httpx2.AsyncClient(
         transport=httpx2.ASGITransport(app=app), base_url="https://gateway.test", headers=headers
@@ -47,9 +47,9 @@ async def test_a_span_is_named_by_the_route_and_reads_have_none() -> None:
 
 
 async def test_without_a_collector_the_callers_trace_goes_on_as_it_came() -> None:
-    door = FakeDoor()
-    await ask(door, None, "/api/v1/executions")
-    (asked,) = (call for call in door.calls if isinstance(call, SubmitRequest))
+    node_client = FakeDoor()
+    await ask(node_client, None, "/api/v1/executions")
+    (asked,) = (call for call in node_client.calls if isinstance(call, SubmitRequest))
     told = trace_context.unpack(asked.credentials.trace)
     assert told is not None
     assert told.header == CALLER

@@ -32,45 +32,45 @@ def a_listener(**fields: Any) -> dict[str, Any]:
 
 
 @pytest.fixture
-def door() -> FakeDoor:
+def node_client() -> FakeDoor:
     made = FakeDoor()
     made.resources["listeners"] = {"items": [a_listener()]}
     return made
 
 
-def submitted(door: FakeDoor) -> SubmitRequest:
-    (asked,) = (call for call in door.calls if isinstance(call, SubmitRequest))
+def submitted(node_client: FakeDoor) -> SubmitRequest:
+    (asked,) = (call for call in node_client.calls if isinstance(call, SubmitRequest))
     return asked
 
 
 async def test_caller_waits_for_the_documents_of_the_result(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     answer = await http.post("/in/dev/orders/7", json={"qty": 2})
     assert (answer.status_code, answer.json()) == (200, [{"qty": 2}])
     assert answer.headers["molecule-execution"] == "e1"
-    assert submitted(door).wait_ms == 30_000
+    assert submitted(node_client).wait_ms == 30_000
 
 
 async def test_listener_that_only_accepts_answers_with_the_id(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.resources["listeners"] = {"items": [a_listener(reply="accepted")]}
+    node_client.resources["listeners"] = {"items": [a_listener(reply="accepted")]}
     answer = await http.post("/in/dev/orders/7", json=1, headers={"idempotency-key": "k9"})
     assert answer.status_code == 202
     assert answer.json() == {"execution": "e1", "idempotency_key": "k9"}
-    assert submitted(door).wait_ms == 0
+    assert submitted(node_client).wait_ms == 0
 
 
 async def test_document_carries_what_the_request_was_without_its_secrets(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     await http.post(
         "/in/dev/orders/a%20b?page=1&tag=x&tag=y",
         content=b"hi",
         headers={"content-type": "text/plain", "cookie": "secret", "x-own": "1"},
     )
-    asked = submitted(door)
+    asked = submitted(node_client)
     (document,) = payload.decode_documents(asked.submissions[0].input)
     facts = document.properties["trigger"]
     assert document.value == "hi"
@@ -84,12 +84,12 @@ async def test_document_carries_what_the_request_was_without_its_secrets(
 
 
 async def test_key_of_the_caller_names_the_request_whatever_its_other_headers_are(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     for trace in ("1", "2"):
         headers = {"idempotency-key": '"k1"', "traceparent": trace}
         await http.post("/in/dev/orders/7", json=1, headers=headers)
-    first, second = (call for call in door.calls if isinstance(call, SubmitRequest))
+    first, second = (call for call in node_client.calls if isinstance(call, SubmitRequest))
     assert first.submissions[0].idempotency_key == second.submissions[0].idempotency_key == "k1"
     assert first.submissions[0].content == second.submissions[0].content
     assert len(first.submissions[0].content) == len(hashlib.sha256().hexdigest())
@@ -106,10 +106,10 @@ async def test_key_of_the_caller_names_the_request_whatever_its_other_headers_ar
     ],
 )
 async def test_body_becomes_a_value_by_its_type(
-    http: httpx2.AsyncClient, door: FakeDoor, content_type: str, body: bytes, value: object
+    http: httpx2.AsyncClient, node_client: FakeDoor, content_type: str, body: bytes, value: object
 ) -> None:
     await http.post("/in/dev/orders/7", content=body, headers={"content-type": content_type})
-    (document,) = payload.decode_documents(submitted(door).submissions[0].input)
+    (document,) = payload.decode_documents(submitted(node_client).submissions[0].input)
     assert document.value == value
 
 
@@ -173,35 +173,35 @@ async def test_bad_request_gets_a_problem_document(
 
 
 async def test_caller_with_a_key_is_known_before_its_body_is_read(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.resources["listeners"] = {"items": [a_listener(auth="hmac")]}
-    door.resources["admit/echo"] = {}
+    node_client.resources["listeners"] = {"items": [a_listener(auth="hmac")]}
+    node_client.resources["admit/echo"] = {}
     answer = await http.post(
         "/in/dev/orders/7?a=b%20c", content=b'{"qty": 2 }', headers={"x-signature": "s"} | JSON
     )
     assert answer.status_code == 200
-    asked = next(call for call in door.calls if isinstance(call, ActRequest))
+    asked = next(call for call in node_client.calls if isinstance(call, ActRequest))
     told = orjson.loads(asked.json)
     assert (asked.action, asked.id, asked.files["body"]) == ("admit", "echo", b'{"qty": 2 }')
     assert (told["environment"], told["listener"]) == ("dev", "POST /orders/{order}")
     assert told["headers"]["x-signature"] == "s"
     assert told["headers"][":method"] == "POST"
     assert told["headers"][":path"] == "/in/dev/orders/7?a=b%20c"
-    assert submitted(door).admitted == "hmac"
+    assert submitted(node_client).admitted == "hmac"
 
 
 @pytest.mark.parametrize(("auth", "scheme"), [("hmac", "Signature"), ("basic", "Basic")])
 async def test_nothing_is_done_with_what_nobody_signed(
-    http: httpx2.AsyncClient, door: FakeDoor, auth: str, scheme: str
+    http: httpx2.AsyncClient, node_client: FakeDoor, auth: str, scheme: str
 ) -> None:
-    door.resources["listeners"] = {"items": [a_listener(auth=auth)]}
+    node_client.resources["listeners"] = {"items": [a_listener(auth=auth)]}
     await http.get("/in/dev/nowhere")  # learns them
-    door.troubles.append(Unauthenticated("not signed", auth=auth))
+    node_client.troubles.append(Unauthenticated("not signed", auth=auth))
     answer = await http.post("/in/dev/orders/7", content=b"{", headers=JSON)
     assert (answer.status_code, answer.json()["detail"]) == (401, "not signed")
     assert answer.headers["www-authenticate"] == f'{scheme} realm="molecule"'
-    assert not [call for call in door.calls if isinstance(call, SubmitRequest)]
+    assert not [call for call in node_client.calls if isinstance(call, SubmitRequest)]
 
 
 async def test_method_that_nobody_takes_is_told_with_those_that_are_taken(
@@ -211,36 +211,38 @@ async def test_method_that_nobody_takes_is_told_with_those_that_are_taken(
     assert (answer.status_code, answer.json()["allowed"]) == (405, "POST")
 
 
-async def test_head_begins_nothing(http: httpx2.AsyncClient, door: FakeDoor) -> None:
-    door.resources["listeners"] = {"items": [a_listener(method="GET")]}
+async def test_head_begins_nothing(http: httpx2.AsyncClient, node_client: FakeDoor) -> None:
+    node_client.resources["listeners"] = {"items": [a_listener(method="GET")]}
 
     assert (await http.head("/in/dev/orders/7")).status_code == 405
-    assert not [call for call in door.calls if isinstance(call, SubmitRequest)]
+    assert not [call for call in node_client.calls if isinstance(call, SubmitRequest)]
 
 
-async def test_literal_path_wins_over_a_parameter(http: httpx2.AsyncClient, door: FakeDoor) -> None:
-    door.processes = frozenset({"echo", "open"})
-    door.resources["listeners"] = {
+async def test_literal_path_wins_over_a_parameter(
+    http: httpx2.AsyncClient, node_client: FakeDoor
+) -> None:
+    node_client.processes = frozenset({"echo", "open"})
+    node_client.resources["listeners"] = {
         "items": [a_listener(), a_listener(process="open", path="/orders/open")]
     }
     await http.post("/in/dev/orders/open", json=1)
-    assert submitted(door).process == "open"
+    assert submitted(node_client).process == "open"
 
 
 async def test_path_that_was_applied_a_moment_ago_is_found(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     await http.post("/in/dev/orders/7", json=1)
-    door.resources["listeners"] = {"items": [a_listener(path="/new")]}
+    node_client.resources["listeners"] = {"items": [a_listener(path="/new")]}
     assert (await http.post("/in/dev/new", json=1)).status_code == 200
 
 
 async def test_listener_that_is_gone_is_not_found_and_asked_for_again(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     await http.post("/in/dev/orders/7", json=1)
-    door.troubles.append(NotFound("nothing listens there"))
-    door.resources["listeners"] = {"items": []}
+    node_client.troubles.append(NotFound("nothing listens there"))
+    node_client.resources["listeners"] = {"items": []}
     answer = await http.post("/in/dev/orders/7", json=1)
     assert (answer.status_code, answer.json()["detail"]) == (
         404,
@@ -249,31 +251,31 @@ async def test_listener_that_is_gone_is_not_found_and_asked_for_again(
 
 
 async def test_caller_of_a_listener_whose_rules_have_just_changed_may_come_again(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     await http.post("/in/dev/orders/7", json=1)
-    door.troubles.append(NotFound("the listener has changed since"))
+    node_client.troubles.append(NotFound("the listener has changed since"))
     answer = await http.post("/in/dev/orders/7", json=1)
     assert (answer.status_code, answer.json()["retryable"]) == (503, True), answer.text
-    assert getattr(door.calls[-1], "resource", "") == "listeners"
+    assert getattr(node_client.calls[-1], "resource", "") == "listeners"
     assert (await http.post("/in/dev/orders/7", json=1)).status_code == 200
 
 
 async def test_caller_of_a_cluster_without_leader_is_told_when_to_come_again(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     await http.post("/in/dev/orders/7", json=1)
-    door.down = NoLeader("there is no leader")
+    node_client.down = NoLeader("there is no leader")
     answer = await http.post("/in/dev/orders/7", json=1)
     assert (answer.status_code, answer.headers["retry-after"]) == (503, "1")
 
 
 async def test_answer_of_respond_is_sent_whatever_becomes_of_the_execution(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
     headers = [HttpHeader(name="location", value="/o/7")]
-    door.answer = HttpAnswer(status=201, headers=headers, body=b"made")
-    door.ends = False
+    node_client.answer = HttpAnswer(status=201, headers=headers, body=b"made")
+    node_client.ends = False
     answer = await http.post("/in/dev/orders/7", json=1)
     assert (answer.status_code, answer.content) == (201, b"made")
     assert answer.headers["location"] == "/o/7"
@@ -281,30 +283,30 @@ async def test_answer_of_respond_is_sent_whatever_becomes_of_the_execution(
 
 
 async def test_execution_that_does_not_end_in_time_is_told_by_its_id(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.ends = False
+    node_client.ends = False
     answer = await http.post("/in/dev/orders/7", json=1)
     assert (answer.status_code, answer.json()["code"]) == (504, "not_ended_in_time")
     assert answer.json()["execution"] == answer.headers["molecule-execution"] == "e1"
 
 
 async def test_an_answer_that_is_not_kept_any_more_is_no_empty_one(
-    http: httpx2.AsyncClient, door: FakeDoor, monkeypatch: pytest.MonkeyPatch
+    http: httpx2.AsyncClient, node_client: FakeDoor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def ended(execution: str, *, waited_ms: int) -> SubmitResult:
         return SubmitResult(execution=execution, state="COMPLETED", error_code="purged")
 
-    monkeypatch.setattr(door, "_ended", ended)
+    monkeypatch.setattr(node_client, "_ended", ended)
     answer = await http.post("/in/dev/orders/7", json=1, headers={"idempotency-key": "k1"})
     assert (answer.status_code, answer.json()["code"]) == (410, "purged")
     assert answer.headers["molecule-execution"] == "e1"
 
 
 async def test_failed_execution_is_told_by_id_and_code_without_its_texts(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.fails = ("raised", "the password is 1234")
+    node_client.fails = ("raised", "the password is 1234")
     answer = await http.post("/in/dev/orders/7", json=1)
     assert (answer.status_code, answer.json()["error_code"]) == (502, "raised")
     assert answer.json()["execution"] == "e1"

@@ -60,9 +60,9 @@ def test_many_addresses_fill_no_memory_and_the_sum_still_holds() -> None:
 
 
 async def test_the_caller_hears_429_and_when_to_come_back(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.resources["listeners"] = {"items": [a_listener(rate_per_ms=60_000, rate_each=1)]}
+    node_client.resources["listeners"] = {"items": [a_listener(rate_per_ms=60_000, rate_each=1)]}
     answers = [await http.post("/in/dev/orders/7", json=1) for _ in range(2)]
     assert [answer.status_code for answer in answers] == [200, 429]
     assert 0 < int(answers[1].headers["retry-after"]) <= 60

@@ -69,10 +69,10 @@ async def test_callers_do_not_wait_for_a_leader_one_after_the_other() -> None:
 
 async def test_a_known_listener_does_not_wait_for_who_asks_for_an_unknown_path() -> None:
     time, limits = Shared(), Limits()
-    door = FakeDoor(resources={"listeners": {"items": [a_listener()]}})
-    routes = RouteTable(door, limits, time.retry_timing())
+    node_client = FakeDoor(resources={"listeners": {"items": [a_listener()]}})
+    routes = RouteTable(node_client, limits, time.retry_timing())
     await routes.find("POST", KNOWN)
-    door.read = WithoutLeader(resources=door.resources).read  # type: ignore[method-assign]  # it was lost
+    node_client.read = WithoutLeader(resources=node_client.resources).read  # type: ignore[method-assign]  # it was lost
 
     stranger = asyncio.create_task(routes.find("GET", ["dev", "wp-login"]))
     await asyncio.sleep(0)
@@ -88,11 +88,14 @@ async def test_a_known_listener_does_not_wait_for_who_asks_for_an_unknown_path()
 async def test_callers_that_come_together_after_a_silence_all_hear_of_what_is_new() -> None:
     """The second one took what was known an hour ago, and so another process."""
     time = Shared()
-    door = Remote(a_listener(path="/orders/{id}"))
-    routes = RouteTable(door, Limits(), time.retry_timing())
+    node_client = Remote(a_listener(path="/orders/{id}"))
+    routes = RouteTable(node_client, Limits(), time.retry_timing())
     await routes.find("POST", KNOWN)
     time.now_s += 3_600
-    door.copy = door.committed = [*door.copy, a_listener(path="/orders/7", process="seventh")]
+    node_client.copy = node_client.committed = [
+        *node_client.copy,
+        a_listener(path="/orders/7", process="seventh"),
+    ]
 
     found = await asyncio.gather(*(routes.find("POST", KNOWN) for _ in range(3)))
     assert [route.process for route, _ in found] == ["seventh"] * 3
@@ -100,11 +103,11 @@ async def test_callers_that_come_together_after_a_silence_all_hear_of_what_is_ne
 
 async def test_what_only_the_copy_of_this_node_lacks_is_found() -> None:
     time = Shared()
-    door = Remote(a_listener(path="/others"))
-    routes = RouteTable(door, Limits(), time.retry_timing())
+    node_client = Remote(a_listener(path="/others"))
+    routes = RouteTable(node_client, Limits(), time.retry_timing())
     await routes.find("POST", ["dev", "others"])
     time.now_s += 3_600
-    door.committed = [*door.copy, a_listener(path="/orders/{id}")]
+    node_client.committed = [*node_client.copy, a_listener(path="/orders/{id}")]
 
     (route, _) = await routes.find("POST", KNOWN)
     assert route.process == "echo"

@@ -39,9 +39,9 @@ async def test_a_large_body_of_a_stranger_is_not_read(
 
 
 async def test_a_listener_with_a_token_reads_no_large_body_of_a_stranger(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.resources["listeners"] = {"items": [a_listener(body_bytes_max=1_000_000)]}
+    node_client.resources["listeners"] = {"items": [a_listener(body_bytes_max=1_000_000)]}
     body = Body(9)
     headers = {**JSON, "authorization": "Bearer guessed"}
     answer = await http.post("/in/dev/orders/7", content=body, headers=headers)
@@ -51,21 +51,25 @@ async def test_a_listener_with_a_token_reads_no_large_body_of_a_stranger(
     assert (answer.status_code, body.taken) == (200, 9)
 
 
-async def test_a_known_token_is_asked_about_once(http: httpx2.AsyncClient, door: FakeDoor) -> None:
+async def test_a_known_token_is_asked_about_once(
+    http: httpx2.AsyncClient, node_client: FakeDoor
+) -> None:
     for calls in (2, 3):
         answer = await http.post(EXECUTIONS, content=Body(9), headers=JSON)
         assert answer.status_code == 202, answer.text
-        assert len(door.calls) == calls
+        assert len(node_client.calls) == calls
 
 
 async def test_nobody_is_refused_because_the_node_process_is_away(
-    http: httpx2.AsyncClient, door: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeDoor
 ) -> None:
-    door.troubles.append(Unavailable("it is being started"))
+    node_client.troubles.append(Unavailable("it is being started"))
     answer = await http.post(EXECUTIONS, content=Body(9), headers=JSON)
     assert answer.status_code == 202, answer.text
 
 
-async def test_small_bodies_cost_no_question(http: httpx2.AsyncClient, door: FakeDoor) -> None:
+async def test_small_bodies_cost_no_question(
+    http: httpx2.AsyncClient, node_client: FakeDoor
+) -> None:
     assert (await http.post(EXECUTIONS, json={"process": "echo", "input": 1})).status_code == 202
-    assert len(door.calls) == 1
+    assert len(node_client.calls) == 1

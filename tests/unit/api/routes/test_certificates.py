@@ -9,9 +9,9 @@ from tests.fakes.door import TOKEN, FakeDoor
 
 async def test_who_hears_of_a_certificate_is_shown_it_from_then_on() -> None:
     taken: list[bool] = []
-    door = FakeDoor()
-    door.resources["certificates"] = {}
-    app = build(door, Limits(), take_certificate=lambda: taken.append(True))
+    node_client = FakeDoor()
+    node_client.resources["certificates"] = {}
+    app = build(node_client, Limits(), take_certificate=lambda: taken.append(True))
     transport = httpx2.ASGITransport(app=app)
     async with httpx2.AsyncClient(transport=transport, base_url="https://gateway.test") as client:
         auth = {"authorization": f"Bearer {TOKEN}"}
