@@ -94,7 +94,7 @@ class NodeMetrics:
             registry=registry,
         )
         self._dead_letters = Counter(
-            "molecule_dead_letters_created",
+            "molecule_dead_letters_stored",
             "Failed documents that were stored as dead letters; reported by the leader.",
             ("process",),
             registry=registry,

@@ -207,8 +207,8 @@ groups:
       first: No action is needed as long as this alert keeps arriving.
       runbook: docs/runbooks/Watchdog.md
   - alert: DeadLettersGrowing
-    expr: sum without (instance, pod) (increase(molecule_dead_letters_created_total[3600s])) > 0 or sum
-      without (instance, pod) (max_over_time(((molecule_dead_letters_created_total unless max_over_time(molecule_dead_letters_created_total[10m]
+    expr: sum without (instance, pod) (increase(molecule_dead_letters_stored_total[3600s])) > 0 or sum
+      without (instance, pod) (max_over_time(((molecule_dead_letters_stored_total unless max_over_time(molecule_dead_letters_stored_total[10m]
       offset 1m)) and on (job, instance) up offset 1m == 1)[3600s:1m])) > 0
     for: 300s
     keep_firing_for: 60s

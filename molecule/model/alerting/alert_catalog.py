@@ -224,7 +224,7 @@ _TICKETS: Final = (
         "ticket",
         "processes",
         5 * _MINUTE,
-        CounterIncrease("molecule_dead_letters_created_total", _HOUR),
+        CounterIncrease("molecule_dead_letters_stored_total", _HOUR),
         "Documents of {process} are failing and being stored as dead letters.",
         "Look for a common cause with `molecule deadletter list --process {process}`.",
     ),
