@@ -156,14 +156,14 @@ async def test_who_is_not_waited_for_any_more_never_runs(
 async def test_a_supervisor_begins_where_the_machine_has_no_room_for_its_fork_server() -> None:
     code = """
 import os, socket
-from molecule import forkserver, nursery
+from molecule.supervisor import fork_server, shared_fork_server
 def full():
     raise BlockingIOError
-os.fork, forkserver.run_as_main = full, lambda asked: print(*asked.program, asked.environ)
+os.fork, fork_server.run_as_main = full, lambda asked: print(*asked.program, asked.environ)
 ours, theirs = socket.socketpair()
 ours.send(b"1")
 told = {"program": ["molecule.serve", "n1"], "environ": {}, "folder": "."}
-nursery._start_node(told, theirs, os.dup(1))
+shared_fork_server._start_node(told, theirs, os.dup(1))
 """
     begun = await asyncio.create_subprocess_exec(
         sys.executable, "-c", code, stdout=asyncio.subprocess.PIPE
