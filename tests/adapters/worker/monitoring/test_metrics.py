@@ -164,7 +164,7 @@ async def test_steps_documents_and_requests_are_counted_and_told_seldom(worker: 
     assert worker.figure("connection_request_duration_seconds_count", **stock) == 5
     assert worker.figure("connection_reachable", **stock, node="n1") == 1
     assert worker.figure("connection_pool", **stock, state="free") == 3
-    with worker.counting.under_way("test", "stock"):
+    with worker.counting.in_flight("test", "stock"):
         worker.tell()
     assert worker.figure("connection_pool", **stock, state="used") == 1
     assert worker.figure("connection_pool", **stock, state="free") == 2
