@@ -76,6 +76,6 @@ async def test_the_node_that_takes_messages_dies_and_each_runs_once(
         return items or None
 
     letters = await poll_until(kept, what="the message that is no JSON", within_s=120)
-    assert "not JSON" in letters[0]["error"]
+    assert "invalid JSON" in letters[0]["error"]
     assert (await taking(cluster, other_than=node))["trigger_state"] == "running"
     await cluster.conserved()

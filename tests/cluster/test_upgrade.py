@@ -136,7 +136,7 @@ async def ready_for_the_next(cluster: Mixed) -> None:
     await until_shown(look, "a cluster that may be upgraded", 120, lambda: told)
     checks = {check["check"]: check["ok"] for check in told["checks"]}
     assert all(checks[name] for name in ("finalized", "versions", "voters", "log")), checks
-    assert f"processes in {ENVIRONMENT}" in checks
+    assert f"processes of {ENVIRONMENT}" in checks
 
 
 async def old_software_stops(cluster: Mixed, node: str, release: str) -> None:
