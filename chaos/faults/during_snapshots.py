@@ -167,7 +167,7 @@ class LeaderFault:
     _fault: Fault | None = None
 
     async def begin(self, cluster: ClusterUnderTest) -> None:
-        """Inject the fault into the leader. Raises `NotInTime` if there is no leader."""
+        """Inject the fault into the leader. Raises `PollTimeout` if there is no leader."""
         self._fault = self.make(await cluster.leader())
         await self._fault.begin(cluster)
 

@@ -75,7 +75,7 @@ class SyncFault:
         )
 
     async def wait_until_attached(self) -> None:
-        """Wait until every thread is traced. Raises `NotInTime`."""
+        """Wait until every thread is traced. Raises `PollTimeout`."""
 
         async def poll() -> bool | None:
             return _is_traced(self._pid) or None

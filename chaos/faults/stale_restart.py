@@ -63,7 +63,7 @@ class StaleFirst:
 
 
 async def wait_for_index(cluster: ClusterUnderTest, *, at_least: int) -> int:
-    """Wait until the cluster's index reaches `at_least` and return it; raise `NotInTime`."""
+    """Wait until the cluster's index reaches `at_least` and return it; raise `PollTimeout`."""
 
     async def poll() -> int | None:
         index = int((await cluster.status()).get("index", 0))
@@ -75,7 +75,7 @@ async def wait_for_index(cluster: ClusterUnderTest, *, at_least: int) -> int:
 
 
 async def applied_index(cluster: ClusterUnderTest, node: str) -> int:
-    """Return a node's applied index as soon as it responds. Raises `NotInTime`."""
+    """Return a node's applied index as soon as it responds. Raises `PollTimeout`."""
 
     async def poll() -> dict[str, Any] | None:
         status = await cluster.get(node, "/api/v1/cluster")

@@ -83,7 +83,7 @@ def _parse_mark(name: str) -> ProcessIdentity | None:
 
 
 async def _kill_cluster(cluster: Path) -> None:
-    """Kill every process of the nodes in a directory; raise `NotInTime` if one survives."""
+    """Kill every process of the nodes in a directory; raise `PollTimeout` if one survives."""
     try:
         local = LocalCluster.at(cluster)
     except (LocalClusterError, OSError, ValueError):

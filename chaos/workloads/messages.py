@@ -97,7 +97,7 @@ async def _publish(context: WorkloadContext, client: Client, name: str, lane: st
     async def send() -> httpx2.Response:
         try:
             await broker.ask("XADD", _INPUT_STREAM, "*", "content", content)
-        except Exception as error:  # noqa: BLE001 - whatever its library raises: it may be there
+        except Exception as error:  # noqa: BLE001 - libraries raise many types
             raise httpx2.ReadError(str(error)) from None
         return httpx2.Response(200, json={})
 

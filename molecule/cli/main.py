@@ -248,7 +248,7 @@ def _run(tokens: list[str]) -> int:
         return ExitCode.DONE
     except OSError as error:
         return _report_failure(_os_failure(error, tokens))
-    except Exception as error:  # noqa: BLE001 - the boundary: a fault of ours becomes words
+    except Exception as error:  # noqa: BLE001 - report our own bug as a message
         return _report_failure(_unexpected_failure(error, tokens))
     return int(result) if isinstance(result, int) else ExitCode.DONE
 

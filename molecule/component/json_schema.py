@@ -23,7 +23,7 @@ class Schema:
         if not isinstance(schema, dict | bool):
             raise InvalidConfig("must be a JSON Schema, written as a map")
         self._schema = schema
-        self._validator  # noqa: B018 - what is no schema is refused now
+        self._validator  # noqa: B018 - reject an invalid schema early
 
     def validation_errors(self, value: Any) -> list[str]:
         """Return the validation errors of `value` as `path: reason`; empty if it is valid."""

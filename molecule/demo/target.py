@@ -79,7 +79,7 @@ async def _exit_with_parent(_app: web.Application) -> AsyncIterator[None]:
 
 
 async def _watch_parent(parent: int) -> None:
-    while os.getppid() == parent:  # noqa: ASYNC110 - nothing tells that a parent is gone
+    while os.getppid() == parent:  # noqa: ASYNC110 - no event reports the parent's exit
         await asyncio.sleep(_PARENT_POLL_S)
     os.kill(os.getpid(), signal.SIGTERM)
 

@@ -141,7 +141,8 @@ def _read_once(folder: Path) -> StoredReplica:
     machine = _load_machine(generation_folder / _STATE)
     if journal.head.index > max(machine.index, INITIAL_HEAD.index):
         raise DamagedData(
-            f"{generation_folder} lacks the state up to entry {journal.head.index}, after which its "
+            f"{generation_folder} lacks the state up to entry {journal.head.index}, "
+            "after which its "
             f"journal starts: restore {_STATE}, or inspect another voter"
         )
     for index in range(machine.index + 1, journal.last_index + 1):

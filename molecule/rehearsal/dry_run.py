@@ -112,7 +112,7 @@ class DryRunTargets(MockTargets):
             return Failure(ErrorClass.TRANSIENT_DEFINITE, error.code, error.message, item.step.path)
         except MoleculeError as error:
             return Failure(ErrorClass.PERMANENT, error.code, error.message, item.step.path)
-        except Exception as error:  # noqa: BLE001 - the boundary to foreign code
+        except Exception as error:  # noqa: BLE001 - third-party code may raise anything
             message = f"cannot open the connection {item.step.connection}: {error}"
             return Failure(ErrorClass.TRANSIENT_DEFINITE, "open", message, item.step.path)
         timeout_s = item.timeout_ms / 1_000

@@ -2,7 +2,7 @@
 
 This is layer 4 and the only package that imports grpc. It may import `model`, `config` and `wire`.
 It authenticates peers and carries messages, which the node interprets. Start with `server.py` and
-`channel.py`. The Raft transport is in `raft_link.py`.
+`peer_channels.py`. The Raft transport is in `raft_link.py`.
 """
 
 import os

@@ -185,6 +185,8 @@ def _expired_collections(state: ClusterState, moment: Moment) -> Iterator[Planne
 
 def _timeouts(state: ClusterState, moment: Moment) -> Iterator[PlannedCommand]:
     """Fail executions that timed out or expired, unless an effect's outcome is still awaited."""
+    # Known limit: overdue executions that wait for a node to compensate them (for example in a
+    # paused process) are rescanned on every tick. 100,000 of them take about 0.3 s.
     timed_out: set[ExecutionId] = set()
     for execution_id in state.deadlines.due(moment.time_ms):
         execution = state.executions[execution_id]

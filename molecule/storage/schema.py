@@ -192,7 +192,8 @@ def verify_row(path: Path, table: str, row: Sequence[Any]) -> Sequence[Any]:
     """Return `row` without its checksum. Raises `DamagedData` if the checksum is wrong."""
     if not row_checksums.is_intact(row):
         raise DamagedData(
-            f"{path} is corrupt: a row in table {table!r} does not match its checksum; {_RESTORE_ADVICE}",
+            f"{path} is corrupt: a row in table {table!r} does not match its checksum; "
+            f"{_RESTORE_ADVICE}",
             path=str(path),
         )
     return row[:-1]

@@ -141,6 +141,8 @@ class StateStore:
 
     async def wait_for_space(self) -> None:
         """Wait until the write buffer is no longer full. Another task must be flushing."""
+        # Known limit: no caller waits on this. While the disk is unwritable, completions accumulate
+        # in memory beyond `staged_rows_max`, and only new work is rejected.
         while self.is_full and self._broken is None:
             await self._has_space.wait()
         if self._broken is not None:

@@ -91,6 +91,9 @@ class _NoServer(Exception):
 class ChildStarter:
     """Starts the supervisor's children through the fork server, or directly as a fallback."""
 
+    # Known limit: a hung fork server, for example on an unresponsive disk, delays a start, and
+    # therefore a stop, for up to a minute.
+
     def __init__(self, server: Sequence[str], environ: Mapping[str, str]) -> None:
         self._server = server
         self._environ = {

@@ -25,6 +25,9 @@ class MemoryCgroup:
     @classmethod
     def create(cls, name: str, *, bytes_max: int, mount: Path = _MOUNT) -> "MemoryCgroup | None":
         """Create a cgroup under this process's own, limited to `bytes_max`; None if impossible."""
+        # Known limit: cgroups v2 does not delegate the memory controller from a group that contains
+        # processes, so workers get no kernel limit there. The supervisor would first have to move
+        # itself into a child group.
         for parent, limit, events in _candidate_parents(mount):
             group = cls(parent / f"molecule-{os.getpid()}-{name}", events=events)
             with contextlib.suppress(OSError):

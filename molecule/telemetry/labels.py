@@ -19,6 +19,9 @@ class LabelLimiter:
     A name consists of the first `width` labels, for example an environment and a connection.
     """
 
+    # Known limit: label values of deleted processes and connections are freed only when the node
+    # process restarts.
+
     def __init__(self, maximum: int, *, width: int = 1) -> None:
         self._maximum = maximum
         self._width = width

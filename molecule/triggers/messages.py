@@ -283,7 +283,7 @@ class _PendingSubmission:
 
 
 def _decompress(content: bytes, compression: str) -> bytes:
-    """Decompress `content`. Raises `Unreadable` if it is corrupt or exceeds the size limit."""
+    """Decompress `content`. Raises `UnreadableInput` if it is corrupt or exceeds the size limit."""
     plain = bytearray()
     for chunk in decompress((content,), compression):
         plain += chunk

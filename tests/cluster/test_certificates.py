@@ -81,10 +81,12 @@ class Certificates:
 
         await poll_until(look, what="the next step of `ca rotate`", within_s=120)
 
-    async def told(self, *, expired_too: bool) -> CertificateReports:
+    async def told(self, *, allow_expired: bool) -> CertificateReports:
         """What nodes answer to `ca status`."""
         known = context.load(self.folder / "context.json")
-        return await asyncio.to_thread(certificate_status.collect, known, expired_too=expired_too)
+        return await asyncio.to_thread(
+            certificate_status.collect, known, allow_expired=allow_expired
+        )
 
     async def issue(self, node: str) -> None:
         """`ca issue --offline` for a node in its place."""
@@ -108,7 +110,7 @@ async def test_certificates_are_renewed_under_load_and_all_expired_ones_brought_
         cluster.local.start(cluster.place(node))
 
     async def look() -> CertificateReports | None:
-        answers = await held.told(expired_too=True)
+        answers = await held.told(allow_expired=True)
         expired = [row for row in certificate_status.rows(answers) if row["state"] == "expired"]
         return answers if len(expired) == 2 * len(NODES) else None
 
@@ -117,7 +119,7 @@ async def test_certificates_are_renewed_under_load_and_all_expired_ones_brought_
     )
     told = {line.partition(";")[0] for line in advice}
     assert {f"{node}: certificates_expired" for node in NODES} <= told, advice
-    refused = await held.told(expired_too=False)
+    refused = await held.told(allow_expired=False)
     assert not refused.views
     assert all("--expired-certificate-ok" in why for why in refused.silent.values())
     pids = [(await cluster.member(node, "node")).pid for node in NODES]

@@ -102,7 +102,7 @@ def violations(rules: Rules, files: Iterable[Source]) -> list[str]:
 
 
 def _sub_package(parts: list[str]) -> tuple[str, str]:
-    """Return the second and third part of a path that starts with `molecule`; missing ones empty."""
+    """Return the package and sub-package of a path in `molecule`, or empty strings."""
     root, package, folder, *_ = (*parts, "", "")
     return (package, folder) if root == "molecule" else ("", "")
 

@@ -48,6 +48,8 @@ def router(api: ApiContext) -> APIRouter:
 
     @routes.api_route(PREFIX + "{below:path}", methods=_METHODS, include_in_schema=False)
     async def take(request: Request) -> Response:
+        # With `auth: hmac`, the body (up to `max_body`) must be read before the caller can be
+        # authenticated.
         parts = request_parser.path_segments(request, PREFIX)
         route, parameters = await route_table.find(request.method, parts)
         address = request.client.host if request.client else ""

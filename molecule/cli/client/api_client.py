@@ -67,14 +67,14 @@ class ClusterClient:
         context: Context,
         *,
         transport: httpx2.BaseTransport | None = None,
-        expired_too: bool = False,
+        allow_expired: bool = False,
     ) -> None:
         """Create the client; `allow_expired` accepts nodes whose certificates have expired."""
         self.context = context
         token = context.token()
         headers = {"authorization": f"Bearer {token}"} if token else {}
         self._http = httpx2.Client(
-            verify=context.ssl_context(expired_too=expired_too) if transport is None else False,
+            verify=context.ssl_context(allow_expired=allow_expired) if transport is None else False,
             transport=transport,
             trust_env=False,
             headers=headers,

@@ -171,7 +171,8 @@ def follow_until_done(cluster: ClusterClient, name: str) -> dict[str, Any]:
         if progress["open"] != last_remaining:
             last_remaining = progress["open"]
             output.print_status(
-                f"{progress['done']} done, {progress['refused']} rejected, {last_remaining} remaining"
+                f"{progress['done']} done, {progress['refused']} rejected, "
+                f"{last_remaining} remaining"
             )
         pause(_POLL_INTERVAL_S)
 

@@ -45,7 +45,7 @@ class Context:
             if any(not "!" <= character <= "~" for character in token):
                 # Not valid in a header, and the HTTP library's error would print the token.
                 raise ValueError
-            return token  # noqa: TRY300 - the two kinds of faults are told alike
+            return token  # noqa: TRY300
         except (OSError, ValueError) as error:
             why = (
                 error.strerror
@@ -58,7 +58,7 @@ class Context:
                 hint=f"fix `token_file` in {self.source}",
             ) from None
 
-    def ssl_context(self, *, expired_too: bool = False) -> ssl.SSLContext:
+    def ssl_context(self, *, allow_expired: bool = False) -> ssl.SSLContext:
         """Return a TLS 1.3 context that trusts only this cluster's CA.
 
         With `allow_expired`, validity dates are ignored. Signatures and host names are still
@@ -75,7 +75,7 @@ class Context:
         tls.minimum_version = ssl.TLSVersion.TLSv1_3
         # Python 3.13 enables strict X.509 checks, which certificates from older releases fail.
         tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
-        if expired_too:
+        if allow_expired:
             tls.verify_flags |= _NO_CHECK_TIME
         return tls
 

@@ -30,9 +30,11 @@ class CommonOptions:
     context: Path | None = None
     """Context file. Default: MOLECULE_CONTEXT, or else the nearest .molecule/context.json."""
 
-    def cluster(self, *, expired_too: bool = False) -> ClusterClient:
+    def cluster(self, *, allow_expired: bool = False) -> ClusterClient:
         """Return a client for the selected context, optionally accepting expired certificates."""
-        return ClusterClient(context.find(self.context, start=Path.cwd()), expired_too=expired_too)
+        return ClusterClient(
+            context.find(self.context, start=Path.cwd()), allow_expired=allow_expired
+        )
 
     def request_and_print(self, call: ApiRequest, *, columns: Sequence[str] = ()) -> None:
         """Send a request and print the response, using `columns` for table output."""

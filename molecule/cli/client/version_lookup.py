@@ -59,7 +59,8 @@ def only_deployment(description: Mapping[str, Any], option: str) -> Mapping[str,
     if len(deployments) == 1:
         return deployments[0]
     raise Failure(
-        f"{description['process']} is active in {len(deployments)} environments, so you must choose a version",
+        f"{description['process']} is active in {len(deployments)} environments, so you "
+        "must choose a version",
         why=_describe_deployments(
             {entry["environment"]: str(entry["version"]) for entry in deployments}
         ),

@@ -111,7 +111,10 @@ def held(*, shared: CommonOptions = SHARED) -> None:
     if not view["generation"]:
         output.print_status("this cluster has never been restored")
         return
-    gap = f"{output.format_timestamp(view['gap_from_ms'])} to {output.format_timestamp(view['gap_to_ms'])}"
+    gap = (
+        f"{output.format_timestamp(view['gap_from_ms'])} to "
+        f"{output.format_timestamp(view['gap_to_ms'])}"
+    )
     output.print_status(f"data-loss window ({view['cause']}): {gap}")
     rows = [
         {**entry, "trigger": "off" if entry["trigger_on"] else "", "missed": len(entry["missed"])}

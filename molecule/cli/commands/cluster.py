@@ -82,7 +82,7 @@ _Node = Annotated[str, Parameter(help="Name of the node.")]
 @app.command
 def status(*, expired_certificate_ok: ExpiredOk = False, shared: CommonOptions = SHARED) -> None:
     """Show the leader, nodes, execution counts, and how many voter failures are tolerated."""
-    with shared.cluster(expired_too=expired_certificate_ok) as cluster:
+    with shared.cluster(allow_expired=expired_certificate_ok) as cluster:
         response = cluster.request(ApiRequest("show the cluster", "GET", "/api/v1/cluster"))
     if shared.output != "table":
         output.show(response.value, form=shared.output)
@@ -162,7 +162,9 @@ def _held(processes: int) -> dict[str, str]:
     if not processes:
         return {}
     return {
-        "held": f"{output.pluralize(processes, 'process')} since a restore; see: molecule cluster held"
+        "held": (
+            f"{output.pluralize(processes, 'process')} since a restore; see: molecule cluster held"
+        )
     }
 
 

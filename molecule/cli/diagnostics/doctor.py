@@ -101,7 +101,8 @@ def _test_connections(
 def _print(findings: Iterable[Finding]) -> None:
     for entry in findings:
         print(
-            f"{_LEVEL_LABELS[entry.level]:<6} {entry.about}: {output.escape_control_characters(entry.told)}"
+            f"{_LEVEL_LABELS[entry.level]:<6} {entry.about}: "
+            f"{output.escape_control_characters(entry.told)}"
         )
         if entry.then:
             print(f"       → {entry.then}")

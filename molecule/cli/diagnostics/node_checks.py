@@ -175,7 +175,10 @@ def _certificates(snapshot: ClusterSnapshot) -> Iterator[Finding]:
             left_ms = item["expires_at_ms"] - snapshot.at_ms
             remaining_ms.append(left_ms)
             if left_ms < _EXPIRY_NOTE_MS:
-                message = f"the `{item['kind']}` certificate expires in {format_duration(max(0, left_ms))}"
+                message = (
+                    f"the `{item['kind']}` certificate expires in "
+                    f"{format_duration(max(0, left_ms))}"
+                )
                 level: Level = "fault" if left_ms < _EXPIRY_FAULT_MS else "note"
                 yield Finding(level, node.id, message, "molecule ca status")
     if remaining_ms and min(remaining_ms) >= _EXPIRY_NOTE_MS:

@@ -52,7 +52,10 @@ def findings(snapshot: ClusterSnapshot) -> Iterator[Finding]:
         yield _disk_finding(node.id, available_bytes, node.metrics.sum("storage_level"), growth)
     if growth is not None:
         rate = format_size(growth.bytes_per_ms * DAY_MS)
-        message = f"executions add {rate} per day; {growth.top_process} accounts for {growth.top_share:.0%}"
+        message = (
+            f"executions add {rate} per day; {growth.top_process} accounts for "
+            f"{growth.top_share:.0%}"
+        )
         yield Finding("ok", "growth", message, "molecule retention show")
 
 

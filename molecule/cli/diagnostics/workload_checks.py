@@ -81,7 +81,10 @@ def _overrides(snapshot: ClusterSnapshot) -> Iterator[Finding]:
     for entry in snapshot.items("processes"):
         if entry["paused"]:
             where = f"--environment {entry['environment']}"
-            message = f"{entry.get('pause_mode') or 'pause'} by {entry['paused_by']}: {entry['pause_reason']}"
+            message = (
+                f"{entry.get('pause_mode') or 'pause'} by {entry['paused_by']}: "
+                f"{entry['pause_reason']}"
+            )
             hint = f"molecule process resume {entry['process']} {where}"
             yield Finding(
                 "note", f"process {entry['environment']}/{entry['process']}", message, hint

@@ -131,7 +131,8 @@ def issue(
         gateway_tls = node_config.http_tls
         if gateway_tls is not None and Path(gateway_tls.certificate) not in written:
             output.print_status(
-                f"{gateway_tls.certificate} was issued by a different CA and is unchanged; renew it "
+                f"{gateway_tls.certificate} was issued by a different CA and is "
+                "unchanged; renew it "
                 "with that CA"
             )
     elif node and cluster:
@@ -180,7 +181,7 @@ def rotate(
             for certificate in current
         ]
         reports = certificate_status.collect(
-            context.find(shared.context, start=Path.cwd()), expired_too=False
+            context.find(shared.context, start=Path.cwd()), allow_expired=False
         )
         if blockers := certificate_status.rotation_blockers(reports, step.name, fingerprints):
             raise Failure(
@@ -263,7 +264,7 @@ def status(
         )
     else:
         cluster_context = context.find(shared.context, start=Path.cwd())
-        reports = certificate_status.collect(cluster_context, expired_too=expired_certificate_ok)
+        reports = certificate_status.collect(cluster_context, allow_expired=expired_certificate_ok)
         if not reports.views:
             raise Failure(
                 "ca status: no node is reachable",

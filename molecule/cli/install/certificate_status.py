@@ -38,13 +38,13 @@ class CertificateReports:
     """False if only one node's files were read, instead of querying the cluster."""
 
 
-def collect(context: Context, *, expired_too: bool) -> CertificateReports:
+def collect(context: Context, *, allow_expired: bool) -> CertificateReports:
     """Query every node in the context, then every other node that the cluster lists."""
     views: dict[str, View] = {}
     unreachable: dict[str, str] = {}
     nodes: Sequence[View] = ()
     for url in context.urls:
-        with ClusterClient(replace(context, urls=(url,)), expired_too=expired_too) as cluster:
+        with ClusterClient(replace(context, urls=(url,)), allow_expired=allow_expired) as cluster:
             try:
                 view = cluster.request(_CERTIFICATES_REQUEST).value
                 views[view["node"]] = view
@@ -56,7 +56,7 @@ def collect(context: Context, *, expired_too: bool) -> CertificateReports:
         if node["id"] in views or not node["up"] or not at or at.startswith(WILDCARD_ADDRESSES):
             continue
         node_context = replace(context, urls=(f"https://{at}",))
-        with ClusterClient(node_context, expired_too=expired_too) as cluster:
+        with ClusterClient(node_context, allow_expired=allow_expired) as cluster:
             try:
                 views[node["id"]] = cluster.request(_CERTIFICATES_REQUEST).value
             except Failure as failure:
@@ -111,7 +111,8 @@ def advice(reports: CertificateReports) -> list[str]:
         )
         lines.append(
             "no running node has the CA key (`ca_key`), so these certificates will not "
-            f"be renewed: install new ones before {output.format_timestamp(expires_at_ms)[:10]}, or give "
+            "be renewed: install new ones before "
+            f"{output.format_timestamp(expires_at_ms)[:10]}, or give "
             "the key to a voter"
         )
     return lines

@@ -169,7 +169,7 @@ def _session_pids(session: int) -> Iterator[int]:
     This scans hundreds of processes many times per second, and `getsid` is about 100 times cheaper
     than reading each `stat` file.
     """
-    for name in os.listdir(_PROCESSES):  # noqa: PTH208 - as paths they would cost more than the call
+    for name in os.listdir(_PROCESSES):  # noqa: PTH208 - Path objects are too slow here
         if name.isdigit():
             with contextlib.suppress(OSError):
                 if os.getsid(int(name)) == session:

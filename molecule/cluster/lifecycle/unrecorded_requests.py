@@ -31,6 +31,8 @@ def mark_possibly_unrecorded(state: ClusterState, execution: Execution) -> None:
 
 def may_resend_requests(state: ClusterState, execution: Execution) -> bool:
     """Return whether the current owner may resend requests that an earlier owner sent."""
+    # Known limit: once set, this stays true for the rest of the execution, so a later HTTP DELETE
+    # that finds nothing counts as done. A checkpoint could clear it.
     if execution.reason in _MOVE_REASONS:
         return True
     if state.generation.number and _predates_restore(state, execution):

@@ -63,6 +63,8 @@ def compare_set(state: ClusterState, command: wire.CompareSet, changes: Changes)
 
 def finish(state: ClusterState, execution: Execution, changes: Changes) -> None:
     """Release the sets of a finished execution; if it completed, they become the baselines."""
+    # Known limit: the last baseline of a `diff` step stays in the document store after the step is
+    # removed from all versions.
     progress = execution.progress
     for step, compared in sorted(progress.compared.items()) if progress is not None else ():
         if execution.state is ExecutionState.COMPLETED:

@@ -214,6 +214,8 @@ class Changes:
         Nothing is appended if that timeline may have been purged. A purge by the `retain` option is
         ignored, because a third attempt must find the event even if the original execution is gone.
         """
+        # Known limit: timeline entries added after `retain` has purged the original execution are
+        # never deleted.
         origin = ExecutionId(execution.origin)
         ended = state.ended.get(origin)
         cutoff_ms = _timeline_cutoff_ms(state)

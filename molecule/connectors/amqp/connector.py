@@ -74,7 +74,7 @@ class Amqp:
     async def open(self) -> None:
         """Load the library without connecting; raise `StepError` if it is missing."""
         try:
-            import aio_pika  # noqa: F401 - only whether it is there
+            import aio_pika  # noqa: F401 - check that it is installed
         except ImportError:
             raise missing_library("amqp", "aio-pika") from None
         from molecule.connectors.amqp import _values
@@ -125,7 +125,7 @@ class Amqp:
                     heartbeat=_HEARTBEAT_S,
                     client_properties={"connection_name": f"molecule {purpose}"},
                 )
-        except Exception as error:  # noqa: BLE001 - sorted there
+        except Exception as error:  # noqa: BLE001 - classified below
             for failed in created:
                 # Otherwise it closes on garbage collection, possibly outside any event loop.
                 await failed.close()
@@ -145,7 +145,7 @@ class Amqp:
                     call.before_send()
                     sent = True
                     await exchange.publish(message, route.key, mandatory=route.mandatory)
-        except Exception as error:  # noqa: BLE001 - sorted there
+        except Exception as error:  # noqa: BLE001 - classified below
             raise classify_error(error, sent=sent) from None
 
     @asynccontextmanager

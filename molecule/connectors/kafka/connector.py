@@ -85,7 +85,7 @@ class Kafka:
     async def open(self) -> None:
         """Load the CA certificates and the password. The first call connects."""
         try:
-            import aiokafka.client  # noqa: F401 - whether it is there
+            import aiokafka.client  # noqa: F401 - check that it is installed
         except ImportError:
             raise missing_library("kafka", "aiokafka") from None
         # The library also raises what it logs, and it logs many lines per second while no broker
@@ -194,6 +194,9 @@ class Kafka:
             raise _classify_error(error, sent=None) from error
 
     async def _ensure_connected(self) -> "AIOKafkaClient":
+        # Known limit: the client reads `servers` only once. If all brokers change address within
+        # five minutes, publishing fails until the worker restarts. A new client would also need new
+        # producer IDs.
         async with self._connecting:
             if self._options is None:
                 raise not_open()

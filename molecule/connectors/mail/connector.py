@@ -90,8 +90,8 @@ class Mail:
     async def open(self) -> None:
         """Load the libraries without connecting; raise `StepError` if one is missing."""
         try:
-            import aiosmtplib  # noqa: F401 - only whether it is there
-            import imapclient  # noqa: F401 - the same
+            import aiosmtplib  # noqa: F401 - check that it is installed
+            import imapclient  # noqa: F401 - check that it is installed
         except ImportError:
             raise target_errors.missing_library("mail", "aiosmtplib or imapclient") from None
 
@@ -105,7 +105,7 @@ class Mail:
             try:
                 async with asyncio.timeout(_LOGIN_TIMEOUT_S):
                     (await self._connect_smtp(self._smtp)).close()
-            except Exception as failure:  # noqa: BLE001 - sorted there
+            except Exception as failure:  # noqa: BLE001 - classified below
                 error = _classify_error(failure, sent=None)
                 if isinstance(error, StepError):
                     error = target_errors.reason(error, self._smtp.address.shown)
@@ -152,7 +152,7 @@ class Mail:
                 call.before_send()
                 sent = True
                 response = await smtp.data(content)
-        except Exception as failure:  # noqa: BLE001 - sorted there
+        except Exception as failure:  # noqa: BLE001 - classified below
             raise _classify_error(failure, sent=sent) from None
         finally:
             if smtp is not None:

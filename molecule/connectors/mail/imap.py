@@ -173,7 +173,7 @@ async def _run_in_thread(work: Callable[[], _Result]) -> _Result:
         return await asyncio.to_thread(work)
     except MoleculeError:
         raise
-    except Exception as error:  # noqa: BLE001 - sorted there
+    except Exception as error:  # noqa: BLE001 - classified below
         raise _classify_error(error) from None
 
 

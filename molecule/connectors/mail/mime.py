@@ -199,7 +199,7 @@ def _set_boundaries(mail: EmailMessage, outgoing: OutgoingMail) -> None:
 
 
 def parse(content: bytes) -> dict[str, Any]:
-    """Parse an email into a document value. Raises `Unreadable`.
+    """Parse an email into a document value. Raises `UnreadableInput`.
 
     `text` and `html` are null if absent. Each attachment has `name`, `media_type` and `content`.
     """

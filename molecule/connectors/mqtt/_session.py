@@ -85,7 +85,7 @@ class Session(aiomqtt.Client):
         self._client.connect_timeout = _CONNECT_S
         self._client.manual_ack_set(True)
         self._client.max_inflight_messages_set(0)
-        self._original_pubrec_handler = self._client._handle_pubrec  # noqa: SLF001 - see `_received`
+        self._original_pubrec_handler = self._client._handle_pubrec  # noqa: SLF001 - see `_intercept_pubrec`
         self._client._handle_pubrec = self._intercept_pubrec  # type: ignore[method-assign]  # noqa: SLF001
         self._publish_results: dict[int, asyncio.Future[ReasonCode]] = {}
         self._is_aborted = False
@@ -206,7 +206,7 @@ class Session(aiomqtt.Client):
 
     def _intercept_pubrec(self) -> Any:
         """Handle a QoS 2 PUBREC, whose failure code the library ignores."""
-        packet = self._client._in_packet["packet"]  # noqa: SLF001 - as it came
+        packet = self._client._in_packet["packet"]  # noqa: SLF001 - the raw value
         packet_id, reason = int.from_bytes(packet[:2]), packet[2:3]
         if reason and reason[0] >= _FIRST_FAILURE_CODE:
             self._set_publish_result(

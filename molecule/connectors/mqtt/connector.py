@@ -81,7 +81,7 @@ class Mqtt:
     async def open(self) -> None:
         """Load the library without connecting; raise `StepError` if it is missing."""
         try:
-            import aiomqtt  # noqa: F401 - only whether it is there
+            import aiomqtt  # noqa: F401 - check that it is installed
         except ImportError:
             raise missing_library("mqtt", "aiomqtt") from None
 
@@ -123,7 +123,7 @@ class Mqtt:
         async with AsyncExitStack() as stack:
             try:
                 session = await stack.enter_async_context(connecting)
-            except Exception as error:  # noqa: BLE001 - sorted there
+            except Exception as error:  # noqa: BLE001 - classified below
                 raise _connect_error(error) from None
             yield session
 

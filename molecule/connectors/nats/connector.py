@@ -96,7 +96,7 @@ class Nats:
     async def open(self) -> None:
         """Load the CA certificates and the password. The first call connects."""
         try:
-            import nats.aio.client  # noqa: F401 - whether it is there
+            import nats.aio.client  # noqa: F401 - check that it is installed
         except ImportError:
             raise missing_library("nats", "nats-py") from None
         self._tls_context = await asyncio.to_thread(self._servers[0].trust)

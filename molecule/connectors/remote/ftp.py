@@ -328,7 +328,7 @@ def _check_nothing_buffered(reader: asyncio.StreamReader) -> None:
     The reader would return those bytes as if they had been encrypted. No server sends any, but a
     man in the middle could.
     """
-    if reader._buffer:  # type: ignore[attr-defined]  # noqa: SLF001 - nothing else tells it
+    if reader._buffer:  # type: ignore[attr-defined]  # noqa: SLF001 - there is no public API for this
         message = "received unexpected data before the TLS handshake"
         raise ConnectionResetError(errno.ECONNRESET, message)
 
@@ -349,7 +349,7 @@ class _ResumingContext(ssl.SSLContext):
         self,
         incoming: ssl.MemoryBIO,
         outgoing: ssl.MemoryBIO,
-        server_side: bool = False,  # noqa: FBT001, FBT002 - as the library has it
+        server_side: bool = False,  # noqa: FBT001, FBT002 - the library's signature
         server_hostname: str | bytes | None = None,
         session: ssl.SSLSession | None = None,
     ) -> ssl.SSLObject:

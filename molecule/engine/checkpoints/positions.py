@@ -60,6 +60,9 @@ class EncodedPosition:
 
 def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
     """Encode the execution's current position; `stored` lists blobs the cluster already has."""
+    # Known limit: every checkpoint of a `foreach` lists all documents dropped by `on_error: drop`,
+    # and every checkpoint of a large file lists all its chunks. Tens of thousands of dropped
+    # documents dominate the checkpoint's size.
     writer = _FrameEncoder(stored)
     roots = [
         writer.sequence(root)

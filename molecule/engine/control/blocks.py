@@ -328,6 +328,8 @@ def _is_unordered(block: Scope) -> bool:
 
 
 def _fail(run: Run, block: Scope, failure: Failure) -> None:
+    # Known limit: with `on_error: dead_letter` or `fail_document`, if part of every document was
+    # already returned (`return` after `split`), the failed remainder is not stored.
     detached_branches.record_block_in_timeline(run, block, 0, failure)
     if block.node.on_error is OnError.FAIL and _all_inputs_returned(run, block):
         run.fail_step(block.sequence, failure)

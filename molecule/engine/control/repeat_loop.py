@@ -46,6 +46,9 @@ def wait_for_next(run: Run, block: Repeat, documents: DocumentList) -> Failure |
 
     One last iteration runs at the timeout, even if the execution resumes only later.
     """
+    # Known limit: the time is not committed before each iteration. After a crash, a `repeat` with a
+    # timeout can end one iteration earlier, even though that iteration had sent an idempotent
+    # request.
     component, timeout_ms = block.node.component, block.node.timeout_ms
     due_ms = run.now_ms + component.delay_ms(block.round)
     if block.round >= component.max:

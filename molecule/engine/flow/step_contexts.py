@@ -139,6 +139,9 @@ def for_documents(
 
 def should_run(run: Run, sequence: Sequence, node: StepNode, document: Document) -> bool | Failure:
     """Evaluate the step's `when` and `when_empty`; False means the document bypasses the step."""
+    # Known limit: `when` is evaluated for a whole list without yielding to the event loop, so a
+    # slow condition on many documents makes the worker look stuck. The `filter` step does not have
+    # this problem.
     if node.when is None and node.when_empty is not WhenEmpty.FAIL:
         return True
     try:

@@ -48,6 +48,9 @@ def under_way_ms(run: Run, frame: Effects) -> int:
     Between the last lease check and the first byte, the worker may be frozen for up to one lease.
     The cluster adds that lease itself, because it knows the longest one.
     """
+    # Known limit: if nodes use different lease durations, an in-doubt period can end early by half
+    # the difference. That matters only if the worker was stopped between its last lease check and
+    # the first byte sent.
     settle_ms = run.facts.settle_ms
     return verify_delay_ms(run, frame, left_ms=leaves_within_ms(run, frame)) - settle_ms
 

@@ -37,7 +37,7 @@ def read_cpu_times(pid: int) -> CpuTimes | None:
     """Return a process's CPU times, or None if it has exited or the kernel lacks them."""
     ran = waited = 0
     try:
-        for thread in os.listdir(f"/proc/{pid}/task"):  # noqa: PTH208 - names, many times a second
+        for thread in os.listdir(f"/proc/{pid}/task"):  # noqa: PTH208 - Path objects are too slow here
             with open(f"/proc/{pid}/task/{thread}/schedstat", encoding="ascii") as file:  # noqa: PTH123
                 thread_ran, thread_waited, _ = file.read().split()
             ran += int(thread_ran)
@@ -49,6 +49,9 @@ def read_cpu_times(pid: int) -> CpuTimes | None:
 
 class StarvationDetector:
     """Keeps each worker's CPU time samples from the last lease period."""
+
+    # Known limit: a busy-looping step that gets under a fifth of a core counts as starved, not
+    # stuck. Without /proc/PID/schedstat, a starved worker counts as stuck.
 
     def __init__(self, *, lease_us: int) -> None:
         self._lease_us = lease_us

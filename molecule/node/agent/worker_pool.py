@@ -131,6 +131,8 @@ class WorkerPool:
 
     def dedicated_slot(self, execution: str, token: int) -> WorkerSlot | None:
         """Return the dedicated worker of an assignment, whether or not it is ready."""
+        # Known limit: an execution that waits for a dedicated worker keeps its slot, even if
+        # another node could start such a worker.
         return next((slot for slot in self if slot.dedicated_to == (execution, token)), None)
 
     def to_start(

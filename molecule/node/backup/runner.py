@@ -277,7 +277,7 @@ class BackupRunner:
         wanted = max(self._state().index, at_least)
         try:
             async with asyncio.timeout(_FLUSH_TIMEOUT_S):
-                while self._store.mark.index < wanted:  # noqa: ASYNC110 - a flush tells one listener
+                while self._store.mark.index < wanted:  # noqa: ASYNC110 - a flush notifies only one waiter
                     await asyncio.sleep(_FLUSH_POLL_S)
         except TimeoutError:
             raise Unavailable(f"the state was not saved within {_FLUSH_TIMEOUT_S:.0f} s") from None
@@ -317,6 +317,8 @@ class BackupRunner:
 
     async def _prune(self, destination: Destination, keep: int, *, newest: str) -> None:
         # Match the full name, because another cluster's name may have this one as a prefix.
+        # Known limit: backup files identify their cluster only by name, so clusters that share a
+        # name and a location prune each other's backups.
         pattern = re.compile(rf"{re.escape(self._config.cluster)}{_NAME_PATTERN}")
         matches = [
             match for name in await destination.list_names() if (match := pattern.fullmatch(name))
@@ -338,6 +340,8 @@ class BackupRunner:
 
 def is_due(state: ClusterState, *, every_ms: int) -> bool:
     """Return whether the cluster needs a new backup."""
+    # Known limit: two nodes can both find a backup due at the same moment, which produces one
+    # redundant backup.
     if state.rules_version < RULES or not state.deployments:
         return False
     return state.time_ms >= state.backup.made_at_ms + every_ms

@@ -167,6 +167,9 @@ class PayloadStore:
     async def _put_at_majority(
         self, voters: Sequence[str], content: bytes, execution: str, token: int
     ) -> None:
+        # Known limit: the majority is counted among the voters at upload time. A document first
+        # referenced two membership changes later can be on a minority until the next repair pass, 5
+        # s later.
         others = [voter for voter in voters if voter != self._me]
         needed = len(voters) // 2 + 1 - (1 if self._me in voters else 0)
         within_s = self._limits.document_put_ms_max / 1000

@@ -16,6 +16,9 @@ for a new document that nothing refers to yet.
 class ReferencedDocuments:
     """Reports which documents are still referenced, and which of them this voter lacks."""
 
+    # Known limit: if a majority's journal is full for over an hour under the same leader, a large
+    # document referenced only by a blocked command can be garbage-collected.
+
     def __init__(
         self,
         replica: Replica,

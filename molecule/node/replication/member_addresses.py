@@ -49,6 +49,8 @@ class MemberAddresses:
 
     def add_if_unknown(self, node: str, address: str) -> None:
         """Record the address of `node` unless one is already known. The voters do not change."""
+        # Known limit: the first address wins. A joining node cannot find a leader that rejoined
+        # under a new address until leadership moves.
         self._by_node.setdefault(node, address)
 
     def to_members_reply(self, *, leader: str | None) -> p.MembersReply:

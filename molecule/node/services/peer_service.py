@@ -78,6 +78,8 @@ class PeerService(peer_pb2_grpc.PeerServicer):
 
     def _caller(self) -> str:
         """Return the calling node. Raises `Forbidden` if it was removed from the cluster."""
+        # Known limit: peers are identified by name, not by certificate fingerprint. A node that
+        # left and rejoined under the same name can still use its old certificate.
         node = identity.caller().name
         if self._is_gone(node):
             raise Forbidden(f"{node} was removed from the cluster; it can rejoin with a join token")

@@ -338,6 +338,8 @@ class VolatileDispatcher:
     async def _run_on_peer(
         self, node: str, order: w.RunVolatile, on_reply: OnVolatileReply, *, at_once: bool
     ) -> w.VolatileSaid:
+        # Known limit: if only this node cannot reach the chosen node, the call waits until the
+        # caller's deadline.
         call_timeout = asyncio.timeout(None)
         self._calls.setdefault(node, set()).add(call_timeout)
         within_s = (order.deadline_in_ms + self._limits.volatile_grace_ms) / 1_000

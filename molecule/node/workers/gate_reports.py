@@ -67,6 +67,9 @@ class _CallResults:
 class GateReporter:
     """Batches call results per connection and commits them."""
 
+    # Known limit: a failure counts twice towards the circuit breaker if its report was committed
+    # but the outcome was unknown.
+
     def __init__(self, forwarder: CommandProposer, limits: Limits) -> None:
         self._forwarder = forwarder
         self._limits = limits

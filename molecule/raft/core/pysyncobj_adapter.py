@@ -115,7 +115,7 @@ class _NoPickle:
 
 def _replace_globals() -> None:
     syncobj.monotonicTime = lambda: _environment.now
-    syncobj.random = SimpleNamespace(random=lambda: _environment.rng.random())  # noqa: PLW0108 - others come
+    syncobj.random = SimpleNamespace(random=lambda: _environment.rng.random())  # noqa: PLW0108 - look up the attribute late
     syncobj.createPoller = lambda _kind: _NoPoller()
     syncobj.createJournal = lambda _file: _environment.journal
     syncobj.pickle = _NoPickle()

@@ -60,6 +60,9 @@ class Record:
 class SegmentHeader:
     """The state of the journal when a segment was started."""
 
+    # Known limit: the header has no data directory ID, so a single segment copied from another
+    # voter, or from an earlier directory of the same node, is not detected.
+
     base_position: int
     previous_end: int
     """The position at which the last record of the previous segment ended."""

@@ -16,6 +16,9 @@ from molecule.wire.v1.raft_pb2 import HeldEntry
 class DurableEntryTracker:
     """The latest durable entry of each peer. It survives reconnects and terms, but not restarts."""
 
+    # Known limit: this is kept only in memory. A voter restored from an older disk copy is detected
+    # only by peers that exchanged entries with it and have not restarted since.
+
     links: Links
     _newest: dict[str, tuple[str, int, int]] = field(default_factory=dict)
     """For each peer, its data directory ID and the term and index of the entry."""

@@ -217,6 +217,8 @@ class Elections:
 
     def handle_pre_vote_response(self, now: float, peer: str, answer: PreVoteAnswer) -> None:
         """Count a pre-vote from `peer`, and campaign if the pre-vote is won."""
+        # Known limit: an answer that arrives after this node has become leader lets it campaign
+        # once without a pre-vote if it later loses leadership. That is disruptive but safe.
         ballot = self._pre_vote
         if ballot is None or not ballot.accepts(peer, answer.term):
             return

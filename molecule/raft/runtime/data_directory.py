@@ -308,7 +308,8 @@ def _claim_journal(generation: Generation, node_identity: Identity) -> None:
             replace_file(file, f"{this_node}\n".encode())
         return
     raise DamagedData(
-        f"{generation.journal} belongs to {owner}, but {identity_file.FILE} belongs to {this_node}. "
+        f"{generation.journal} belongs to {owner}, but {identity_file.FILE} belongs to "
+        f"{this_node}. "
         "A voter cannot run with a copy of another voter's journal. Restore its own "
         "journal, or remove this node from the cluster, empty its data directory and "
         "join it again. If the journal was not copied and the owner name is garbled, "

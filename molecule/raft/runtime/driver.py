@@ -186,6 +186,9 @@ class RaftDriver(MembershipApi):
 
         Return None if no leader has been heard from yet.
         """
+        # Known limit: the event loop's clock stops during a machine suspend, so this age is too
+        # small until the voter hears from a leader or times out. Leases, rate permits and fresh
+        # reads do not depend on it.
         return self._replica.age(self._loop.time(), self.applied_index)
 
     @property

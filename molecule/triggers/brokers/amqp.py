@@ -104,7 +104,7 @@ class AmqpMessages:
                 async with self._consuming(context.client) as consumer:
                     while True:
                         await self._process_batch(context, consumer)
-        except Exception as error:  # noqa: BLE001 - sorted there
+        except Exception as error:  # noqa: BLE001 - classified below
             raise classify_error(error) from None
 
     async def _process_batch(self, context: TriggerContext, consumer: "_Consumer") -> None:

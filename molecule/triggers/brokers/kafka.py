@@ -121,6 +121,7 @@ class KafkaTopics:
             )
 
     def _message(self, record: "ConsumerRecord") -> Message:
+        # Known limit: a header name that is not UTF-8 stops consumption at that message.
         partition = f"{record.topic}/{record.partition}"
         key = None if record.key is None else str(header_to_json(record.key))
         at_ms = record.timestamp or 0  # The oldest message format has no timestamp.

@@ -223,6 +223,9 @@ class FileTrigger(ABC):
         Returns False if only the file's metadata changed during the read. A later poll finds it
         again.
         """
+        # Known limit: a delayed duplicate of `record_group` can recreate a settled group as closed.
+        # If the trigger then dies while reading a later file with the same content, its successor
+        # skips the rest of that file.
         file = content.found
         group = self._group(context, file.digest)
         progress = await context.group(group)

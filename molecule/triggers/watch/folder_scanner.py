@@ -69,7 +69,7 @@ class WatchedFolder(Protocol):
     async def open(self, name: str) -> BinaryIO:
         """Open the file, or a local copy, for repeated reading from the start.
 
-        Raises `TooLarge` if a copy would exceed the size limit.
+        Raises `FileTooLarge` if a copy would exceed the size limit.
         """
         ...
 
@@ -80,7 +80,7 @@ class WatchedFolder(Protocol):
     async def move(self, name: str, to: str, version: FileVersion) -> None:
         """Move a file, creating the target folder and replacing any file of that name.
 
-        Raises `Changed` if the file no longer matches `version`.
+        Raises `FileChanged` if the file no longer matches `version`.
         """
         ...
 
@@ -135,7 +135,7 @@ class OpenFile:
         return iter(lambda: self.file.read(_CHUNK_BYTES), b"")
 
     def check_unchanged(self) -> None:
-        """Raise `Changed` if the file was modified after it was opened. A copy never changes."""
+        """Raise `FileChanged` if the file changed after it was opened. A copy never changes."""
         if _size_and_mtime(self.file) != self.state:
             raise FileChanged
 
@@ -185,7 +185,7 @@ class FolderScanner:
     async def open(self, file: StableFile) -> OpenFile | None:
         """Open a file, or return None if it is missing, changed or unreadable.
 
-        A later poll tries such a file again. Raises `TooLarge` if the file cannot be copied.
+        A later poll tries such a file again. Raises `FileTooLarge` if the file cannot be copied.
         """
         try:
             opened = await self.folder.open(file.name)

@@ -158,7 +158,7 @@ class RequestSender:
             )
         except MoleculeError as error:
             result = Failure(ErrorClass.PERMANENT, error.code, error.message, item.step.path)
-        except Exception as error:  # noqa: BLE001 - the boundary to foreign code
+        except Exception as error:  # noqa: BLE001 - third-party code may raise anything
             message = f"cannot open the connection {item.step.connection}: {error}"
             result = Failure(ErrorClass.TRANSIENT_DEFINITE, "open", message, item.step.path)
         else:

@@ -230,6 +230,8 @@ class AssignmentClient:
 
     async def _call_with_retry(self, message: w.FromWorker) -> w.CallAnswer:
         """Resend a message until it gets a definite reply or the stream ends."""
+        # Known limit: if the node keeps failing this call because of its own bug, the retries end
+        # only at the execution's timeout, or never if it has none.
         while True:
             again = w.FromWorker()
             again.CopyFrom(message)

@@ -32,8 +32,8 @@ _PAUSE_S: Final = 0.01
 class ClusterOperations:
     """The client of one attempt for all operations whose target is the cluster.
 
-    It implements `ClusterKeys`, `Queues`, `Collector`, `Comparer`, `People`, `Spreader` and
-    `Dispatcher`. `sequence` is the sequence number of the last checkpoint.
+    It implements `ClusterKeys`, `Queues`, `Collector`, `Comparer`, `NotificationClient`,
+    `PartStarter` and `Dispatcher`. `sequence` is the sequence number of the last checkpoint.
     """
 
     def __init__(

@@ -102,7 +102,7 @@ async def perform(instruction: PerformRequest, client: Any, call: CallContext) -
         return Failure(ErrorClass.TRANSIENT_UNKNOWN, "timeout", message, step.path)
     except MoleculeError:
         raise
-    except Exception as error:  # noqa: BLE001 - the boundary to foreign code
+    except Exception as error:  # noqa: BLE001 - third-party code may raise anything
         return replace(unexpected_error(step, error), error_class=ErrorClass.TRANSIENT_UNKNOWN)
     if not isinstance(reply, Reply):
         failure = _broken_component(step, f"returned {type(reply).__name__} instead of a Reply")
@@ -127,7 +127,7 @@ def _guarded(step: StepNode, call: Callable[[], Any]) -> Any:
         return call()
     except StepError as error:
         return failures.from_error(error).at(step.path)
-    except Exception as error:  # noqa: BLE001 - the boundary to foreign code
+    except Exception as error:  # noqa: BLE001 - third-party code may raise anything
         return unexpected_error(step, error)
 
 

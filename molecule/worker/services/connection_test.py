@@ -45,7 +45,7 @@ async def run(
         result = w.ConnectionTested(code=error.error_code, error=escape_invalid(error.message))
     except MoleculeError as error:
         result = w.ConnectionTested(code=error.code, error=escape_invalid(error.message))
-    except Exception as error:  # noqa: BLE001 - the boundary to foreign code, as for requests
+    except Exception as error:  # noqa: BLE001 - third-party code may raise anything
         result = w.ConnectionTested(
             code="open", error=escape_invalid(f"{type(error).__name__}: {error}")
         )

@@ -72,7 +72,7 @@ async def handle_request(
                 )
     except MoleculeError as error:
         reply = w.WorkerReply(code=error.code, message=escape_invalid(error.message))
-    except Exception as error:  # noqa: BLE001 - a named boundary: the asker gets the error
+    except Exception as error:  # noqa: BLE001 - the caller receives the error
         message = escape_invalid(f"{type(error).__name__}: {error}")
         reply = w.WorkerReply(code="internal", message=message)
         if resource_shortages.is_shortage(error):

@@ -79,7 +79,7 @@ async def call(
         for parameter in out_parameters
     }
     columns = ", ".join(f":{parameter} AS {parameter}" for parameter in arguments)
-    return await connection.execute(text(f"SELECT {columns} FROM dual"), arguments)  # noqa: S608 - names of the catalogue
+    return await connection.execute(text(f"SELECT {columns} FROM dual"), arguments)  # noqa: S608 - names come from the catalog
 
 
 def _out_type(declared: str) -> Any:

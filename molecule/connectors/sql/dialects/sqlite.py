@@ -159,7 +159,7 @@ class Sqlite:
         self,
         connection: "AsyncConnection",  # noqa: ARG002 - there is nothing to call
         routine: str,
-        values: Mapping[str, Any],  # noqa: ARG002 - as above
+        values: Mapping[str, Any],  # noqa: ARG002 - the library's signature
     ) -> "CursorResult[Any]":
         """Raise `StepError`, because SQLite has no stored routines."""
         raise StepError(
