@@ -15,9 +15,9 @@ from molecule.definition.resources import notification_routes
 from molecule.model.alerting.alert_catalog import ALERTS
 from molecule.model.runtime.execution_states import ACTIVE, PARKED, TERMINAL, TRANSITIONS
 from molecule.model.settings.backup_settings import BackupSettings
-from tests.bench.page import performance
 from tools import alert_reference, chart_values, component_reference, metric_reference, sizing
 from tools.markdown_format import default_value, table
+from tools.performance_tables import performance
 
 _SETTING_DESCRIPTIONS: Final = {
     "cluster": "Name of the cluster. Node certificates include it.",

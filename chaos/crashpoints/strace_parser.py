@@ -104,7 +104,7 @@ class _Reader:
     """The current file offset, by descriptor and path."""
     unfinished_calls: dict[str, str] = field(default_factory=dict)
 
-    def line(self, text: str) -> Iterator[Operation]:
+    def parse_line(self, text: str) -> Iterator[Operation]:
         matched = _LINE.match(text)
         if matched is None:
             raise TraceParseError(f"not a line of strace output: {text[:200]}")
@@ -185,7 +185,7 @@ class _Reader:
 def parse_operations(lines: Iterable[str], *, within: str) -> list[Operation]:
     """Return the operations on files under `within`, and the script's progress markers."""
     reader = _Reader()
-    parsed = (operation for line in lines for operation in reader.line(line.rstrip("\n")))
+    parsed = (operation for line in lines for operation in reader.parse_line(line.rstrip("\n")))
     return [operation for operation in parsed if _is_within(operation, within)]
 
 

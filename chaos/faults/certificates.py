@@ -79,7 +79,7 @@ class RenewCertificates(LinkFault):
 
     async def end(self, cluster: ClusterUnderTest) -> None:
         """Wait for the node. It renews by itself, and the injected certificates last weeks."""
-        await cluster.ready(*self.nodes)
+        await cluster.wait_until_ready(*self.nodes)
 
 
 @dataclass(slots=True)
@@ -148,7 +148,7 @@ class ExpireCertificates:
             lambda leaf: leaf.fingerprint not in self._injected_fingerprints,
         )
         await poll_until(is_new, what=f"valid certificates of {node}", within_s=READY_WITHIN_S)
-        await cluster.ready(node)
+        await cluster.wait_until_ready(node)
         cluster.down.discard(node)
 
 
@@ -202,7 +202,7 @@ class RotateCa:
         cluster.trust.load_verify_locations(cluster.local.files.ca)
         while len(_signers(cluster)) > 1:
             await _rotate(cluster)
-        await cluster.ready(*self.nodes)
+        await cluster.wait_until_ready(*self.nodes)
 
 
 def _ca_key_path(cluster: ClusterUnderTest) -> Path:

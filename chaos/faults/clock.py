@@ -39,7 +39,7 @@ class ClockSkew:
         """Apply the offset and the drift."""
         clock = cluster.clocks[self.nodes[0]]
         self._before = clock.read_count()
-        clock.move(offset_ns=self.offset_ns, drift_ppm=self.drift_ppm)
+        clock.skew(offset_ns=self.offset_ns, drift_ppm=self.drift_ppm)
 
     async def confirm(self, cluster: ClusterUnderTest) -> dict[str, Any]:
         """Confirm that the node read the skewed clock."""
@@ -61,7 +61,7 @@ class ClockSkew:
     async def end(self, cluster: ClusterUnderTest) -> None:
         """Reset the clock to the correct time."""
         cluster.clocks[self.nodes[0]].reset()
-        await cluster.ready(*self.nodes)
+        await cluster.wait_until_ready(*self.nodes)
 
 
 def _make_skew(rng: random.Random, nodes: tuple[str, ...], _aim: VictimRole) -> Fault:

@@ -98,7 +98,7 @@ class CorruptFile(DataLossFault):
         backup = place.folder / _BACKUP
         if self._done and not self._is_refused:
             try:
-                await cluster.ready(node)
+                await cluster.wait_until_ready(node)
             except LocalClusterError:
                 # The node truncated its journal, then found that its saved state includes the lost
                 # entries.

@@ -75,7 +75,7 @@ class SlowServer(ServerFault):
 
     async def begin(self, cluster: ClusterUnderTest) -> None:
         """Start delaying responses."""
-        proxy = self.server(cluster).line
+        proxy = self.server(cluster).proxy
         self._before, proxy.delay_s = proxy.harmed, self.delay_s
 
     async def confirm(self, cluster: ClusterUnderTest) -> dict[str, Any]:
@@ -83,15 +83,15 @@ class SlowServer(ServerFault):
         server = self.server(cluster)
         end_s = time.monotonic() + self.hits_within_s
         await asyncio.sleep(self.seconds)
-        while server.line.harmed == self._before:
+        while server.proxy.harmed == self._before:
             if time.monotonic() > end_s:
                 raise NotConfirmed(f"the {server.name} received no request")
             await asyncio.sleep(_BETWEEN_S[0])
-        return {"server": server.name, "answers_late": server.line.harmed - self._before}
+        return {"server": server.name, "answers_late": server.proxy.harmed - self._before}
 
     async def end(self, cluster: ClusterUnderTest) -> None:
         """Stop delaying responses."""
-        self.server(cluster).line.delay_s = 0.0
+        self.server(cluster).proxy.delay_s = 0.0
 
 
 @dataclass(slots=True)
@@ -103,14 +103,14 @@ class DropServerResponses(ServerFault):
 
     async def begin(self, cluster: ClusterUnderTest) -> None:
         """Arm the proxy to drop the next response."""
-        proxy = self.server(cluster).line
+        proxy = self.server(cluster).proxy
         proxy.lost.clear()
         proxy.cuts_answers = True
 
     async def confirm(self, cluster: ClusterUnderTest) -> dict[str, Any]:
         """Keep dropping responses for the duration, and confirm that at least one was lost."""
         server, lost = self.server(cluster), 0
-        proxy, end_s = server.line, time.monotonic() + self.seconds
+        proxy, end_s = server.proxy, time.monotonic() + self.seconds
         try:
             while not lost or time.monotonic() < end_s:
                 async with asyncio.timeout(self.hits_within_s):
@@ -129,7 +129,7 @@ class DropServerResponses(ServerFault):
 
     async def end(self, cluster: ClusterUnderTest) -> None:
         """Stop dropping responses."""
-        self.server(cluster).line.cuts_answers = False
+        self.server(cluster).proxy.cuts_answers = False
 
 
 def _make_kill(rng: random.Random, _: tuple[str, ...], aim: VictimRole) -> Fault:

@@ -49,7 +49,7 @@ class FreezeInOnce(Freeze):
             if self._signalled or not request.path.startswith(_ONCE) or request.transport is None:
                 return
             ends = (request.transport.get_extra_info(end) for end in ("peername", "sockname"))
-            pid = workers.name(*ends)
+            pid = workers.owner_of(*ends)
             if pid and cluster.signal_one(node, int(pid), signal.SIGSTOP):
                 self._signalled.add(int(pid))
                 if await self._wait_until_stopped(cluster) and request.transport is not None:

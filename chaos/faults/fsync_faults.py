@@ -20,7 +20,7 @@ from typing import Any, Final
 from chaos.faults.base import Fault, FaultKind, NotConfirmed, VictimRole
 from chaos.runner.cluster_under_test import ClusterUnderTest
 from molecule.cli.client.polling import PollTimeout, poll_until
-from tests.connectors.programs import WITH_US
+from tests.connectors.programs import DIE_WITH_PARENT
 
 _CALLS: Final = "fsync,fdatasync"
 _HIT_WITHIN_S: Final = 20.0
@@ -71,7 +71,7 @@ class SyncFault:
                 for parent in cluster.processes(self.nodes[0], role):
                     arguments += ["-p", str(parent.pid)]
         self._tracer = await asyncio.create_subprocess_exec(
-            *WITH_US, "strace", *arguments, stderr=asyncio.subprocess.DEVNULL
+            *DIE_WITH_PARENT, "strace", *arguments, stderr=asyncio.subprocess.DEVNULL
         )
 
     async def wait_until_attached(self) -> None:
@@ -113,7 +113,7 @@ class SyncFault:
         if self.for_good:
             await cluster.ensure_running(self.nodes[0])
         else:
-            await cluster.ready(*self.nodes)
+            await cluster.wait_until_ready(*self.nodes)
 
     async def detach(self) -> None:
         """Detach strace, so that syncs behave normally again."""

@@ -71,7 +71,7 @@ class PartialPartition(LinkFault):
         """Heal the links and release the blocked traffic."""
         for pair in self._cut:
             cluster.links.heal_link(*pair)
-        await cluster.ready(*cluster.nodes)
+        await cluster.wait_until_ready(*cluster.nodes)
 
     def _held(self, cluster: ClusterUnderTest) -> int:
         return sum(cluster.links.held(*pair) for pair in self._cut)

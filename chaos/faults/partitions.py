@@ -67,7 +67,7 @@ class Partition(LinkFault):
     async def end(self, cluster: ClusterUnderTest) -> None:
         """Heal the links and release the blocked traffic."""
         self._heal(cluster)
-        await cluster.ready(*self.nodes)
+        await cluster.wait_until_ready(*self.nodes)
 
     def _held(self, cluster: ClusterUnderTest) -> dict[str, int]:
         return {
@@ -141,7 +141,7 @@ class OneWayPartition(LinkFault):
         """Heal the links and release the blocked traffic."""
         for direction in self._directions:
             cluster.links.heal_direction(*direction)
-        await cluster.ready(*self.nodes)
+        await cluster.wait_until_ready(*self.nodes)
 
     def _held(self, cluster: ClusterUnderTest) -> tuple[int, ...]:
         return tuple(cluster.links.held_in_direction(*direction) for direction in self._directions)
@@ -231,7 +231,9 @@ class MinorityPartition(Partition):
     async def end(self, cluster: ClusterUnderTest) -> None:
         """Heal the links and release the blocked traffic."""
         self._heal(cluster)
-        await cluster.ready(*(node for node in self._smaller if node not in cluster.down))
+        await cluster.wait_until_ready(
+            *(node for node in self._smaller if node not in cluster.down)
+        )
 
 
 @dataclass(slots=True)

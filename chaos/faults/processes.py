@@ -117,7 +117,7 @@ class KillRole:
 
     async def end(self, cluster: ClusterUnderTest) -> None:
         """Wait until the node is ready; its supervisor has replaced the process."""
-        await cluster.ready(*self.nodes)
+        await cluster.wait_until_ready(*self.nodes)
 
 
 @dataclass(slots=True)
@@ -178,7 +178,7 @@ class Freeze:
     async def end(self, cluster: ClusterUnderTest) -> None:
         """Resume the processes."""
         self._send(cluster, signal.SIGCONT)
-        await cluster.ready(*self.nodes)
+        await cluster.wait_until_ready(*self.nodes)
 
     def _states(self, cluster: ClusterUnderTest) -> list[str]:
         members = [one for node in self.nodes for one in cluster.processes(node, self.role)]

@@ -81,7 +81,7 @@ class CpuStarvation:
         """Resume every process, in two passes to catch processes that are just starting."""
         for _ in range(2):
             self._send(cluster, signal.SIGCONT)
-        await cluster.ready(*self.nodes)
+        await cluster.wait_until_ready(*self.nodes)
 
     def _send(self, cluster: ClusterUnderTest, number: signal.Signals) -> None:
         for member in cluster.processes(self.nodes[0]):

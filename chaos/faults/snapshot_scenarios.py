@@ -79,7 +79,7 @@ class LaggingNode(Scenario):
             return await applied_index(cluster, self.node) >= newest or None
 
         await poll_until(poll, what=f"{self.node} to catch up", within_s=READY_WITHIN_S)
-        await cluster.ready(self.node)
+        await cluster.wait_until_ready(self.node)
 
     def _heal(self, cluster: ClusterUnderTest) -> None:
         cut, self._cut = self._cut, None

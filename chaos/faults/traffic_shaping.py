@@ -87,7 +87,7 @@ class SlowLinks(LinkFault):
         (node,) = self.nodes
         for other in self._before:
             cluster.links.slow(node, other)
-        await cluster.ready(*self.nodes)
+        await cluster.wait_until_ready(*self.nodes)
 
     def _late_s(self, cluster: ClusterUnderTest) -> dict[str, float]:
         (node,) = self.nodes
@@ -143,7 +143,7 @@ class LossyLinks(LinkFault):
         (node,) = self.nodes
         for other in _others(cluster, node):
             cluster.links.lose(node, other)
-        await cluster.ready(*self.nodes)
+        await cluster.wait_until_ready(*self.nodes)
 
     def _stalls(self, cluster: ClusterUnderTest) -> int:
         (node,) = self.nodes
@@ -186,7 +186,7 @@ class ConnectionResets(LinkFault):
 
     async def end(self, cluster: ClusterUnderTest) -> None:
         """Wait until the node is ready; there is nothing to undo."""
-        await cluster.ready(*self.nodes)
+        await cluster.wait_until_ready(*self.nodes)
 
     def _break(self, cluster: ClusterUnderTest) -> None:
         (node,) = self.nodes

@@ -15,7 +15,7 @@ from molecule import __version__
 from molecule.cli.client.polling import PollTimeout, poll_until
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION
-from tests.cluster.versions import Versions
+from tests.cluster.versions import VersionedLocalCluster
 
 _CONFIRM_WITHIN_S: Final = 60.0
 
@@ -98,7 +98,7 @@ class FinalizeUpgrade:
 
 def _install(cluster: ClusterUnderTest, node: str, version: str) -> None:
     """Set the version with which a node is started from now on."""
-    assert isinstance(cluster.local, Versions)
+    assert isinstance(cluster.local, VersionedLocalCluster)
     if version == last_release.LAST:
         cluster.local.runs[node] = last_release.NAME
     else:

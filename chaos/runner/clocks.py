@@ -39,7 +39,7 @@ class Clock:
         """The environment variables with which the node's processes must be started."""
         return {"LD_PRELOAD": str(self.library), "MOLECULE_CHAOS_CLOCK": str(self.path)}
 
-    def move(self, *, offset_ns: int = 0, drift_ppm: int = 0) -> None:
+    def skew(self, *, offset_ns: int = 0, drift_ppm: int = 0) -> None:
         """Shift the clock by `offset_ns` now, and let it drift by `drift_ppm` from now on."""
         self._write(_MOVE.pack(offset_ns, drift_ppm, time.time_ns()))
 
@@ -87,7 +87,7 @@ def unavailable_reason() -> str:
             clock = make(compile_library(folder), folder / "clock")
         except ClockUnavailable as error:
             return f"clocks cannot be skewed here: {error}"
-        clock.move(offset_ns=-_HOUR_NS)
+        clock.skew(offset_ns=-_HOUR_NS)
         subprocess.run(
             [sys.executable, "-c", "import time; time.time_ns()"],
             env=dict(clock.environ),

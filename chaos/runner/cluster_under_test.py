@@ -133,22 +133,22 @@ class ClusterUnderTest:
         async with asyncio.TaskGroup() as group:
             for node in nodes:
                 place = self.local.node(node)
-                group.create_task(self.local.ready(place, within_s=READY_WITHIN_S))
+                group.create_task(self.local.wait_until_ready(place, within_s=READY_WITHIN_S))
         self.down -= set(nodes)
 
-    async def ready(self, *nodes: str) -> None:
+    async def wait_until_ready(self, *nodes: str) -> None:
         """Wait until each of these nodes is ready."""
         async with asyncio.TaskGroup() as group:
             for node in nodes:
                 place = self.local.node(node)
-                group.create_task(self.local.ready(place, within_s=READY_WITHIN_S))
+                group.create_task(self.local.wait_until_ready(place, within_s=READY_WITHIN_S))
 
     async def ensure_running(self, node: str) -> None:
         """Restart a node if it has exited or is exiting, and wait until it is ready."""
         self.launch(node)
         place = self.local.node(node)
         try:
-            await self.local.ready(place, within_s=READY_WITHIN_S)
+            await self.local.wait_until_ready(place, within_s=READY_WITHIN_S)
             self.down.discard(node)
         except LocalClusterError:
             if self.processes(node):
@@ -234,7 +234,7 @@ async def open_cluster(
         # Otherwise the relay thread would prevent this process from exiting.
         await links.close()
         raise
-    target.sender = SocketOwners(cluster.workers).name
+    target.sender = SocketOwners(cluster.workers).owner_of
     try:
         if Requirement.VOLUMES in needs:
             volumes.sweep()

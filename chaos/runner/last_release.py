@@ -14,7 +14,7 @@ import pytest
 from molecule import __version__
 from molecule.cli.local.cluster_folder import ClusterFolder
 from molecule.cluster.state.cluster_state import RULES_VERSION
-from tests.cluster.versions import Versions
+from tests.cluster.versions import VersionedLocalCluster
 from tests.upgrade import releases
 
 NAME: Final = releases.with_rules_below(RULES_VERSION)[-1]
@@ -41,9 +41,9 @@ so test it before adding it.
 """
 
 
-def create_cluster(place: ClusterFolder) -> Versions:
+def create_cluster(place: ClusterFolder) -> VersionedLocalCluster:
     """Return a cluster whose nodes all run the last release until they are upgraded."""
-    versions = Versions(place, place.folder / "releases")
+    versions = VersionedLocalCluster(place, place.folder / "releases")
     versions.runs = {node.id: NAME for node in place.nodes}
     return versions
 

@@ -67,7 +67,7 @@ async def remove(cluster: ClusterUnderTest, node: str, *, is_dead: bool = False)
         }
 
     # Rescan on every miss: the process that reports a node's death is always new and short-lived.
-    cluster.links.identify_callers_with(socket_owners.SocketOwners(diallers, rescan_s=0.0).name)
+    cluster.links.identify_callers_with(socket_owners.SocketOwners(diallers, rescan_s=0.0).owner_of)
     await _post_to_peer(cluster, node, f"/api/v1/cluster/leave/{node}", {"dead": is_dead})
 
 
@@ -166,7 +166,7 @@ async def wait_until_voter(cluster: ClusterUnderTest, node: str) -> None:
     async def poll() -> bool | None:
         return await role(cluster, node) == "voter" or None
 
-    await cluster.ready(node)
+    await cluster.wait_until_ready(node)
     await poll_until(
         poll, what=f"{node} to become a voter", within_s=READY_WITHIN_S, pause_s=_PAUSE_S
     )

@@ -194,7 +194,7 @@ class Run:
                 await self._inject_all(cluster, rng)
             if self.options.begins_with_release:
                 last = PlannedFault(upgrades.FINISH, VictimRole.ALL)
-                await self._one(cluster, last, await self._build_fault(cluster, last, rng))
+                await self._inject(cluster, last, await self._build_fault(cluster, last, rng))
                 await self._wait_for_recovery()
             self.recorder.add(r.PhaseBegan, phase=Phase.CALM)
             await asyncio.sleep(_CALM_S)
@@ -260,12 +260,14 @@ class Run:
                 if not is_alone and may_overlap(fault, another):
                     await self._inject_together(cluster, (first, fault), (second, another))
                 else:
-                    await self._one(cluster, first, fault)
+                    await self._inject(cluster, first, fault)
                     await self._wait_for_recovery()
                     # Roles may have changed during the first fault, so select the victims again.
-                    await self._one(cluster, second, await self._build_fault(cluster, second, rng))
+                    await self._inject(
+                        cluster, second, await self._build_fault(cluster, second, rng)
+                    )
             else:
-                await self._one(cluster, first, fault)
+                await self._inject(cluster, first, fault)
             await self._wait_for_recovery()
             await asyncio.sleep(rng.uniform(*_BETWEEN_S))
 
@@ -285,7 +287,7 @@ class Run:
             leaving.unseats = False
             waiting: PlannedFault | None = None
             async with asyncio.TaskGroup() as group:
-                changing = group.create_task(self._one(cluster, change, leaving, counts=False))
+                changing = group.create_task(self._inject(cluster, change, leaving, counts=False))
                 while waiting is None and self._should_continue(count, until_s):
                     if (await asyncio.wait([changing], timeout=rng.uniform(*_INTO_CHANGE_S)))[0]:
                         break
@@ -295,10 +297,10 @@ class Run:
                         waiting = planned
                     else:
                         fault.unseats = False
-                        await self._one(cluster, planned, fault)
+                        await self._inject(cluster, planned, fault)
             await self._wait_for_recovery()
             if waiting is not None:
-                await self._one(cluster, waiting, await self._build_fault(cluster, waiting, rng))
+                await self._inject(cluster, waiting, await self._build_fault(cluster, waiting, rng))
                 await self._wait_for_recovery()
 
     async def _inject_together(
@@ -308,14 +310,14 @@ class Run:
         async with asyncio.TaskGroup() as group:
             for planned, fault in faults:
                 fault.unseats = False
-                group.create_task(self._one(cluster, planned, fault))
+                group.create_task(self._inject(cluster, planned, fault))
 
     async def _build_fault(
         self, cluster: ClusterUnderTest, planned: PlannedFault, rng: random.Random
     ) -> Fault:
         return planned.kind.make(rng, await select_victims(cluster, planned.aim, rng), planned.aim)
 
-    async def _one(
+    async def _inject(
         self, cluster: ClusterUnderTest, planned: PlannedFault, fault: Fault, *, counts: bool = True
     ) -> None:
         number, nodes = self.recorder.next_fault(), fault.nodes

@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Any, Final, Protocol
 
 from tests.components import postgresql_server
-from tests.connectors import programs, redis_server, wire
-from tests.connectors.wire import Wire
+from tests.connectors import programs, redis_server, tcp_proxy
+from tests.connectors.tcp_proxy import FaultyProxy
 
 DATABASE: Final = "database"
 BROKER: Final = "broker"
@@ -41,8 +41,8 @@ class Server:
 
     name: str
     program: Program
-    line: Wire
-    ask: Callable[..., Awaitable[Any]]
+    proxy: FaultyProxy
+    query: Callable[..., Awaitable[Any]]
     """Runs SQL statements or a broker command directly, bypassing the proxy."""
     connection: Mapping[str, str]
     """The connection settings, in the form used by an environment file."""
@@ -57,7 +57,7 @@ def used_by(processes: Iterable[str]) -> tuple[str, ...]:
 def unavailable_reason(name: str) -> str:
     """Return why a server cannot start on this machine, or an empty string if it can."""
     if name == DATABASE:
-        return "" if postgresql_server.found() else "PostgreSQL is not installed"
+        return "" if postgresql_server.find_programs() else "PostgreSQL is not installed"
     return "" if programs.path_of("redis-server") else "redis-server is not installed"
 
 
@@ -85,15 +85,15 @@ async def running(names: Collection[str]) -> AsyncIterator[dict[str, Server]]:
             )
 
             async def query(*command: str | int) -> Any:
-                return await redis_server.asked(broker, *command)
+                return await redis_server.execute(broker, *command)
 
             started[BROKER] = Server(BROKER, broker, proxy, query, settings)
         yield started
 
 
-async def _start_proxy(stack: AsyncExitStack, port: int) -> Wire:
-    proxy = await stack.enter_async_context(wire.between(port))
-    proxy.keeps_said = False
+async def _start_proxy(stack: AsyncExitStack, port: int) -> FaultyProxy:
+    proxy = await stack.enter_async_context(tcp_proxy.proxy_to(port))
+    proxy.records_sent = False
     return proxy
 
 
@@ -106,6 +106,6 @@ def _settings(folder: Path, url: str, password: str) -> dict[str, str]:
 async def kill_and_restart(server: Server, seconds: float) -> None:
     """Kill a server, wait, and restart it with all of its acknowledged data."""
     await server.program.kill()
-    server.line.cut()
+    server.proxy.cut()
     await asyncio.sleep(seconds)
     await server.program.start()

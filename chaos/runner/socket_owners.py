@@ -38,7 +38,7 @@ class SocketOwners:
         self._names: Mapping[int, str] = {}
         self._scanned_s = float("-inf")
 
-    def name(self, near: Address, far: Address) -> str:
+    def owner_of(self, near: Address, far: Address) -> str:
         """Return the name of the process that owns the `near` end; empty if unknown or closed."""
         inode = _inode(near, far)
         if not inode:

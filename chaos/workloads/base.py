@@ -54,7 +54,7 @@ class WorkloadContext:
             name, self.cluster.http, self.recorder, urls, random.Random(self.rng.random())
         )
 
-    def name(self, prefix: str) -> str:
+    def unique_name(self, prefix: str) -> str:
         """Return a name with the given prefix that is unique within the run."""
         return f"{prefix}-{next(self._names)}"
 

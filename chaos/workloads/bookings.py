@@ -69,7 +69,7 @@ class Bookings:
 
     async def run(self, context: WorkloadContext) -> None:
         """Create the tables and run all clients."""
-        await context.cluster.servers[DATABASE].ask(*_TABLES)
+        await context.cluster.servers[DATABASE].query(*_TABLES)
         async with asyncio.TaskGroup() as group:
             for number in range(_LANES):
                 group.create_task(self._client(context, f"lane{number}"))
@@ -77,14 +77,14 @@ class Bookings:
     async def _client(self, context: WorkloadContext, lane: str) -> None:
         client = context.client(f"bookings {lane}")
         while not context.stopping.is_set():
-            key = context.name("booking")
+            key = context.unique_name("booking")
             value = {"name": key, "lane": lane}
             await context.submit_with_retries(client, "bookings", key, value, order_key=lane)
             await context.pause(client.rng.uniform(*_PAUSE_S))
 
     async def read(self, cluster: ClusterUnderTest, recorder: HistoryRecorder) -> None:
         """Record the rows of both tables, in stored order."""
-        results = await cluster.servers[DATABASE].ask(*_READ.values())
+        results = await cluster.servers[DATABASE].query(*_READ.values())
         for place, rows in zip(_READ, results, strict=True):
             for (name,) in rows:
                 recorder.add(Held, place=place, idempotency_key=name)

@@ -42,6 +42,6 @@ class Callers:
     async def _caller(self, context: WorkloadContext, name: str) -> None:
         client = context.client(name)
         while not context.stopping.is_set():
-            key = context.name("call")
+            key = context.unique_name("call")
             await context.submit_with_retries(client, "callers", key, {"name": key}, wait="15s")
             await context.pause(client.rng.uniform(*_PAUSE_S))

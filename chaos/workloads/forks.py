@@ -61,6 +61,6 @@ class Forks:
     async def _client(self, context: WorkloadContext, name: str) -> None:
         client = context.client(name)
         while not context.stopping.is_set():
-            key = context.name("fork")
+            key = context.unique_name("fork")
             await context.submit_with_retries(client, "forks", key, {"name": key})
             await context.pause(client.rng.uniform(*_PAUSE_S))

@@ -49,7 +49,7 @@ class Journeys:
     async def _client(self, context: WorkloadContext, name: str) -> None:
         client = context.client(name)
         while not context.stopping.is_set():
-            key = context.name("journey")
+            key = context.unique_name("journey")
             answered = await context.submit_with_retries(client, "journeys", key, {"name": key})
             if succeeded(answered) and client.rng.random() < _CANCELLED:
                 await context.pause(client.rng.uniform(*_CANCEL_AFTER_S))

@@ -38,7 +38,7 @@ class Lanes:
         client = context.client(f"lanes {number}")
         while not context.stopping.is_set():
             lane = f"lane{number if number < _KEYS else client.rng.randrange(_KEYS)}"
-            key = context.name("note")
+            key = context.unique_name("note")
             value = {"name": key, "lane": lane}
             await context.submit_with_retries(client, "lanes", key, value, order_key=lane)
             await context.pause(client.rng.uniform(*_PAUSE_S))

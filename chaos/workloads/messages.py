@@ -71,7 +71,7 @@ class Messages:
     async def _sender(self, context: WorkloadContext, lane: str) -> None:
         client = context.client(f"messages {lane}")
         while not context.stopping.is_set():
-            name = context.name("message")
+            name = context.unique_name("message")
             # Retry until acknowledged: a message with an unknown outcome would leave the order
             # undefined.
             while not await _publish(context, client, name, lane) and not context.stopping.is_set():
@@ -80,7 +80,7 @@ class Messages:
 
     async def read(self, cluster: ClusterUnderTest, recorder: HistoryRecorder) -> None:
         """Record the entries of the output stream, in order."""
-        for _, fields in await cluster.servers[BROKER].ask("XRANGE", _OUTPUT_STREAM, "-", "+"):
+        for _, fields in await cluster.servers[BROKER].query("XRANGE", _OUTPUT_STREAM, "-", "+"):
             name = json.loads(fields[b"content"])["name"]
             recorder.add(Held, place=_PLACE, idempotency_key=key_of(name))
 
@@ -96,7 +96,7 @@ async def _publish(context: WorkloadContext, client: Client, name: str, lane: st
 
     async def send() -> httpx2.Response:
         try:
-            await broker.ask("XADD", _INPUT_STREAM, "*", "content", content)
+            await broker.query("XADD", _INPUT_STREAM, "*", "content", content)
         except Exception as error:  # noqa: BLE001 - libraries raise many types
             raise httpx2.ReadError(str(error)) from None
         return httpx2.Response(200, json={})
@@ -107,7 +107,7 @@ async def _publish(context: WorkloadContext, client: Client, name: str, lane: st
 
 async def _all_consumed(cluster: ClusterUnderTest) -> bool | None:
     """Return True once the trigger's consumer group has acknowledged every message."""
-    groups: list[Any] = await cluster.servers[BROKER].ask("XINFO", "GROUPS", _INPUT_STREAM)
+    groups: list[Any] = await cluster.servers[BROKER].query("XINFO", "GROUPS", _INPUT_STREAM)
     infos = [{_text(name): value for name, value in each.items()} for each in groups]
     return True if infos and not infos[0]["lag"] and not infos[0]["pending"] else None
 

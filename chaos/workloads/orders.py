@@ -55,7 +55,7 @@ class Orders:
     async def _client(self, context: WorkloadContext, name: str) -> None:
         client = context.client(name)
         while not context.stopping.is_set():
-            key = context.name("order")
+            key = context.unique_name("order")
             answered = await context.submit_with_retries(client, "orders", key, {"name": key})
             if succeeded(answered) and client.rng.random() < _REPEATS:
                 await client.submit("orders", key, {"name": key})

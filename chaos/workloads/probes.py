@@ -37,7 +37,9 @@ class Probes:
         """Send probes until the run stops."""
         async with asyncio.TaskGroup() as group:
             while not context.stopping.is_set():
-                group.create_task(self._probe(context.client("probes"), context.name("probe")))
+                group.create_task(
+                    self._probe(context.client("probes"), context.unique_name("probe"))
+                )
                 await context.pause(_EVERY_S)
 
     async def _probe(self, client: Client, key: str) -> None:

@@ -49,7 +49,7 @@ class Turns:
     async def _client(self, context: WorkloadContext, turn: str) -> None:
         client = context.client(turn)
         while not context.stopping.is_set():
-            first, second = context.name("turn"), context.name("turn")
+            first, second = context.unique_name("turn"), context.unique_name("turn")
             response = await self._submit(context, client, first, turn=turn)
             await self._submit(context, client, second, turn=turn)
             if succeeded(response) and client.rng.random() < _CANCELLED:

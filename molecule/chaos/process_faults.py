@@ -198,7 +198,7 @@ async def _start_if_gone(local: LocalCluster, node: str) -> None:
 
 
 async def _wait_ready(local: LocalCluster, node: str) -> None:
-    await local.ready(local.node(node), within_s=_READY_WITHIN_S)
+    await local.wait_until_ready(local.node(node), within_s=_READY_WITHIN_S)
 
 
 async def _restart(local: LocalCluster, node: str, left: ProcessIdentity | None) -> None:

@@ -144,7 +144,7 @@ class Run:
             planned = await self._plan(next(kinds))
             if planned is None:
                 return
-            await self._one(planned)
+            await self._inject(planned)
             if not await self._wait_for_recovery():
                 return
             await asyncio.sleep(self._rng.uniform(*_BETWEEN_S))
@@ -163,7 +163,7 @@ class Run:
         self._record_trouble(f"cannot inject another {kind} fault: the cluster cannot lose a node")
         return None
 
-    async def _one(self, planned: PlannedFault) -> None:
+    async def _inject(self, planned: PlannedFault) -> None:
         number = self._recorder.next_fault()
         self._report(f"{number}: {planned.kind} {' '.join(planned.nodes)} ({planned.aim})")
         fault, unhealed = self._build_fault(number, planned)

@@ -57,7 +57,7 @@ class FaultInjector:
             if due.kind is not FaultKind.FREEZE:
                 await process_sessions.wait_until_exited(supervisor, within_s=10.0)
                 self._cluster.start(node)
-            await self._cluster.ready(node)
+            await self._cluster.wait_until_ready(node)
         self._observer.avoid("")
         moved = moving.result()
         return FaultRecord(

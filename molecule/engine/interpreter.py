@@ -97,7 +97,7 @@ class Interpreter:
             ):
                 self._on_call_result(event)
             case Committed():
-                self._committer.committed(run, event.number)
+                self._committer.on_committed(run, event.number)
             case TimerFired():
                 self._on_timer(event)
             case _:
@@ -143,7 +143,7 @@ class Interpreter:
             run.signals.setdefault(signal.awaited, deque()).append(signal)
         run.open = {intent.effect_key: intent for intent in event.open_intents}
         if event.deadline_in_ms:
-            run.deadline_timer = run.number()
+            run.deadline_timer = run.next_number()
             run.instructions.append(StartTimer(run.deadline_timer, event.deadline_in_ms))
         if event.position:
             positions.restore(run, event.position, event.blobs, event.parts)

@@ -56,7 +56,7 @@ class NullDocumentStore:
         """Return None, since no document is stored locally."""
         return None
 
-    async def collect(self, _is_referenced: Callable[[str], bool]) -> int:
+    async def collect_garbage(self, _is_referenced: Callable[[str], bool]) -> int:
         """Return 0, since there is nothing to delete."""
         return 0
 

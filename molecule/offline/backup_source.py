@@ -20,7 +20,7 @@ class BackupSource:
     """A local backup file, the location of its archived log, and the keys that decrypt both."""
 
     path: Path
-    place: Destination
+    location: Destination
     keys: Sequence[MasterKey]
 
 

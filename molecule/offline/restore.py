@@ -168,7 +168,7 @@ async def _replay_log(
         size_bytes += len(body) if digest not in present else 0
         present.add(digest)
 
-    replay = LogReplay(loaded.machine, source.place, source.keys, store_document)
+    replay = LogReplay(loaded.machine, source.location, source.keys, store_document)
     log = await replay.run(folder / STATE_FILE, loaded.manifest, limits, until_ms=target.until_ms)
     if target.until_ms is not None and not log.reached_target and state.time_ms < target.until_ms:
         why = log.ends_because or "nothing later was archived"

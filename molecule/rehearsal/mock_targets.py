@@ -147,7 +147,7 @@ class MockTargets:
         """Return the requests whose responses no commit covers yet."""
         return list(self._uncommitted)
 
-    def committed(self, covered: "list[_RequestState]") -> None:
+    def mark_committed(self, covered: "list[_RequestState]") -> None:
         """Mark requests as checkpointed, so that their responses are not replayed."""
         for state in covered:
             state.is_uncommitted = False

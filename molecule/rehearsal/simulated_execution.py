@@ -235,7 +235,7 @@ class SimulatedExecution:
                 match instruction:
                     case Finish():
                         self._commit(instruction)
-                        self._targets.committed(self._targets.uncommitted())
+                        self._targets.mark_committed(self._targets.uncommitted())
                         return instruction
                     case StartTimer():
                         due_ms = self._now_ms + instruction.delay_ms
@@ -294,7 +294,7 @@ class SimulatedExecution:
                 return await self._perform(instruction)
             case Commit():
                 self._commit(instruction)
-                self._targets.committed(self._covered.pop(instruction.number))
+                self._targets.mark_committed(self._covered.pop(instruction.number))
                 return Committed(instruction.number, self._now_ms)
             case _:
                 assert_never(instruction)

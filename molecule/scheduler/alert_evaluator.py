@@ -159,7 +159,7 @@ def _needs_only_local_metrics(condition: Condition) -> bool:
 def _is_resolved(fired: AlertInstance, *, clear_for_s: float, led_for_s: float) -> bool:
     if fired.name == TEST:
         # An acknowledged or silenced test alert is never delivered, so it must resolve by itself.
-        enough_s = KEEP_S if fired.told == FIRING else _TEST_ALERT_WAIT_S
+        enough_s = KEEP_S if fired.notified_state == FIRING else _TEST_ALERT_WAIT_S
         return fired.acknowledged is not None or clear_for_s >= enough_s
     alert = ALERTS.get(fired.name)
     observation_s = max(KEEP_S, lookback_s(alert.condition)) if alert is not None else KEEP_S

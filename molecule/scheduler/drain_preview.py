@@ -70,7 +70,7 @@ def plan_drain(state: ClusterState, node: Node) -> DrainPlan:
         version = run_queues.version_of(state, execution)
         choice = selector.choose(version)
         if choice.node is not None:
-            selector.take(choice.node, execution.process)
+            selector.reserve_slot(choice.node, execution.process)
         plan.executions.append(
             Move(
                 execution.id,

@@ -78,7 +78,7 @@ class NodeSelector:
         del reasons[best.id]
         return Choice(best, _to_not_chosen(reasons))
 
-    def take(self, node: Node, process: ProcessName) -> None:
+    def reserve_slot(self, node: Node, process: ProcessName) -> None:
         """Count one slot of `node` as used for the rest of this pass."""
         self._taken[node.id] += 1
         if process in self._of_process:

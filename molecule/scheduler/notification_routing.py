@@ -46,7 +46,7 @@ class DeliveryPlan:
     """The result of routing the stored notifications."""
 
     messages: list[Message] = field(default_factory=list)
-    silent: list[tuple[Notification, Route]] = field(default_factory=list)
+    covered: list[tuple[Notification, Route]] = field(default_factory=list)
     """Notifications that count as delivered, because another notification covers them."""
     done: list[Notification] = field(default_factory=list)
     unrouted: list[Notification] = field(default_factory=list)
@@ -83,7 +83,7 @@ def plan(
     for stored in kept:
         is_acknowledged = acknowledged(stored.notice)
         matching = matcher.routes_for(stored, now_ms=now_ms, known=is_acknowledged)
-        if not matching and not stored.told:
+        if not matching and not stored.deliveries:
             planned.unrouted.append(stored.notice)
         if not matching and stored.is_ongoing and stored.notice.state == "firing":
             continue  # a matching route may be added while it is firing
@@ -178,7 +178,7 @@ class _RouteMatcher:
         if matching is None:
             matching = [key for key, route in self._routes.items() if _route_matches(route, stored)]
             self._cache[cache_key] = matching
-        route_keys = dict.fromkeys((*matching, *stored.told))
+        route_keys = dict.fromkeys((*matching, *stored.deliveries))
         if not known and stored.is_ongoing and notice.state == "firing":
             for route in map(self._routes.__getitem__, matching):
                 if route.escalate_to and stored.since_ms + route.escalate_after_ms <= now_ms:
@@ -198,7 +198,7 @@ def _route_matches(route: Route, stored: PendingNotification) -> bool:
 
 def _is_final(route: Route, stored: PendingNotification) -> bool:
     """Return whether `route` will never need to deliver this notification again."""
-    delivery = stored.told.get(route.key)
+    delivery = stored.deliveries.get(route.key)
     if not stored.is_ongoing:
         return delivery is not None
     if stored.notice.state == "firing":
@@ -210,7 +210,7 @@ def _is_final(route: Route, stored: PendingNotification) -> bool:
 
 
 def _due_since(route: Route, stored: PendingNotification, *, known: bool) -> int | None:
-    delivery, notice = stored.told.get(route.key), stored.notice
+    delivery, notice = stored.deliveries.get(route.key), stored.notice
     if _is_final(route, stored):
         return None
     if not stored.is_ongoing:
@@ -238,7 +238,7 @@ def _build_messages(
     delivered = (
         stored
         for stored in all_stored
-        if stored.notice.state == "firing" and route.key in stored.told
+        if stored.notice.state == "firing" and route.key in stored.deliveries
     )
     firing = {_delivery_group(route, stored) for stored in delivered}
     for part, members in groups.items():
@@ -246,7 +246,7 @@ def _build_messages(
         if route.by == "pagerduty" and part in firing:
             # An incident that covers several alerts is resolved only with the last of them.
             resolved = [stored for stored in batch if stored.notice.state == "resolved"]
-            planned.silent.extend((stored.notice, route) for stored in resolved)
+            planned.covered.extend((stored.notice, route) for stored in resolved)
             batch = [stored for stored in batch if stored.notice.state == "firing"]
         if batch:
             notices = tuple(display_text.notification(stored.notice) for stored in batch)
@@ -268,7 +268,7 @@ def _delivery_group(route: Route, stored: PendingNotification) -> str:
 def _deduplication_key(route: Route, batch: Iterable[PendingNotification]) -> str:
     lines = sorted(
         f"{stored.notice.id} {stored.notice.state} {stored.notice.at_ms} "
-        f"{_last_delivery(stored.told, route)}"
+        f"{_last_delivery(stored.deliveries, route)}"
         for stored in batch
     )
     return hashlib.sha256("\n".join([route.key, *lines]).encode()).hexdigest()[:_KEY_LENGTH]

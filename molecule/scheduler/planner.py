@@ -230,7 +230,7 @@ def _assignments(
             execution, choice = cursors.next_placeable(claim, selector)
             if execution is None or choice is None or choice.node is None:
                 continue
-            selector.take(choice.node, execution.process)
+            selector.reserve_slot(choice.node, execution.process)
             claim.take_turn()
             heapq.heappush(turns, claim)
             yield _assignment(state, execution, choice, limits=limits)

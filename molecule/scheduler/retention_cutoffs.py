@@ -49,10 +49,10 @@ def _needed_from_ms(state: ClusterState) -> dict[str, int]:
 
 def _reads_other_results(execution: Execution) -> bool:
     progress = execution.progress
-    if progress is None or not (progress.parts_begun or progress.signals):
+    if progress is None or not (progress.parts_started or progress.signals):
         return False  # fast path for nearly all of up to a million executions
     awaited_ids = (
         dispatch_signals.completed_execution(signal.awaited.name)
         for signal in progress.signals.values()
     )
-    return bool(progress.parts_begun) or any(awaited_ids)
+    return bool(progress.parts_started) or any(awaited_ids)

@@ -150,7 +150,7 @@ def gate_causes(state: ClusterState, execution_id: str) -> Iterator[Cause]:
 def _override_causes(connection: Connection) -> Iterator[Cause]:
     """Yield the operator overrides that block all calls on `connection`."""
     for kind in ("pause", "trip"):
-        override = connection.levers.get(kind)
+        override = connection.overrides.get(kind)
         if override is not None:
             by = f" by {override.actor}" if override.actor else ""
             because = f": {override.reason}" if override.reason else ""

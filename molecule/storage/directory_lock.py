@@ -21,7 +21,7 @@ class DirectoryLock:
         self._descriptor: int | None = descriptor
 
     @classmethod
-    def take(cls, folder: Path, name: str = "LOCK") -> Self:
+    def acquire(cls, folder: Path, name: str = "LOCK") -> Self:
         """Acquire the lock without waiting.
 
         Raises `DamagedData`, which names the process that holds the lock or the problem with the

@@ -100,7 +100,7 @@ class DocumentStore:
     def _open(cls, folder: Path, limits: Limits, clock_ms: Callable[[], int]) -> Self:
         with schema.storage_errors(folder):
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        lock = DirectoryLock.take(folder)
+        lock = DirectoryLock.acquire(folder)
         try:
             return cls(DocumentDisk(folder), lock, limits, clock_ms)
         except BaseException:
@@ -159,7 +159,7 @@ class DocumentStore:
         finally:
             self._holds = [other for other in self._holds if other is not holding]
 
-    async def collect(self, is_referenced: Callable[[str], bool]) -> int:
+    async def collect_garbage(self, is_referenced: Callable[[str], bool]) -> int:
         """Delete documents that are not referenced, held or pinned. Return their number.
 
         `is_referenced` is called on the event loop, in batches, just before each deletion.

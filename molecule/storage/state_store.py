@@ -87,7 +87,7 @@ class StateStore:
         from a newer version, locked or not writable. An untrustworthy store is never replaced by an
         empty one.
         """
-        lock = DirectoryLock.take(path.parent, path.name + ".lock")
+        lock = DirectoryLock.acquire(path.parent, path.name + ".lock")
         opened: list[aiosqlite.Connection] = []
         try:
             await asyncio.to_thread(schema.check, path)

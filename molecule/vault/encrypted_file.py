@@ -50,7 +50,7 @@ class FileEncryptor:
         self._head_digest = hashlib.sha256(self.head).digest()
         self._count = 0
 
-    def close(self, chunk: bytes, *, is_last: bool = False) -> bytes:
+    def encrypt(self, chunk: bytes, *, is_last: bool = False) -> bytes:
         """Encrypt the next chunk and return it with its size prefix."""
         associated_data = self._head_digest + bytes([is_last])
         encrypted = self._cipher.encrypt(_nonce(self._count), chunk, associated_data)
@@ -94,7 +94,7 @@ class FileDecryptor:
             f"{available}; provide the matching key"
         )
 
-    def open(self, encrypted: bytes) -> tuple[bytes, bool]:
+    def decrypt(self, encrypted: bytes) -> tuple[bytes, bool]:
         """Decrypt the next chunk and return it with whether it is the last.
 
         Raises `DamagedData`.

@@ -42,7 +42,7 @@ class _Attempt:
     """An attempt that is running, or that has stopped and is sending its final acknowledgement."""
 
     runner: ExecutionRunner
-    line: AttemptChannel
+    channel: AttemptChannel
     task: asyncio.Task[None]
     is_ending: bool = False
 
@@ -236,7 +236,7 @@ class WorkerHost:
             return
         if current is not None:
             current.is_ending = True
-            current.line.mute()
+            current.channel.mute()
             current.runner.hand_back(at_once=False)
         task = self._group.create_task(self._acknowledge_stop(order, current))
         self._final_acks[order.token] = task

@@ -18,25 +18,25 @@ from typing import Final
 
 from tests.bench import (
     backlog,
+    disk_usage,
     documents,
     failures,
     idle,
     large_file,
     machine,
-    page,
     rates,
-    room,
     servers,
 )
+from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.figures import Figures, Scale
-from tests.bench.site import Disturbed, Site
+from tools import performance_tables
 
 
 @dataclass(frozen=True, slots=True)
 class Workload:
     """A workload that runs on its own cluster, and the conditions that make its run valid."""
 
-    run: Callable[[Site, Figures, Scale], Awaitable[None]]
+    run: Callable[[BenchCluster, Figures, Scale], Awaitable[None]]
     keeps_processes: bool = True
     keeps_leader: bool = True
     is_repeated: bool = True
@@ -54,11 +54,11 @@ WORKLOADS: Final = {
     "W7": Workload(large_file.w7, keeps_processes=False, keeps_leader=False, is_repeated=False),
     "W8": Workload(servers.w8),
     "W9": Workload(servers.w9),
-    "W10": Workload(room.w10),
+    "W10": Workload(disk_usage.w10),
 }
 
 
-ALONE: Final = "W6"
+STANDALONE: Final = "W6"
 """The workload that runs in a single worker, without a cluster."""
 _WORKLOAD_HELP: Final = """\
 workloads:
@@ -75,7 +75,7 @@ workloads:
 """
 
 
-def _say(line: str) -> None:
+def _log(line: str) -> None:
     sys.stdout.write(f"{time.strftime('%H:%M:%S')} {line}\n")
     sys.stdout.flush()
 
@@ -84,25 +84,25 @@ async def measure(names: list[str], *, runs: int, scale: Scale, figures: Figures
     """Run each named workload `runs` times and record the results in `figures`."""
     for run in range(1, runs + 1):
         for name in names:
-            if name == ALONE:
-                await _alone(run, scale, figures)
+            if name == STANDALONE:
+                await _measure_standalone(run, scale, figures)
                 continue
             workload = WORKLOADS[name]
             if run > 1 and not workload.is_repeated:
                 continue
-            _say(f"{name}, run {run} of {runs}, load average {machine.load_average()}")
+            _log(f"{name}, run {run} of {runs}, load average {machine.load_average()}")
             with tempfile.TemporaryDirectory(prefix="molecule-bench-") as folder:
-                async with Site(Path(folder)) as site:
+                async with BenchCluster(Path(folder)) as site:
                     await _measure(site, workload, scale, figures)
 
 
-async def _alone(run: int, scale: Scale, figures: Figures) -> None:
-    _say(f"{ALONE}, run {run}, load average {machine.load_average()}")
+async def _measure_standalone(run: int, scale: Scale, figures: Figures) -> None:
+    _log(f"{STANDALONE}, run {run}, load average {machine.load_average()}")
     with tempfile.TemporaryDirectory(prefix="molecule-bench-") as folder:
         await documents.w6(figures, scale, Path(folder), is_first=run == 1)
 
 
-async def _measure(site: Site, workload: Workload, scale: Scale, figures: Figures) -> None:
+async def _measure(site: BenchCluster, workload: Workload, scale: Scale, figures: Figures) -> None:
     epoch, before = await site.epoch(), site.pids()
     await workload.run(site, figures, scale)
     if workload.keeps_processes:
@@ -123,7 +123,7 @@ def main() -> int:
         "--only",
         action="append",
         metavar="WORKLOAD",
-        choices=[*WORKLOADS, ALONE],
+        choices=[*WORKLOADS, STANDALONE],
         help="run only this workload (repeatable; default: all)",
     )
     parser.add_argument("--runs", type=int, default=3, help="runs of each workload (default: 3)")
@@ -139,19 +139,19 @@ def main() -> int:
     parser.add_argument(
         "--pending", type=int, help="backlog size in W4 (default: 100,000, or 6,000 with --quick)"
     )
-    asked = parser.parse_args()
+    arguments = parser.parse_args()
     # Treat SIGTERM like Ctrl-C, so that the nodes are stopped.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    figures = Figures(_say)
+    figures = Figures(_log)
     scale = Scale(
-        is_quick=asked.quick,
-        kills=asked.kills,
-        pending=asked.pending or (6_000 if asked.quick else 100_000),
+        is_quick=arguments.quick,
+        kills=arguments.kills,
+        pending=arguments.pending or (6_000 if arguments.quick else 100_000),
     )
-    names = asked.only or [*WORKLOADS, ALONE]
+    names = arguments.only or [*WORKLOADS, STANDALONE]
     before = machine.load_average()
     try:
-        asyncio.run(measure(names, runs=asked.runs, scale=scale, figures=figures))
+        asyncio.run(measure(names, runs=arguments.runs, scale=scale, figures=figures))
     except Disturbed as disturbed:
         sys.stderr.write(f"benchmark failed: {disturbed}\n")
         return 1
@@ -161,13 +161,13 @@ def main() -> int:
         "machine": machine.description(),
         "taken": time.strftime("%Y-%m-%d"),
         "load_average_before": before,
-        "quick": asked.quick,
+        "quick": arguments.quick,
         "figures": figures.documents(),
     }
-    if asked.json:
-        asked.json.write_text(json.dumps(result, indent=1) + "\n", encoding="utf-8")
-    for line in page.lines(result):
-        _say(line)
+    if arguments.json:
+        arguments.json.write_text(json.dumps(result, indent=1) + "\n", encoding="utf-8")
+    for line in performance_tables.lines(result):
+        _log(line)
     return 0
 
 

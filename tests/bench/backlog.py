@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from tests.bench import machine
+from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.figures import Figures, Goal, Scale
 from tests.bench.processes import BACKLOG_PROCESSES, ENVIRONMENT, backlog_name
-from tests.bench.site import Disturbed, Site
 
 _FREE_KEYS: Final = 10
 _KEYS: Final = 1_000
@@ -41,7 +41,7 @@ STALLS: Final = Goal("W4", "stalls of a node's loop over 50 ms", "stalls", 0)
 
 
 @dataclass(frozen=True, slots=True)
-class _Point:
+class _Sample:
     """One sample during a drain: finished and remaining executions, and CPU time."""
 
     at_s: float
@@ -55,7 +55,7 @@ class _Point:
 class _Drain:
     """The samples of one drain, in order."""
 
-    points: tuple[_Point, ...]
+    points: tuple[_Sample, ...]
 
     @property
     def ended(self) -> int:
@@ -90,12 +90,12 @@ class _Drain:
         return found
 
 
-async def w4(site: Site, figures: Figures, scale: Scale) -> None:
+async def w4(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Run W4 once."""
     keys = _KEYS_QUICK if scale.is_quick else _KEYS
-    few_alone = await _small(site, keys=_FREE_KEYS, pending=max(scale.pending // 200, 200))
-    all_alone = await _small(site, keys=keys, pending=max(scale.pending // 10, 2 * keys))
-    before = await _late(site)
+    few_alone = await _baseline(site, keys=_FREE_KEYS, pending=max(scale.pending // 200, 200))
+    all_alone = await _baseline(site, keys=keys, pending=max(scale.pending // 10, 2 * keys))
+    before = await _loop_delays(site)
     blockers = await _block(site, keys)
     used = await site.load("fill", callers=8, count=scale.pending, keys=keys)
     figures.note(FILL, used.rate, cpu_us_each=used.us_each())
@@ -103,17 +103,17 @@ async def w4(site: Site, figures: Figures, scale: Scale) -> None:
 
     free = {key: found for key, found in blockers.items() if int(key[3:]) < _FREE_KEYS}
     behind = scale.pending * _FREE_KEYS // keys
-    await _answer(site, free)
+    await _release(site, free)
     few = await _drain(site, scale.pending - behind)
-    figures.note(FEW, few.rate / few_alone.rate * 100, **_beside(few, few_alone))
-    await _answer(site, {key: found for key, found in blockers.items() if key not in free})
+    figures.note(FEW, few.rate / few_alone.rate * 100, **_comparison(few, few_alone))
+    await _release(site, {key: found for key, found in blockers.items() if key not in free})
     whole = await _drain(site, 0)
     _note_drain(figures, whole, all_alone)
-    _note_stalls(figures, before, await _late(site))
+    _note_stalls(figures, before, await _loop_delays(site))
 
 
 def _note_drain(figures: Figures, whole: _Drain, alone: _Drain) -> None:
-    figures.note(ALL, whole.rate / alone.rate * 100, **_beside(whole, alone))
+    figures.note(ALL, whole.rate / alone.rate * 100, **_comparison(whole, alone))
     rates = [part.rate / alone.rate * 100 for part in whole.parts()]
     figures.note(SLOWEST, min(rates), parts=[round(rate) for rate in rates])
     left = whole.points[-1].left
@@ -127,7 +127,7 @@ def _note_drain(figures: Figures, whole: _Drain, alone: _Drain) -> None:
     figures.note(DRAIN, whole.rate, drained=whole.ended, left=left, load_average=load)
 
 
-def _beside(drain: _Drain, alone: _Drain) -> dict[str, Any]:
+def _comparison(drain: _Drain, alone: _Drain) -> dict[str, Any]:
     return {
         "rate": round(drain.rate),
         "empty_rate": round(alone.rate),
@@ -153,7 +153,7 @@ def _note_stalls(
     )
 
 
-async def _small(site: Site, *, keys: int, pending: int) -> _Drain:
+async def _baseline(site: BenchCluster, *, keys: int, pending: int) -> _Drain:
     """Measure the baseline: the drain of a small backlog on an otherwise empty cluster."""
     await _pause(site, "pause")
     await site.load("fill", callers=8, count=pending, keys=keys)
@@ -161,24 +161,24 @@ async def _small(site: Site, *, keys: int, pending: int) -> _Drain:
     return await _drain(site, 0)
 
 
-async def _pause(site: Site, verb: str) -> None:
+async def _pause(site: BenchCluster, verb: str) -> None:
     node, body = await site.leader(), {"environment": ENVIRONMENT, "reason": "bench"}
     for number in range(BACKLOG_PROCESSES):
         await site.post(node, f"/processes/{backlog_name(number)}/{verb}", body)
 
 
-async def _drain(site: Site, left: int) -> _Drain:
+async def _drain(site: BenchCluster, left: int) -> _Drain:
     """Sample until at most `left` executions are pending or running, or the time limit passes."""
     leader, roles = await site.leader(), site.pids()
 
-    async def look() -> _Point:
+    async def look() -> _Sample:
         status = await site.status(site.nodes[leader])
         if not status["leader"]:
             raise Disturbed(f"{leader} did not report its execution counts")
         law, counts = status["conservation"], status["counts"]
         ended = int(law["completed"] + law["failed"] + law["cancelled"])
         waiting = int(counts["PENDING"] + counts["ASSIGNED"])
-        return _Point(time.monotonic(), ended, waiting, machine.cpu_seconds(roles))
+        return _Sample(time.monotonic(), ended, waiting, machine.cpu_seconds(roles))
 
     points = [await look()]
     while points[-1].left > left:
@@ -191,7 +191,7 @@ async def _drain(site: Site, left: int) -> _Drain:
     return _Drain(tuple(points))
 
 
-async def _note_size(site: Site, figures: Figures, pending: int) -> None:
+async def _note_size(site: BenchCluster, figures: Figures, pending: int) -> None:
     found = [machine.pss_mb(pid) for pid, role in site.pids().items() if role == "node"]
     figures.note(VOTER, max(found), pending=pending, nodes=[round(each) for each in found])
     victim = (await site.followers())[0]
@@ -203,7 +203,7 @@ async def _note_size(site: Site, figures: Figures, pending: int) -> None:
     await site.until_calm()
 
 
-async def _block(site: Site, keys: int) -> dict[str, str]:
+async def _block(site: BenchCluster, keys: int) -> dict[str, str]:
     """Block each key with an in-doubt execution, and return the execution IDs by key."""
     node = next(iter(site.nodes))
     found = {}
@@ -221,7 +221,7 @@ async def _block(site: Site, keys: int) -> dict[str, str]:
     return found
 
 
-async def _answer(site: Site, blockers: dict[str, str]) -> None:
+async def _release(site: BenchCluster, blockers: dict[str, str]) -> None:
     """Release the keys by resolving their in-doubt executions as done."""
     node = await site.leader()
     left = iter(blockers.values())
@@ -235,7 +235,7 @@ async def _answer(site: Site, blockers: dict[str, str]) -> None:
             group.create_task(one())
 
 
-async def _late(site: Site) -> dict[str, Counter[str]]:
+async def _loop_delays(site: BenchCluster) -> dict[str, Counter[str]]:
     """Return each node's counts of event loop delays over 50 ms and of all measurements."""
     found = {}
     for node in site.nodes:

@@ -13,9 +13,9 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Final
 
-from tests.bench import site
+from tests.bench import bench_cluster
 from tests.bench.figures import Figures, Goal, Scale
-from tests.bench.job import KILLED, Task, Took
+from tests.bench.standalone_task import KILLED, Measurements, Task
 from tests.tidy.source import ROOT
 
 MAP: Final = Goal("W6", "a map of ten fields, per core of a worker", "documents/s", 20_000, True)
@@ -73,7 +73,7 @@ _ROWS_AT_ONCE: Final = 1_000
 
 async def w6(figures: Figures, scale: Scale, folder: Path, *, is_first: bool) -> None:
     """Measure `map` and `foreach` once. The large file is measured in the first run only."""
-    site.extend(folder / "extension")
+    bench_cluster.install_extension(folder / "extension")
     number = 20_000 if scale.is_quick else 100_000
     took = await _run(folder, "ten", map(_flight, range(number)))
     figures.note(MAP, number / took.cpu_s)
@@ -95,7 +95,9 @@ async def _file(figures: Figures, folder: Path, *, size_mb: int) -> None:
     figures.note(FILE_RATE, size_mb * took.words / (took.words + size_mb) / took.cpu_s)
 
 
-async def _run(folder: Path, name: str, given: Iterable[object], *, words_max: int = 0) -> Took:
+async def _run(
+    folder: Path, name: str, documents: Iterable[object], *, words_max: int = 0
+) -> Measurements:
     """Run a process in a new worker, resuming from any checkpoint, and return its measurements."""
     kept = folder / name
     kept.mkdir(exist_ok=True)
@@ -107,20 +109,24 @@ async def _run(folder: Path, name: str, given: Iterable[object], *, words_max: i
         "connections/nothing.yaml": "connection: nothing\nconnector: bench\n",
         "environments/bench.yaml": json.dumps(environment),
     }
-    task = Task(files, name, str(kept), list(given), words_max)
+    task = Task(files, name, str(kept), list(documents), words_max)
     worker = await asyncio.create_subprocess_exec(
-        *(sys.executable, "-m", "tests.bench.alone"),
+        *(sys.executable, "-m", "tests.bench.standalone_worker"),
         cwd=ROOT,
         stdin=asyncio.subprocess.PIPE,
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.PIPE,
     )
-    told, errors = await worker.communicate(json.dumps(asdict(task)).encode())
+    output, errors = await worker.communicate(json.dumps(asdict(task)).encode())
     if words_max and worker.returncode == KILLED:
-        return Took()
-    took = Took(**json.loads(told)) if told else Took(error=errors.decode()[-2_000:])
+        return Measurements()
+    took = (
+        Measurements(**json.loads(output))
+        if output
+        else Measurements(error=errors.decode()[-2_000:])
+    )
     if took.state != "COMPLETED":
-        raise site.Disturbed(f"{name}: {took.state} {took.error}")
+        raise bench_cluster.Disturbed(f"{name}: {took.state} {took.error}")
     (kept / "committed").unlink(missing_ok=True)
     return took
 

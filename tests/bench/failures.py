@@ -14,9 +14,9 @@ from functools import partial
 from typing import Final
 
 from tests.bench import machine
+from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.figures import Figures, Goal, Scale
 from tests.bench.https import Caller, post
-from tests.bench.site import Disturbed, Site
 
 _HELD: Final = 6
 _WITHIN_S: Final = 30.0
@@ -32,23 +32,23 @@ KNOWN_DEAD: Final = Goal(
 )
 
 
-async def w3(site: Site, figures: Figures, scale: Scale) -> None:
+async def w3(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Inject each kind of failure `scale.kills` times."""
     for _ in range(scale.kills):
-        await _leader_dies(site, figures)
+        await _measure_leader_failover(site, figures)
     for _ in range(scale.kills):
         victim = (await site.followers())[0]
-        _, moved_ms = await _dies(site, victim, partial(site.kill, victim))
+        _, moved_ms = await _measure_failover(site, victim, partial(site.kill, victim))
         figures.note(NODES_WORK, moved_ms, load_average=machine.load_average())
     for _ in range(scale.kills):
         victim = (await site.followers())[0]
-        _, moved_ms = await _dies(
+        _, moved_ms = await _measure_failover(
             site, victim, partial(site.kill_role, victim, "node"), is_whole=False
         )
         figures.note(KNOWN_DEAD, moved_ms, load_average=machine.load_average())
 
 
-async def _leader_dies(site: Site, figures: Figures) -> None:
+async def _measure_leader_failover(site: BenchCluster, figures: Figures) -> None:
     leader, survivor = await site.leader(), (await site.followers())[0]
     context = ssl.create_default_context(cafile=str(site.local.files.ca))
     address = site.nodes[survivor].http
@@ -67,18 +67,18 @@ async def _leader_dies(site: Site, figures: Figures) -> None:
         site.kill(leader)
         asked.append(asyncio.ensure_future(accepted()))
 
-    began, moved_ms = await _dies(site, leader, strike)
+    began, moved_ms = await _measure_failover(site, leader, strike)
     accepted_ms = (await asked[0] - began) * 1_000
     await caller.close()
     figures.note(ACCEPTED, accepted_ms, load_average=machine.load_average())
     figures.note(LEADERS_WORK, moved_ms, load_average=machine.load_average())
 
 
-async def _dies(
-    site: Site, victim: str, strike: Callable[[], None], *, is_whole: bool = True
+async def _measure_failover(
+    site: BenchCluster, victim: str, strike: Callable[[], None], *, is_whole: bool = True
 ) -> tuple[float, float]:
     """Return the time of the kill and the milliseconds until the victim's work has moved."""
-    names, mine = await _give_work(site, victim)
+    names, mine = await _submit_blocked_work(site, victim)
     began = time.monotonic()
     strike()
     moved = await site.target.calls(mine, 2, within_s=_WITHIN_S)
@@ -90,7 +90,7 @@ async def _dies(
     return began, (moved - began) * 1_000
 
 
-async def _give_work(site: Site, victim: str) -> tuple[list[str], list[str]]:
+async def _submit_blocked_work(site: BenchCluster, victim: str) -> tuple[list[str], list[str]]:
     """Submit executions that block at the target. Return all names and those on the victim."""
     names = [f"held{next(_names)}" for _ in range(_HELD)]
     executions = {}

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from statistics import median
 from typing import Any
 
-from tests.bench.labels import label
+from tools.benchmark_labels import label
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,12 +41,12 @@ class Goal:
 
     def text(self) -> str:
         """Return the goal as readable text."""
-        told = []
+        parts = []
         if self.value is not None:
-            told.append(f"{'at least' if self.at_least else 'at most'} {self.value:,g}")
+            parts.append(f"{'at least' if self.at_least else 'at most'} {self.value:,g}")
         if self.worst is not None:
-            told.append(f"never over {self.worst:,g}")
-        return ", ".join(told)
+            parts.append(f"never over {self.worst:,g}")
+        return ", ".join(parts)
 
 
 @dataclass(slots=True)

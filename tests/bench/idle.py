@@ -5,14 +5,14 @@ from collections import Counter
 from typing import Final
 
 from tests.bench import machine
+from tests.bench.bench_cluster import BenchCluster
 from tests.bench.figures import Figures, Goal, Scale
-from tests.bench.site import Site
 
 MEMORY: Final = Goal("W5", "three idle nodes with a worker each, sum of PSS", "MB", 450)
 CPU: Final = Goal("W5", "three idle nodes, CPU", "% of a core", 5)
 
 
-async def w5(site: Site, figures: Figures, scale: Scale) -> None:
+async def w5(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Measure after a warm-up, so that everything that starts on demand is running."""
     seconds = 10.0 if scale.is_quick else 30.0
     await site.load("callers", callers=12, seconds=1.0)

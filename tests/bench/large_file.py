@@ -14,9 +14,9 @@ from typing import Any, Final
 from molecule.cli.client.polling import poll_until
 from molecule.model.runtime.execution_states import PARKED, TERMINAL
 from tests.bench import machine
+from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.documents import write_flights
 from tests.bench.figures import Figures, Goal, Scale
-from tests.bench.site import Disturbed, Site
 
 _WHAT: Final = "a CSV of 2 GB through three nodes, worker killed in the middle"
 WORKER: Final = Goal("W7", f"{_WHAT}: most memory of a worker", "MB", 300)
@@ -58,20 +58,20 @@ steps:
 
 
 @dataclass(frozen=True, slots=True)
-class _Seen:
+class _ProcessUsage:
     role: str
     peak_mb: float
     cpu_s: float
     """CPU seconds since the process started."""
 
 
-async def w7(site: Site, figures: Figures, scale: Scale) -> None:
+async def w7(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Process the file in one execution."""
     size_mb = 100 if scale.is_quick else 2_000
     await asyncio.to_thread(write_flights, site.folder / "flights.csv", size_mb)
     node = await site.leader()
     await _apply(site, node)
-    seen: dict[int, _Seen] = {}
+    seen: dict[int, _ProcessUsage] = {}
     began = time.monotonic()
     body = {"process": "load", "environment": _ENVIRONMENT, "input": {"name": "flights.csv"}}
     execution = (await site.post(node, "/executions", body))["execution"]
@@ -104,23 +104,23 @@ async def w7(site: Site, figures: Figures, scale: Scale) -> None:
     figures.note(RATE, size_mb / seconds, cpu_s=dict(cpu_s))
 
 
-async def _watch(site: Site, seen: dict[int, _Seen]) -> None:
+async def _watch(site: BenchCluster, seen: dict[int, _ProcessUsage]) -> None:
     """Sample each process's usage continuously, to include processes that exit during the run."""
     while True:
         for pid, role in site.pids().items():
             peak_mb = machine.peak_mb(pid)
             if peak_mb and role in machine.ROLES.values():
-                seen[pid] = _Seen(role, peak_mb, machine.cpu_seconds({pid: role})[role])
+                seen[pid] = _ProcessUsage(role, peak_mb, machine.cpu_seconds({pid: role})[role])
         await asyncio.sleep(0.5)
 
 
-async def _show(site: Site, node: str, execution: str) -> dict[str, Any]:
+async def _show(site: BenchCluster, node: str, execution: str) -> dict[str, Any]:
     answer = await site.get(node, f"/api/v1/executions/{execution}")
     shown: dict[str, Any] = answer.json()
     return shown
 
 
-async def _apply(site: Site, node: str) -> None:
+async def _apply(site: BenchCluster, node: str) -> None:
     roots = {"inbox": {"root": str(site.folder)}, "target": {"base_url": site.target.url}}
     files = {
         "processes/load.yaml": _STEPS,

@@ -15,8 +15,8 @@ from dataclasses import asdict, dataclass, field
 
 import uvloop
 
+from tests.bench.backlog_batches import batches_of
 from tests.bench.https import Caller, post
-from tests.bench.spread import batches_of
 
 _WAIT_PATH = "/api/v1/executions?wait=30s"
 _BATCH_PATH = "/api/v1/executions:batch"
@@ -41,7 +41,7 @@ class Job:
 
 
 @dataclass(slots=True)
-class Found:
+class LoadResult:
     """The result of a job."""
 
     done: int = 0
@@ -50,13 +50,13 @@ class Found:
     latencies_ms: list[float] = field(default_factory=list)
 
 
-class Unexpected(Exception):
+class UnexpectedResponse(Exception):
     """An unexpected response, which invalidates the measurement."""
 
 
-async def callers(job: Job, context: ssl.SSLContext) -> Found:
+async def callers(job: Job, context: ssl.SSLContext) -> LoadResult:
     """Run `callers` closed-loop clients for `seconds`."""
-    found = Found()
+    result = LoadResult()
     body = json.dumps({"process": job.process, "input": {"name": "bench"}}).encode()
 
     async def one(address: str, until: float) -> None:
@@ -64,7 +64,7 @@ async def callers(job: Job, context: ssl.SSLContext) -> Found:
         request = post(_WAIT_PATH, body, address=address, token=job.token)
         while (began := time.perf_counter()) < until:
             _completed(*await caller.call(request))
-            found.latencies_ms.append((time.perf_counter() - began) * 1_000)
+            result.latencies_ms.append((time.perf_counter() - began) * 1_000)
         await caller.close()
 
     began = time.perf_counter()
@@ -72,17 +72,17 @@ async def callers(job: Job, context: ssl.SSLContext) -> Found:
         for number in range(job.callers):
             address = job.addresses[number % len(job.addresses)]
             group.create_task(one(address, began + job.seconds))
-    found.seconds = time.perf_counter() - began
-    found.done = len(found.latencies_ms)
-    return found
+    result.seconds = time.perf_counter() - began
+    result.done = len(result.latencies_ms)
+    return result
 
 
-async def batches(job: Job, context: ssl.SSLContext) -> Found:
+async def batches(job: Job, context: ssl.SSLContext) -> LoadResult:
     """Submit `count` executions in batches from `callers` clients, waiting for each batch.
 
     The time runs from the first submission to the last result.
     """
-    found = Found()
+    result = LoadResult()
     left = iter(range(0, job.count, job.batch))
     item = {"input": {"name": "bench"}}
     body = json.dumps({"process": job.process, "submissions": [item] * job.batch}).encode()
@@ -95,21 +95,21 @@ async def batches(job: Job, context: ssl.SSLContext) -> Found:
             status, answer = await caller.call(request)
             ended = answer.count(b'"COMPLETED"')
             if status != 200 or (job.wait and ended != job.batch):
-                raise Unexpected(f"{status}, {ended} of {job.batch}: {answer[:500]!r}")
-            found.done += job.batch
+                raise UnexpectedResponse(f"{status}, {ended} of {job.batch}: {answer[:500]!r}")
+            result.done += job.batch
         await caller.close()
 
     began = time.perf_counter()
     async with asyncio.TaskGroup() as group:
         for number in range(job.callers):
             group.create_task(one(job.addresses[number % len(job.addresses)]))
-    found.seconds = time.perf_counter() - began
-    return found
+    result.seconds = time.perf_counter() - began
+    return result
 
 
-async def fill(job: Job, context: ssl.SSLContext) -> Found:
+async def fill(job: Job, context: ssl.SSLContext) -> LoadResult:
     """Submit a backlog without waiting for the executions to finish."""
-    found = Found()
+    result = LoadResult()
     left = batches_of(job.count, job.keys)
 
     async def one(address: str) -> None:
@@ -118,47 +118,47 @@ async def fill(job: Job, context: ssl.SSLContext) -> Found:
             request = post(_BATCH_PATH, json.dumps(item).encode(), address=address, token=job.token)
             status, answer = await caller.call(request)
             if status != 200:
-                raise Unexpected(f"{status}: {answer[:500]!r}")
-            found.done += len(item["submissions"])
+                raise UnexpectedResponse(f"{status}: {answer[:500]!r}")
+            result.done += len(item["submissions"])
         await caller.close()
 
     began = time.perf_counter()
     async with asyncio.TaskGroup() as group:
         for number in range(job.callers):
             group.create_task(one(job.addresses[number % len(job.addresses)]))
-    found.seconds = time.perf_counter() - began
-    return found
+    result.seconds = time.perf_counter() - began
+    return result
 
 
 def _completed(status: int, answer: bytes) -> None:
     if status != 200 or b'"COMPLETED"' not in answer:
-        raise Unexpected(f"{status}: {answer[:500]!r}")
+        raise UnexpectedResponse(f"{status}: {answer[:500]!r}")
 
 
 _KINDS = {"callers": callers, "batches": batches, "fill": fill}
 
 
-async def _run(job: Job) -> Found:
+async def _run(job: Job) -> LoadResult:
     context = ssl.create_default_context(cafile=job.ca)
     before = resource.getrusage(resource.RUSAGE_SELF)
-    found = await _KINDS[job.kind](job, context)
+    result = await _KINDS[job.kind](job, context)
     after = resource.getrusage(resource.RUSAGE_SELF)
-    found.cpu_seconds = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
-    return found
+    result.cpu_seconds = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+    return result
 
 
 def main() -> int:
     """Run the job from standard input and return the exit code."""
     job = Job(**json.load(sys.stdin))
     try:
-        found = uvloop.run(_run(job))
+        result = uvloop.run(_run(job))
     except BaseExceptionGroup as errors:
-        known = errors.subgroup((Unexpected, OSError, EOFError))
+        known = errors.subgroup((UnexpectedResponse, OSError, EOFError))
         if known is None:
             raise
         sys.stderr.write(f"{known.exceptions[0]!r}\n")
         return 1
-    json.dump(asdict(found), sys.stdout)
+    json.dump(asdict(result), sys.stdout)
     return 0
 
 

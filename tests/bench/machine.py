@@ -86,5 +86,5 @@ def peak_mb(pid: int) -> float:
         text = (_PROC / str(pid) / "status").read_text(encoding="utf-8")
     except OSError:
         return 0.0
-    told = text.partition("VmHWM:")[2].split()
-    return int(told[0]) * 1024 / 1e6 if told else 0.0
+    fields = text.partition("VmHWM:")[2].split()
+    return int(fields[0]) * 1024 / 1e6 if fields else 0.0

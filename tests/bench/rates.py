@@ -4,8 +4,8 @@ from statistics import median
 from typing import Final
 
 from tests.bench import machine
+from tests.bench.bench_cluster import BenchCluster
 from tests.bench.figures import Figures, Goal, Scale, quantile
-from tests.bench.site import Site
 
 _CALLERS: Final = 128
 _PER_S: Final = "executions/s"
@@ -22,7 +22,7 @@ BY_LEADER: Final = Goal("W2", "through the leader, p50", "ms", 6.0)
 BY_LEADER_P99: Final = Goal("W2", "through the leader, p99", "ms")
 
 
-async def w1(site: Site, figures: Figures, scale: Scale) -> None:
+async def w1(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Measure each throughput figure once, after a warm-up."""
     seconds = 4.0 if scale.is_quick else 15.0
     await site.load("callers", callers=_CALLERS, seconds=2.0)
@@ -46,7 +46,7 @@ async def w1(site: Site, figures: Figures, scale: Scale) -> None:
     )
 
 
-async def w2(site: Site, figures: Figures, scale: Scale) -> None:
+async def w2(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Measure latency once through a follower and once through the leader."""
     seconds = 3.0 if scale.is_quick else 10.0
     leader, follower = await site.leader(), (await site.followers())[0]

@@ -16,8 +16,8 @@ import psutil
 from molecule.cli.client.polling import poll_until
 from molecule.model.runtime.execution_states import PARKED, TERMINAL
 from tests.bench import machine
+from tests.bench.bench_cluster import BenchCluster, Disturbed, LoadUsage
 from tests.bench.figures import Figures, Goal, Scale
-from tests.bench.site import Disturbed, Site, Used
 from tests.components import postgresql_server
 from tests.connectors import rabbitmq_server
 
@@ -65,11 +65,11 @@ _TABLE: Final = """
 """
 
 
-async def w8(site: Site, figures: Figures, scale: Scale) -> None:
+async def w8(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Load the file twice: into an empty table, and then with changed values."""
     async with postgresql_server.running() as database:
         await database.run(_TABLE)
-        password = _word(database.folder, postgresql_server.PASSWORD)
+        password = _password_file(database.folder, postgresql_server.PASSWORD)
         reach = {"url": database.url, "password": password, "tls": "off"}
         connections = {"inbox": {"root": str(site.folder)}, "database": reach}
         connectors = {"inbox": "file", "database": "sql"}
@@ -91,15 +91,15 @@ async def w8(site: Site, figures: Figures, scale: Scale) -> None:
             figures.note(BY_CPU, ROWS / (after.total() - before.total()))
 
 
-async def w9(site: Site, figures: Figures, scale: Scale) -> None:
+async def w9(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Measure batch submissions as in W1, and then the same number of queued messages."""
     count = 5_000 if scale.is_quick else 30_000
     await site.load("batches", callers=4, count=1_000)
-    batches: Used = await site.load("batches", callers=4, count=count)
+    batches: LoadUsage = await site.load("batches", callers=4, count=count)
     async with rabbitmq_server.running() as broker:
         await _fill(broker.port, count)
         url = f"amqp://tester@127.0.0.1:{broker.port}/"
-        password = _word(broker.folder, rabbitmq_server.PASSWORD)
+        password = _password_file(broker.folder, rabbitmq_server.PASSWORD)
         reach = {"url": url, "password": password, "tls": "off"}
         before = (await site.counts())["COMPLETED"]
         roles = site.pids()
@@ -123,7 +123,7 @@ def _pids(database: postgresql_server.Server) -> dict[int, str]:
     return dict.fromkeys([first.pid, *(one.pid for one in first.children())], "database")
 
 
-def _word(folder: Path, password: str) -> str:
+def _password_file(folder: Path, password: str) -> str:
     """Write the password to a file and return a credential reference to it."""
     word = folder / "password"
     word.write_text(password, encoding="utf-8")
@@ -142,7 +142,7 @@ def _write(path: Path, *, delay: int) -> None:
 
 
 async def _apply(
-    site: Site,
+    site: BenchCluster,
     processes: Mapping[str, str],
     connectors: Mapping[str, str],
     connections: Mapping[str, Mapping[str, str]],
@@ -159,7 +159,7 @@ async def _apply(
     await site.post(await site.leader(), "/apply", {"files": files}, environment=_ENVIRONMENT)
 
 
-async def _run(site: Site) -> float:
+async def _run(site: BenchCluster) -> float:
     """Load the file and return the seconds from submission to completion."""
     node = await site.leader()
     body = {"process": "load", "environment": _ENVIRONMENT, "input": {"name": "flights.csv"}}
@@ -195,7 +195,7 @@ async def _fill(port: int, count: int) -> None:
             await channel.default_exchange.publish(message, "asked")
 
 
-async def _completed(site: Site, count: int) -> None:
+async def _completed(site: BenchCluster, count: int) -> None:
     async def look() -> bool | None:
         return (await site.counts())["COMPLETED"] >= count or None
 

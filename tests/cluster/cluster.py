@@ -24,7 +24,7 @@ from molecule.cli.local.local_cluster import LocalCluster
 from molecule.cli.local.process_sessions import ProcessIdentity, SessionMember
 from molecule.model.runtime.execution_states import PARKED, TERMINAL
 from tests.cluster import processes
-from tests.cluster.patience import insisted, until_shown
+from tests.cluster.polling import retry_until_success, wait_for
 from tests.cluster.recorder import Recorder
 
 LEASE_S: Final = 11.0
@@ -130,24 +130,28 @@ class Cluster:
 
     async def accepted(self, process: str, name: str, *, at: str = "", **fields: Any) -> str:
         """Submit an execution, retrying until it is accepted, and return its ID."""
-        answer = await insisted(lambda: self.submit(process, name, at=at, **fields))
+        answer = await retry_until_success(lambda: self.submit(process, name, at=at, **fields))
         return str(answer.json()["execution"])
 
     async def deployed(self, files: Mapping[str, str], environment: str) -> None:
         """Deploy the files, retrying until that succeeds."""
         body, query = {"files": dict(files)}, {"environment": environment}
-        await insisted(lambda: self.post("/api/v1/apply", body, **query))
+        await retry_until_success(lambda: self.post("/api/v1/apply", body, **query))
 
     async def accepted_many(self, process: str, names: Sequence[str], *, at: str = "") -> list[str]:
         """Submit a batch, retrying until all of it is accepted, and return the execution IDs."""
         items = [{"idempotency_key": name, "input": {"name": name}} for name in names]
         body = {"process": process, "submissions": items}
-        answer = await insisted(lambda: self.post("/api/v1/executions:batch", body, at=at))
+        answer = await retry_until_success(
+            lambda: self.post("/api/v1/executions:batch", body, at=at)
+        )
         return [each["execution"] for each in answer.json()["results"]]
 
     async def read(self, path: str, *, at: str = "", **query: str) -> Any:
         """Return the JSON body of a GET request, retrying after retryable errors."""
-        return (await insisted(lambda: self.get(f"/api/v1/{path}", at=at, **query))).json()
+        return (
+            await retry_until_success(lambda: self.get(f"/api/v1/{path}", at=at, **query))
+        ).json()
 
     async def show(self, execution: str, *, at: str = "", polls: bool = False) -> dict[str, Any]:
         """Return an execution. With `at` or `polls`, the node's local state may be stale."""
@@ -169,7 +173,7 @@ class Cluster:
             rows = await self.timeline(execution)
             return [row["facts"] for row in rows if row["kind"] == "refused"] or None
 
-        return await until_shown(look, "a rejected worker command", MOVED_WITHIN_S, lambda: rows)
+        return await wait_for(look, "a rejected worker command", MOVED_WITHIN_S, lambda: rows)
 
     async def ended(
         self, execution: str, *, within_s: float = MOVED_WITHIN_S, at: str = ""
@@ -182,7 +186,7 @@ class Cluster:
             shown = await self.show(execution, at=at, polls=True)
             return shown if shown["state"] in TERMINAL | PARKED else None
 
-        return await until_shown(look, f"{execution} to finish", within_s, lambda: shown)
+        return await wait_for(look, f"{execution} to finish", within_s, lambda: shown)
 
     async def all_completed(
         self, executions: Sequence[str], *, within_s: float = MOVED_WITHIN_S, at: str = ""
@@ -208,7 +212,7 @@ class Cluster:
             shown = await self.show(execution, at=at, polls=True)
             return shown if claim(shown) else None
 
-        return await until_shown(look, f"{execution} {what}", MOVED_WITHIN_S, lambda: shown)
+        return await wait_for(look, f"{execution} {what}", MOVED_WITHIN_S, lambda: shown)
 
     async def quiet(self, process: str) -> None:
         """Wait until no execution of a process is active."""
@@ -220,7 +224,7 @@ class Cluster:
             items = [each for each in found["items"] if each["state"] not in TERMINAL]
             return None if items else True
 
-        await until_shown(
+        await wait_for(
             look, f"all executions of {process} to finish", MOVED_WITHIN_S, lambda: items
         )
 
@@ -247,7 +251,7 @@ class Cluster:
             leads = status["leader"]
             return leads if leads and leads != other_than and self._runs(leads) else None
 
-        return await until_shown(look, "a leader", MOVED_WITHIN_S, lambda: status)
+        return await wait_for(look, "a leader", MOVED_WITHIN_S, lambda: status)
 
     async def follower(self) -> str:
         """Return the ID of a node that is not the leader."""
@@ -288,12 +292,12 @@ class Cluster:
             self.local.start(place)
         async with asyncio.TaskGroup() as group:
             for place in self.local.files.nodes:
-                group.create_task(self.local.ready(place, within_s=_STARTED_WITHIN_S))
+                group.create_task(self.local.wait_until_ready(place, within_s=_STARTED_WITHIN_S))
 
     async def start(self, node: str) -> None:
         """Start one node and wait until it is ready."""
         self.local.start(self.local.node(node))
-        await self.local.ready(self.local.node(node), within_s=_STARTED_WITHIN_S)
+        await self.local.wait_until_ready(self.local.node(node), within_s=_STARTED_WITHIN_S)
 
     async def stop(self, node: str) -> None:
         """Stop one node gracefully."""

@@ -13,7 +13,7 @@ import pytest
 import pytest_asyncio
 
 from tests.cluster.cluster import Cluster
-from tests.cluster.members import make_whole
+from tests.cluster.members import restore_health
 
 _HERE = f"{Path(__file__).parent}/"
 
@@ -40,7 +40,7 @@ async def shared(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Clus
 @pytest_asyncio.fixture(loop_scope="session")
 async def cluster(shared: Cluster) -> Cluster:
     """Return the shared cluster with all nodes ready and all partitions healed."""
-    await make_whole(shared)
+    await restore_health(shared)
     return shared
 
 

@@ -14,10 +14,10 @@ from molecule.cli.local import cluster_folder, local_cluster
 from molecule.cli.local.local_cluster import LocalCluster
 from molecule.model.errors import QuorumAtRisk
 from tests.cluster.cluster import MOVED_WITHIN_S, NODES, Cluster
-from tests.cluster.patience import insisted, settled, until_shown
+from tests.cluster.polling import retry_until_final, retry_until_success, wait_for
 
 
-class Growing(Cluster):
+class ResizableCluster(Cluster):
     """A test cluster that nodes can join and leave."""
 
     async def token(self, **fields: Any) -> str:
@@ -28,10 +28,10 @@ class Growing(Cluster):
 
     async def join(self, node: str, *, at: str) -> None:
         """Join a new local node through node `at`, and wait until it is a voter."""
-        await self.let_in(node, at=at)
+        await self.enroll(node, at=at)
         self.local = await local_cluster.start_joined_node(self.local.files.folder, node)
 
-    async def let_in(self, node: str, *, at: str) -> None:
+    async def enroll(self, node: str, *, at: str) -> None:
         """Enroll a new local node without starting it."""
         token = JoinToken.parse(await self.token())
         folder = self.local.files.folder
@@ -49,7 +49,7 @@ class Growing(Cluster):
         runs = next(each for each in others if self._runs(each))
         # A removal takes several log entries and maybe an election, which can outlast one request.
         leave = partial(self.post, f"/api/v1/cluster/leave/{node}", {"dead": dead}, at=runs)
-        answer = await _safe(leave)
+        answer = await _retry_until_safe(leave)
         if answer.is_success:
             await self.local.stop(self.local.node(node))
             cluster_folder.remove_from_node_list(self.local.files.folder, node)
@@ -65,7 +65,7 @@ class Growing(Cluster):
             seen = await self.status()
             return seen["may_lose_voters"] == count or None
 
-        await until_shown(look, f"{count} voters to spare", MOVED_WITHIN_S, lambda: seen)
+        await wait_for(look, f"{count} voters to spare", MOVED_WITHIN_S, lambda: seen)
 
     async def registered(self, node: str) -> None:
         """Wait until the node's current incarnation is registered."""
@@ -89,7 +89,7 @@ class Growing(Cluster):
 async def drain(cluster: Cluster, node: str, *, timeout_ms: int = 60_000) -> None:
     """Start draining a node as soon as the cluster allows it."""
     body = {"timeout_ms": timeout_ms}
-    answer = await _safe(partial(cluster.post, f"/api/v1/nodes/{node}/drain", body))
+    answer = await _retry_until_safe(partial(cluster.post, f"/api/v1/nodes/{node}/drain", body))
     assert answer.is_success, answer.text
 
 
@@ -102,7 +102,7 @@ async def drained(cluster: Cluster, node: str) -> None:
     await poll_until(look, what=f"{node} to be drained", within_s=MOVED_WITHIN_S)
 
 
-async def knows_that_it_drains(cluster: Cluster, node: str) -> None:
+async def wait_until_draining(cluster: Cluster, node: str) -> None:
     """Wait until the node has learned from a heartbeat that it is draining."""
 
     async def look() -> bool | None:
@@ -111,7 +111,7 @@ async def knows_that_it_drains(cluster: Cluster, node: str) -> None:
     await poll_until(look, what=f"{node} to know that it is draining", within_s=MOVED_WITHIN_S)
 
 
-async def _safe(ask: Callable[[], Awaitable[httpx2.Response]]) -> httpx2.Response:
+async def _retry_until_safe(ask: Callable[[], Awaitable[httpx2.Response]]) -> httpx2.Response:
     """Repeat a request while the cluster rejects it as unsafe, as an operator would.
 
     On a busy machine, a voter may briefly be unresponsive or take long to replicate a document.
@@ -119,16 +119,16 @@ async def _safe(ask: Callable[[], Awaitable[httpx2.Response]]) -> httpx2.Respons
     seen: list[str] = []
 
     async def look() -> httpx2.Response | None:
-        answer = await settled(ask)
+        answer = await retry_until_final(ask)
         seen.append(answer.text)
-        told = {} if answer.is_success else answer.json()
-        waits = "documents" in told or told.get("code") == QuorumAtRisk.code
+        body = {} if answer.is_success else answer.json()
+        waits = "documents" in body or body.get("code") == QuorumAtRisk.code
         return None if waits else answer
 
-    return await until_shown(look, "the other voters", MOVED_WITHIN_S, lambda: seen[-1])
+    return await wait_for(look, "the other voters", MOVED_WITHIN_S, lambda: seen[-1])
 
 
-async def make_whole(cluster: Cluster) -> None:
+async def restore_health(cluster: Cluster) -> None:
     """Make every node ready, heal all partitions and resume all processes."""
     await cluster.start_all()
     await undrain_all(cluster)
@@ -148,12 +148,12 @@ async def undrain_all(cluster: Cluster) -> None:
             await cluster.post(f"/api/v1/nodes/{node}/undrain", {})
         # A node learns its drain state from the leader's heartbeat, not from its copy of the log.
         for node in NODES:
-            told = (await cluster.get("/readyz", at=node)).json()
-            if not told["ready"]:
-                seen.append((node, str(told["reasons"])))
+            body = (await cluster.get("/readyz", at=node)).json()
+            if not body["ready"]:
+                seen.append((node, str(body["reasons"])))
         return not seen or None
 
-    await until_shown(look, "all nodes to be undrained", MOVED_WITHIN_S, lambda: seen)
+    await wait_for(look, "all nodes to be undrained", MOVED_WITHIN_S, lambda: seen)
 
 
 async def resume_all(cluster: Cluster) -> None:
@@ -162,6 +162,6 @@ async def resume_all(cluster: Cluster) -> None:
     for each in items:
         if each["paused"]:
             body = {"environment": each["environment"]}
-            await insisted(
+            await retry_until_success(
                 partial(cluster.post, f"/api/v1/processes/{each['process']}/resume", body)
             )

@@ -56,7 +56,7 @@ class Recorder:
     def __init__(self) -> None:
         self.effects: list[tuple[str, str]] = []
         """The name and effect key of every effect, in order."""
-        self.heard_at: list[float] = []
+        self.effect_times: list[float] = []
         """The monotonic time of each effect, in seconds."""
         self.reads: Counter[str] = Counter()
         self.questions: Counter[str] = Counter()
@@ -74,8 +74,8 @@ class Recorder:
         app = web.Application()
         app.add_routes(
             [
-                web.post("/told/{name}", self._tell),
-                web.get("/told/{name}", self._ask),
+                web.post("/told/{name}", self._handle_effect),
+                web.get("/told/{name}", self._handle_check),
                 web.get("/read/{name}", self._read),
             ]
         )
@@ -143,13 +143,15 @@ class Recorder:
 
     def count(self, name: str) -> int:
         """Return how often the effect with this name happened."""
-        return sum(told == name for told, _ in self.effects)
+        return sum(recorded == name for recorded, _ in self.effects)
 
     def counts(self, prefix: str) -> dict[str, int]:
         """Return the effect counts of all names that start with `prefix`."""
-        return dict(Counter(told for told, _ in self.effects if told.startswith(prefix)))
+        return dict(
+            Counter(recorded for recorded, _ in self.effects if recorded.startswith(prefix))
+        )
 
-    async def _tell(self, request: web.Request) -> web.Response:
+    async def _handle_effect(self, request: web.Request) -> web.Response:
         name = request.match_info["name"]
         await self._wait(request, after_effect=False)
         key = request.headers.get("Idempotency-Key", "")
@@ -166,11 +168,11 @@ class Recorder:
 
     def _note(self, name: str, key: str, done: asyncio.Event | None = None) -> None:
         self.effects.append((name, key))
-        self.heard_at.append(time.monotonic())
+        self.effect_times.append(time.monotonic())
         if done is not None:
             done.set()
 
-    async def _ask(self, request: web.Request) -> web.Response:
+    async def _handle_check(self, request: web.Request) -> web.Response:
         name = request.match_info["name"]
         self.questions[name] += 1
         known = self.count(name) > 0

@@ -14,7 +14,7 @@ import pytest
 from molecule.cli.client.polling import poll_until
 from molecule.cli.commands import prometheus_rules
 from tests.cluster.cluster import Cluster
-from tests.cluster.patience import insisted, until_shown
+from tests.cluster.polling import retry_until_success, wait_for
 from tests.connectors.programs import running
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
@@ -57,7 +57,7 @@ class OnCall:
             found = [page for called, was, page in heard if (called, was) == (name, state)]
             return found[0] if found else None
 
-        return await until_shown(look, f"{name} {state}", 120, lambda: self.heard)
+        return await wait_for(look, f"{name} {state}", 120, lambda: self.heard)
 
     async def is_over(self, name: str) -> None:
         """Return when it does not fire; `hears` waits for what comes then.
@@ -69,7 +69,7 @@ class OnCall:
             last = next((was for called, was, _ in reversed(self.heard) if called == name), "")
             return last != "firing" or None
 
-        await until_shown(look, f"{name} to be over", 120, lambda: self.heard)
+        await wait_for(look, f"{name} to be over", 120, lambda: self.heard)
         self.asked_from = len(self.heard)
 
 
@@ -136,7 +136,7 @@ async def test_the_loss_of_a_node_reaches_who_is_on_call_and_so_does_its_return(
     cluster: Cluster,
 ) -> None:
     asked = {"severity": "page", "reason": "does it arrive?"}
-    tried = await insisted(lambda: cluster.post("/api/v1/alerts/test", asked))
+    tried = await retry_until_success(lambda: cluster.post("/api/v1/alerts/test", asked))
     async with watched(cluster) as on_call:
         await on_call.hears("Watchdog", "firing")
         await on_call.is_over("QuorumAtRisk")
@@ -150,7 +150,9 @@ async def test_the_loss_of_a_node_reaches_who_is_on_call_and_so_does_its_return(
 
     async def was_told() -> dict[str, Any] | None:
         """The leader's own way, without Prometheus."""
-        page = await insisted(lambda: cluster.get("/api/v1/alerts", all="true", fresh="true"))
+        page = await retry_until_success(
+            lambda: cluster.get("/api/v1/alerts", all="true", fresh="true")
+        )
         (one,) = [one for one in page.json()["items"] if one["id"] == tried.json()["id"]]
         return one if one["told"] == "resolved" else None
 

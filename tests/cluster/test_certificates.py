@@ -20,7 +20,7 @@ from molecule.cli.install.certificate_status import CertificateReports
 from molecule.cli.local import ca_files
 from molecule.rpc import certificates
 from tests.cluster.cluster import NODES, Cluster
-from tests.cluster.patience import until_shown
+from tests.cluster.polling import wait_for
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -65,7 +65,7 @@ class Certificates:
             fresh = datetime.now(UTC) + timedelta(days=89)
             return all(end > fresh for end in self.ends()) or None
 
-        await until_shown(look, "new certificates", 120, self.ends)
+        await wait_for(look, "new certificates", 120, self.ends)
 
     async def rotated(self) -> None:
         """Take the next step of a change of authority, as soon as it locks nobody out."""
@@ -121,13 +121,13 @@ async def test_certificates_are_renewed_under_load_and_all_expired_ones_brought_
     assert {f"{node}: certificates_expired" for node in NODES} <= told, advice
     refused = await held.told(allow_expired=False)
     assert not refused.views
-    assert all("--expired-certificate-ok" in why for why in refused.silent.values())
+    assert all("--expired-certificate-ok" in why for why in refused.unreachable.values())
     pids = [(await cluster.member(node, "node")).pid for node in NODES]
 
     for node in NODES:
         await held.issue(node)
     for node in NODES:
-        await cluster.local.ready(cluster.place(node), within_s=120)
+        await cluster.local.wait_until_ready(cluster.place(node), within_s=120)
     for node, pid in zip(NODES, pids, strict=True):
         if (await cluster.member(node, "node")).pid != pid:
             # One that was the first to stop may lack what the others have cut from their journals.

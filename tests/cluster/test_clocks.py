@@ -6,7 +6,7 @@ import pytest
 
 from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import MOVED_WITHIN_S, NODES, Cluster
-from tests.cluster.patience import insisted
+from tests.cluster.polling import retry_until_success
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -69,7 +69,7 @@ async def test_a_node_whose_clock_is_an_hour_ahead_alarms_and_does_not_lead(
         if '"leadership_declined"' in cluster.log(off)[written:]:
             return True
         # One that is silent for a moment does not take over, and is not asked a second time.
-        await insisted(lambda: cluster.post("/api/v1/cluster/transfer", {"to": off}))
+        await retry_until_success(lambda: cluster.post("/api/v1/cluster/transfer", {"to": off}))
         return None
 
     what = f"{off} to lead and to decline"

@@ -15,7 +15,7 @@ from aiohttp import web
 
 from molecule.cli.local.cluster_folder import HOST
 from tests.cluster.cluster import NODES, Cluster
-from tests.cluster.patience import insisted
+from tests.cluster.polling import retry_until_success
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -81,12 +81,16 @@ def holding(folder: Path, *needles: bytes) -> list[str]:
 
 async def put(cluster: Cluster, value: str) -> str:
     path = f"/api/v1/credentials/{ENVIRONMENT}/guarded-token"
-    return (await insisted(lambda: cluster.put(path, {"value": value}, at=NODES[0]))).text
+    return (
+        await retry_until_success(lambda: cluster.put(path, {"value": value}, at=NODES[0]))
+    ).text
 
 
 async def ran(cluster: Cluster, name: str, *, at: str) -> dict[str, Any]:
     body = {"process": "shows", "environment": ENVIRONMENT, "input": {"name": name}}
-    answer = await insisted(lambda: cluster.post("/api/v1/executions", body, at=at, key=name))
+    answer = await retry_until_success(
+        lambda: cluster.post("/api/v1/executions", body, at=at, key=name)
+    )
     return dict(await cluster.ended(answer.json()["execution"]))
 
 

@@ -3,9 +3,9 @@
 import pytest
 
 from tests.cluster.cluster import Cluster
-from tests.cluster.members import drain, drained, knows_that_it_drains
-from tests.cluster.patience import insisted, settled
-from tests.cluster.placing import several_held_at
+from tests.cluster.members import drain, drained, wait_until_draining
+from tests.cluster.placement import several_held_at
+from tests.cluster.polling import retry_until_final, retry_until_success
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -13,8 +13,8 @@ WORK = 20
 
 
 async def undrain(cluster: Cluster, node: str) -> None:
-    await insisted(lambda: cluster.post(f"/api/v1/nodes/{node}/undrain", {}))
-    await cluster.local.ready(cluster.place(node))
+    await retry_until_success(lambda: cluster.post(f"/api/v1/nodes/{node}/undrain", {}))
+    await cluster.local.wait_until_ready(cluster.place(node))
 
 
 async def test_a_drained_node_gives_its_work_back_and_each_effect_happens_once(
@@ -29,7 +29,7 @@ async def test_a_drained_node_gives_its_work_back_and_each_effect_happens_once(
         assert plan["held"] == sum(plan["moves"].values()) > 0
         await drain(cluster, node)
         # Let go before, all would end here in peace.
-        await knows_that_it_drains(cluster, node)
+        await wait_until_draining(cluster, node)
     await drained(cluster, node)
     await cluster.all_completed(executions)
     told = (await cluster.get("/readyz", at=node)).json()
@@ -101,7 +101,9 @@ async def test_a_drain_that_leaves_documents_with_too_few_voters_is_refused(
     name = cluster.name("large")
     await cluster.accepted("nothing", name, text="x" * 50_000)
     await cluster.kill(third)
-    answer = await settled(lambda: cluster.post(f"/api/v1/nodes/{node}/drain", {}, at=leader))
+    answer = await retry_until_final(
+        lambda: cluster.post(f"/api/v1/nodes/{node}/drain", {}, at=leader)
+    )
     assert answer.status_code == 409, answer.text
     assert "less than a majority" in answer.json()["detail"]
     plan = await cluster.read(f"nodes/{node}/drain-plan", at=leader)

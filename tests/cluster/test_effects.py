@@ -8,8 +8,8 @@ from contextlib import ExitStack
 import pytest
 
 from tests.cluster.cluster import LEASE_S, MOVED_WITHIN_S, NODES, Cluster
-from tests.cluster.patience import insisted
-from tests.cluster.placing import held_at, kill_caller
+from tests.cluster.placement import held_at, kill_caller
+from tests.cluster.polling import retry_until_success
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -69,7 +69,7 @@ async def test_an_effect_in_doubt_waits_for_a_person_and_is_not_repeated(cluster
     (doubt,) = ended["doubts"]
     assert doubt["step"] == "tell"
     assert name in doubt["target"]
-    await insisted(
+    await retry_until_success(
         lambda: cluster.post(
             f"/api/v1/executions/{execution}/resolve", {"all": "done", "reason": "the desk has it"}
         )
@@ -109,7 +109,7 @@ async def test_a_cancelled_execution_stays_cancelled(cluster: Cluster) -> None:
     with cluster.recorder.hold(name) as hold:
         execution = await cluster.accepted("reads", name)
         await hold.reached()
-        await insisted(
+        await retry_until_success(
             lambda: cluster.post(f"/api/v1/executions/{execution}/cancel", {"reason": "enough"})
         )
         assert (await cluster.ended(execution))["state"] == "CANCELLED"
@@ -124,7 +124,7 @@ async def test_the_next_of_a_key_waits_for_what_a_cancelled_one_has_sent(cluster
         first = await cluster.accepted("keyed", f"{name}.0", key="late")
         await hold.reached()
         second = await cluster.accepted("keyed", f"{name}.1", key="late")
-        await insisted(
+        await retry_until_success(
             lambda: cluster.post(f"/api/v1/executions/{first}/cancel", {"reason": "enough"})
         )
         assert (await cluster.ended(first))["state"] == "CANCELLED"

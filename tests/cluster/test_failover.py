@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from tests.cluster.cluster import Cluster
-from tests.cluster.placing import held_at, kill_caller, several_held_at, workers_end
+from tests.cluster.placement import held_at, kill_caller, several_held_at, wait_for_workers_to_exit
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -97,7 +97,7 @@ async def test_the_node_process_dies_alone_and_its_end_is_reported(cluster: Clus
     ]
     assert reasons
     assert not any("lease" in reason for reason in reasons), "its death was known, not suspected"
-    await workers_end(cluster, follower, workers)
+    await wait_for_workers_to_exit(cluster, follower, workers)
 
 
 async def test_a_caller_waits_while_the_node_process_starts_again(cluster: Cluster) -> None:

@@ -4,7 +4,7 @@ import pytest
 
 from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import MOVED_WITHIN_S, Cluster
-from tests.cluster.placing import held_at, workers_end
+from tests.cluster.placement import held_at, wait_for_workers_to_exit
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -20,7 +20,7 @@ async def test_work_of_a_frozen_follower_moves_and_is_done_once(cluster: Cluster
     assert (await cluster.ended(execution, within_s=120))["state"] == "COMPLETED"
     cluster.thaw(follower)
     await cluster.start(follower)
-    await workers_end(cluster, follower, workers)
+    await wait_for_workers_to_exit(cluster, follower, workers)
     assert cluster.recorder.count(name) == 1
 
 

@@ -15,7 +15,7 @@ import pytest_asyncio
 from molecule.cli.client.polling import poll_until
 from tests.cluster import processes
 from tests.cluster.cluster import NODES, Cluster
-from tests.cluster.patience import insisted
+from tests.cluster.polling import retry_until_success
 from tests.fakes.volumes import small_volume
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
@@ -107,7 +107,7 @@ async def test_once_steps_end_on_full_disks_and_nothing_new_enters(
     refused = await small.submit("blind", f"{name}.refused")
     assert refused.status_code == 507, refused.text
     assert refused.json()["limit"] == "submissions_refused_percent"
-    await insisted(lambda: small.post("/api/v1/retention/purge", {"older_than_ms": 0}))
+    await retry_until_success(lambda: small.post("/api/v1/retention/purge", {"older_than_ms": 0}))
     for filler in fillers:
         filler.unlink()
     await _becomes(small, "roomy")

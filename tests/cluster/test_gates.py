@@ -7,7 +7,7 @@ import pytest
 
 from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import NODES, Cluster
-from tests.cluster.patience import insisted, until_shown
+from tests.cluster.polling import retry_until_success, wait_for
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -78,7 +78,7 @@ async def test_calls_beyond_the_rate_wait_and_all_are_made_once(cluster: Cluster
     executions = await cluster.accepted_many("paced", names)
     await cluster.all_completed(executions, within_s=120)
     assert cluster.fragile.counts(name) == dict.fromkeys(names, 1)
-    heard_at = cluster.fragile.heard_at[begun:]
+    heard_at = cluster.fragile.effect_times[begun:]
     # On a very busy machine they come so slowly by themselves that none has to wait.
     is_slow = heard_at[-1] - heard_at[0] > len(names) / 4
     assert is_slow or (await connection(cluster, "paced"))["waited_ms"] > 0
@@ -104,7 +104,7 @@ async def test_a_target_hears_no_more_than_the_rate_through_a_change_of_leader(
     assert cluster.fragile.counts(name) == dict.fromkeys(names, 1)
     # Calls that come evenly, four in a second, need so long; a busy machine only makes it longer.
     # Not counted from the first one: were that late, all others would seem early.
-    assert cluster.fragile.heard_at[-1] - began_s > (len(names) - 4) / 4 * 0.8
+    assert cluster.fragile.effect_times[-1] - began_s > (len(names) - 4) / 4 * 0.8
     await cluster.start_all()
 
 
@@ -134,7 +134,7 @@ async def test_a_paused_connection_is_held_through_a_change_of_leader(cluster: C
     name = cluster.name("once")
     names = [f"{name}.{number}" for number in range(5)]
     path = "/api/v1/connections/test/target"
-    await insisted(lambda: cluster.post(f"{path}/pause", {"reason": "it moves"}))
+    await retry_until_success(lambda: cluster.post(f"{path}/pause", {"reason": "it moves"}))
     try:
         await cluster.kill(await cluster.leader())
         await cluster.leader()
@@ -148,7 +148,7 @@ async def test_a_paused_connection_is_held_through_a_change_of_leader(cluster: C
         assert (await connection(cluster, "target"))["waiting"] >= len(names)
         assert cluster.recorder.counts(name) == {}
     finally:
-        await insisted(lambda: cluster.post(f"{path}/resume", {}))
+        await retry_until_success(lambda: cluster.post(f"{path}/resume", {}))
     await cluster.all_completed(executions, within_s=120)
     assert cluster.recorder.counts(name) == dict.fromkeys(names, 1)
 
@@ -160,14 +160,14 @@ async def test_every_node_tells_whether_it_reaches_a_target(cluster: Cluster) ->
 
         async def look() -> bool | None:
             nonlocal seen
-            answer = await insisted(
+            answer = await retry_until_success(
                 lambda: cluster.post(f"/api/v1/connections/test/{name}/test", {})
             )
             items = answer.json()["items"]
             seen = {one["node"]: (one["result"], one["error_code"]) for one in items}
             return seen == dict.fromkeys(NODES, told) or None
 
-        await until_shown(look, f"{told} of {name} by all nodes", 120, lambda: seen)
+        await wait_for(look, f"{told} of {name} by all nodes", 120, lambda: seen)
 
     await cluster.start_all()
     await tells("target", "ok", "")

@@ -89,7 +89,7 @@ def test_a_caller_is_cut_with_its_own_node_whichever_relay_it_dials(
 ) -> None:
     links, _, _ = ends
     host, _, port = links.address("n2").rpartition(":")
-    links.identify_callers_with(SocketOwners(lambda: {os.getpid(): "n1"}).name)
+    links.identify_callers_with(SocketOwners(lambda: {os.getpid(): "n1"}).owner_of)
     links.cut("n1", "n2")
 
     async def look() -> int | None:
@@ -103,7 +103,7 @@ def test_a_caller_that_is_no_node_is_hung_up_on(
     ends: tuple[Links, socket.socket, socket.socket],
 ) -> None:
     links, here, _ = ends
-    links.identify_callers_with(SocketOwners(dict).name)
+    links.identify_callers_with(SocketOwners(dict).owner_of)
 
     with socket.create_connection(here.getpeername(), PATIENCE_S) as stranger:
         assert is_dropped(stranger)

@@ -14,9 +14,9 @@ from molecule.cli.client.polling import poll_until
 from molecule.cli.install import node_enrollment
 from molecule.cli.install.node_enrollment import JoinToken
 from molecule.cli.local import cluster_folder, local_cluster
-from tests.cluster import patience
+from tests.cluster import polling
 from tests.cluster.cluster import MOVED_WITHIN_S
-from tests.cluster.members import Growing
+from tests.cluster.members import ResizableCluster
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -24,21 +24,21 @@ FIVE = ("n1", "n2", "n3", "n4", "n5")
 
 
 @pytest_asyncio.fixture(loop_scope="session")
-async def alone(tmp_path: Path) -> AsyncIterator[Growing]:
+async def alone(tmp_path: Path) -> AsyncIterator[ResizableCluster]:
     """A cluster of one."""
-    async with Growing(tmp_path, nodes=1) as made:
+    async with ResizableCluster(tmp_path, nodes=1) as made:
         yield made
 
 
 @pytest_asyncio.fixture(loop_scope="session")
-async def three(tmp_path: Path) -> AsyncIterator[Growing]:
+async def three(tmp_path: Path) -> AsyncIterator[ResizableCluster]:
     """A cluster of three."""
-    async with Growing(tmp_path) as made:
+    async with ResizableCluster(tmp_path) as made:
         yield made
 
 
 @contextlib.asynccontextmanager
-async def under_load(cluster: Growing, name: str) -> AsyncIterator[list[str]]:
+async def under_load(cluster: ResizableCluster, name: str) -> AsyncIterator[list[str]]:
     """Submissions one after the other, until the block ends; the executions they became."""
     executions: list[str] = []
     is_over = asyncio.Event()
@@ -66,13 +66,13 @@ async def under_load(cluster: Growing, name: str) -> AsyncIterator[list[str]]:
             is_over.set()
 
 
-async def voters(cluster: Growing) -> list[str]:
+async def voters(cluster: ResizableCluster) -> list[str]:
     # Who was let in knows of it before the others.
     found: list[str] = (await cluster.status(fresh="true"))["voters"]
     return found
 
 
-async def test_one_node_becomes_five_and_one_again_under_load(alone: Growing) -> None:
+async def test_one_node_becomes_five_and_one_again_under_load(alone: ResizableCluster) -> None:
     cluster = alone
     name = cluster.name("grow")
     async with under_load(cluster, name) as executions:
@@ -90,9 +90,11 @@ async def test_one_node_becomes_five_and_one_again_under_load(alone: Growing) ->
     await cluster.conserved()
 
 
-async def test_a_newcomer_finds_a_leader_that_came_after_it_was_let_in(alone: Growing) -> None:
+async def test_a_newcomer_finds_a_leader_that_came_after_it_was_let_in(
+    alone: ResizableCluster,
+) -> None:
     cluster = alone
-    await cluster.let_in("n3", at="n1")
+    await cluster.enroll("n3", at="n1")
     await cluster.join("n2", at="n1")
 
     async def n2_leads() -> bool | None:
@@ -106,7 +108,7 @@ async def test_a_newcomer_finds_a_leader_that_came_after_it_was_let_in(alone: Gr
 
 
 async def test_a_dead_voter_whose_disk_is_gone_is_replaced_while_work_runs(
-    three: Growing,
+    three: ResizableCluster,
 ) -> None:
     cluster = three
     name = cluster.name("replace")
@@ -114,7 +116,7 @@ async def test_a_dead_voter_whose_disk_is_gone_is_replaced_while_work_runs(
         await cluster.registered("n2")
         await cluster.kill("n2")
         shutil.rmtree(cluster.place("n2").data)
-        refused = await patience.settled(
+        refused = await polling.retry_until_final(
             lambda: cluster.post("/api/v1/cluster/leave/n2", {"dead": False}, at="n1")
         )
         assert refused.status_code == 409, refused.text
@@ -128,7 +130,9 @@ async def test_a_dead_voter_whose_disk_is_gone_is_replaced_while_work_runs(
     await cluster.conserved()
 
 
-async def test_what_would_cost_the_quorum_or_the_last_voter_is_refused(alone: Growing) -> None:
+async def test_what_would_cost_the_quorum_or_the_last_voter_is_refused(
+    alone: ResizableCluster,
+) -> None:
     cluster = alone
     assert (await cluster.post("/api/v1/nodes/n1/drain", {})).status_code == 409
     last = await cluster.post("/api/v1/cluster/leave/n1", {})
@@ -140,7 +144,7 @@ async def test_what_would_cost_the_quorum_or_the_last_voter_is_refused(alone: Gr
 
 
 async def test_a_newcomer_with_a_wrong_token_address_or_name_is_told_so(
-    alone: Growing, tmp_path: Path
+    alone: ResizableCluster, tmp_path: Path
 ) -> None:
     cluster = alone
     address = cluster.place("n1").http

@@ -6,7 +6,7 @@ import pytest
 
 from molecule.config import Timing
 from tests.cluster.cluster import NODES, Cluster
-from tests.cluster.placing import held_at, workers_end
+from tests.cluster.placement import held_at, wait_for_workers_to_exit
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -67,7 +67,7 @@ async def test_an_isolated_follower_stops_its_work_in_time(cluster: Cluster) -> 
             what="runs elsewhere",
             at=other,
         )
-        await workers_end(cluster, follower, workers)
+        await wait_for_workers_to_exit(cluster, follower, workers)
         # Work moves after a lease in which nothing was heard, so what this node reads is older.
         old = await cluster.get("/api/v1/nodes", at=follower)
         young = await cluster.get("/api/v1/nodes", at=other)

@@ -10,10 +10,10 @@ import pytest
 import pytest_asyncio
 
 from molecule.cli.client.polling import poll_until
-from tests.cluster import troubles
+from tests.cluster import misbehaving_step
 from tests.cluster.cluster import NODES, Cluster
-from tests.cluster.patience import insisted
-from tests.cluster.placing import caller
+from tests.cluster.placement import caller
+from tests.cluster.polling import retry_until_success
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -34,7 +34,7 @@ async def troubled(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Cl
     """A cluster whose workers have the step that makes trouble, and little memory."""
     folder = tmp_path_factory.mktemp("poison")
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("PYTHONPATH", troubles.install(folder / "extension"))
+        patch.setenv("PYTHONPATH", misbehaving_step.install(folder / "extension"))
         patch.setenv("MOLECULE_LIMITS__WORKER_MEMORY_BYTES_MAX", str(_MEMORY_MAX))
         patch.setenv("MOLECULE_LIMITS__OWN_WORKER_MEMORY_BYTES_MAX", str(_MEMORY_MAX))
         async with Cluster(folder) as cluster:
@@ -68,7 +68,7 @@ async def test_quarantined_is_released_and_tried_again_and_given_up_by_people(
     cluster = troubled
     poison = await said(cluster, "careful", "poison", do="die")
     assert (await cluster.ended(poison))["state"] == "QUARANTINED"
-    await insisted(
+    await retry_until_success(
         lambda: cluster.post(f"/api/v1/executions/{poison}/release", {"reason": "again"})
     )
     await cluster.becomes(poison, lambda shown: shown["attempts"] >= 2, what="runs a second time")

@@ -14,8 +14,8 @@ import pytest
 from molecule.cli.client.polling import poll_until
 from molecule.cli.main import main
 from tests.cluster.cluster import NODES, Cluster
-from tests.cluster.members import Growing
-from tests.cluster.patience import insisted
+from tests.cluster.members import ResizableCluster
+from tests.cluster.polling import retry_until_success
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -27,7 +27,9 @@ _HOUR_MS = 3_600_000
 async def steer(cluster: Cluster, verb: str, *, at: str = "") -> None:
     """Pause or resume both processes."""
     for process in PROCESSES:
-        await insisted(partial(cluster.post, f"/api/v1/processes/{process}/{verb}", {}, at=at))
+        await retry_until_success(
+            partial(cluster.post, f"/api/v1/processes/{process}/{verb}", {}, at=at)
+        )
 
 
 async def pending(cluster: Cluster) -> dict[str, tuple[str, str]]:
@@ -68,7 +70,7 @@ async def offline(*words: str | Path) -> None:
 
 async def held(cluster: Cluster) -> dict[str, dict[str, Any]]:
     """What is held, by process."""
-    answer = await insisted(lambda: cluster.get("/api/v1/cluster/held", at="n1"))
+    answer = await retry_until_success(lambda: cluster.get("/api/v1/cluster/held", at="n1"))
     return {one["process"]: one for one in answer.json()["items"]}
 
 
@@ -81,13 +83,13 @@ async def let_go(cluster: Cluster, accepted: dict[str, tuple[str, str]]) -> None
         assert (await cluster.show(execution, at="n1"))["state"] == "HELD"
         body = {"assume": "verify", "reason": "the target has kept its books"}
         path = f"/api/v1/cluster/release/{process}"
-        answer = await insisted(partial(cluster.post, path, body, at="n1"))
+        answer = await retry_until_success(partial(cluster.post, path, body, at="n1"))
         assert answer.json()["released"] == 1
         assert cluster.recorder.count(name) == 1
     known, asked = accepted["once"][0], accepted["blind"][0]
     await cluster.all_completed([known], within_s=120)
     assert (await cluster.ended(asked, within_s=120))["state"] == "IN_DOUBT"
-    answer = await insisted(
+    answer = await retry_until_success(
         lambda: cluster.post(f"/api/v1/executions/{asked}/resolve", {"all": "done"}, at="n1")
     )
     await cluster.all_completed([asked])
@@ -127,7 +129,7 @@ async def test_an_hour_old_backup_is_restored_while_the_targets_go_on(
         scheduled = await backed_up(cluster, "")
         known = await pending(cluster)
         follower = await cluster.follower()
-        await insisted(lambda: cluster.post(_BACKUP, {}, at=follower))
+        await retry_until_success(lambda: cluster.post(_BACKUP, {}, at=follower))
         file = backups / await backed_up(cluster, scheduled)
         await run(cluster, known)
         await kill_all(cluster)
@@ -148,7 +150,7 @@ async def test_an_hour_old_backup_is_restored_while_the_targets_go_on(
         await offline("verify-backup", file, "--config", place.config)
         await offline("restore", file, "--config", place.config, "--latest")
         cluster.local.start(place)
-        await cluster.local.ready(place)
+        await cluster.local.wait_until_ready(place)
         last_ms = (await cluster.show(accepted["once"][0], at="n1"))["accepted_at_ms"]
         for execution, name in known.values():
             shown = await cluster.show(execution, at="n1")
@@ -160,11 +162,11 @@ async def test_an_hour_old_backup_is_restored_while_the_targets_go_on(
 
 
 async def test_one_disk_of_three_is_left(tmp_path: Path) -> None:
-    async with Growing(tmp_path) as cluster:
+    async with ResizableCluster(tmp_path) as cluster:
         await recover_from_one(cluster)
 
 
-async def recover_from_one(cluster: Growing) -> None:
+async def recover_from_one(cluster: ResizableCluster) -> None:
     """The story; n1 knows less than the two that are lost."""
     accepted = await pending(cluster)
     copy = cluster.local.files.folder / "copy"
@@ -183,7 +185,7 @@ async def recover_from_one(cluster: Growing) -> None:
     words = ("--survivor", "n1", "--lost", "n2", "n3", "--i-know-writes-may-be-lost")
     await offline("recover", "--config", place.config, *words)
     cluster.local.start(place)
-    await cluster.local.ready(place)
+    await cluster.local.wait_until_ready(place)
     await let_go(cluster, accepted)
     await is_refused(cluster, "n3")
     # Others come back as newcomers, with all that n1 has.

@@ -5,13 +5,13 @@ from typing import Any
 import pytest
 
 from tests.cluster.cluster import NODES, Cluster
-from tests.cluster.patience import insisted
+from tests.cluster.polling import retry_until_success
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
 
 async def row(cluster: Cluster, key: str, *, at: str) -> Any:
-    answer = await insisted(
+    answer = await retry_until_success(
         lambda: cluster.get(f"/api/v1/tables/test/kept/{key}", at=at, fresh="true")
     )
     return answer.json()["value"]
@@ -25,7 +25,7 @@ async def test_rows_of_processes_and_people_are_one_and_outlive_the_leader(
     assert (await cluster.ended(first))["state"] == "COMPLETED"
     assert await row(cluster, name, at=NODES[1]) == {"before": None}
 
-    await insisted(
+    await retry_until_success(
         lambda: cluster.put(
             f"/api/v1/tables/test/kept/{name}", {"value": {"told": "by a person"}}, at=NODES[2]
         )
@@ -33,7 +33,9 @@ async def test_rows_of_processes_and_people_are_one_and_outlive_the_leader(
     await cluster.kill(await cluster.leader())
     await cluster.leader()
     body = {"process": "keeps", "input": {"name": name}}
-    answer = await insisted(lambda: cluster.post("/api/v1/executions", body, key=f"{name}.again"))
+    answer = await retry_until_success(
+        lambda: cluster.post("/api/v1/executions", body, key=f"{name}.again")
+    )
     second = await cluster.ended(answer.json()["execution"])
     assert second["state"] == "COMPLETED", second
     await cluster.start_all()

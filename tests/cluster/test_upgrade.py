@@ -10,9 +10,9 @@ import pytest
 
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from tests.cluster.cluster import NODES
-from tests.cluster.patience import insisted, settled, until_shown
+from tests.cluster.polling import retry_until_final, retry_until_success, wait_for
 from tests.cluster.processes import ENVIRONMENT
-from tests.cluster.versions import Mixed
+from tests.cluster.versions import MixedVersionCluster
 from tests.upgrade import releases
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
@@ -21,7 +21,7 @@ pytestmark = pytest.mark.asyncio(loop_scope="session")
 class Load:
     """Submissions one after the other, each repeated with its key until it is accepted."""
 
-    def __init__(self, cluster: Mixed, name: str) -> None:
+    def __init__(self, cluster: MixedVersionCluster, name: str) -> None:
         self._cluster = cluster
         self._name = name
         self.accepted: dict[str, str] = {}
@@ -50,7 +50,7 @@ class Load:
         async def look() -> bool | None:
             return len(self.accepted) >= wanted or None
 
-        await until_shown(look, "more submissions", 120, lambda: self.accepted)
+        await wait_for(look, "more submissions", 120, lambda: self.accepted)
 
     async def all_happened_once(self) -> None:
         """Every one of them completed, and its effect happened once."""
@@ -64,7 +64,7 @@ async def test_a_rolling_upgrade_under_load_and_back_loses_no_call(
 ) -> None:
     # With the same rules version there is nothing to finalize, and a rollback stays possible.
     has_older_rules = release in releases.with_rules_below(RULES_VERSION)
-    async with Mixed(tmp_path, release) as cluster:
+    async with MixedVersionCluster(tmp_path, release) as cluster:
         load = Load(cluster, "upgrade")
         async with load.during():
             for node in NODES[:2]:
@@ -91,37 +91,41 @@ async def test_a_rolling_upgrade_under_load_and_back_loses_no_call(
         await ready_for_the_next(cluster)
 
 
-async def leads(cluster: Mixed, node: str) -> None:
+async def leads(cluster: MixedVersionCluster, node: str) -> None:
     """The old version leads again, with what the new one wrote and for members of the new one."""
 
     async def look() -> bool | None:
         if (await cluster.status())["leader"] == node:
             return True
         # Who is silent for a moment does not take over, and is not asked a second time.
-        await insisted(lambda: cluster.post("/api/v1/cluster/transfer", {"to": node}))
+        await retry_until_success(lambda: cluster.post("/api/v1/cluster/transfer", {"to": node}))
         await asyncio.sleep(2)
         return None
 
-    await until_shown(look, f"the leadership of {node}", 120, lambda: cluster.log(node)[-2000:])
+    await wait_for(look, f"the leadership of {node}", 120, lambda: cluster.log(node)[-2000:])
 
 
-async def not_final_yet(cluster: Mixed, *, old: str) -> None:
+async def not_final_yet(cluster: MixedVersionCluster, *, old: str) -> None:
     """While an old node is a member an upgrade cannot end, and its new side says which one."""
     told = await cluster.read("upgrade", at=NODES[0])
     assert (told["waits_for"], told["can_finalize"]) == ([old], False)
-    refused = await settled(lambda: cluster.post("/api/v1/upgrade/finalize", {}, at=NODES[0]))
+    refused = await retry_until_final(
+        lambda: cluster.post("/api/v1/upgrade/finalize", {}, at=NODES[0])
+    )
     assert (refused.status_code, refused.json()["code"]) == (409, "needs_finalize")
     assert old in refused.json()["detail"]
 
 
-async def finalized(cluster: Mixed) -> None:
+async def finalized(cluster: MixedVersionCluster) -> None:
     """All that came with the new version counts."""
-    await insisted(lambda: cluster.post("/api/v1/upgrade/finalize", {"reason": "tested"}))
+    await retry_until_success(
+        lambda: cluster.post("/api/v1/upgrade/finalize", {"reason": "tested"})
+    )
     told = await cluster.read("upgrade")
     assert told["final"], told
 
 
-async def ready_for_the_next(cluster: Mixed) -> None:
+async def ready_for_the_next(cluster: MixedVersionCluster) -> None:
     """Nothing stands against another upgrade, but perhaps the disk of this machine."""
     told: dict[str, Any] = {}
 
@@ -133,13 +137,13 @@ async def ready_for_the_next(cluster: Mixed) -> None:
         failed = [check for check in checks if check["ok"] is False and check["check"] != "disk"]
         return (answer.is_success and not failed) or None
 
-    await until_shown(look, "a cluster that may be upgraded", 120, lambda: told)
+    await wait_for(look, "a cluster that may be upgraded", 120, lambda: told)
     checks = {check["check"]: check["ok"] for check in told["checks"]}
     assert all(checks[name] for name in ("finalized", "versions", "voters", "log")), checks
     assert f"processes of {ENVIRONMENT}" in checks
 
 
-async def old_software_stops(cluster: Mixed, node: str, release: str) -> None:
+async def old_software_stops(cluster: MixedVersionCluster, node: str, release: str) -> None:
     """What it meets it does not know, and it says what to do."""
     await cluster.stop(node)
     place = cluster.place(node)
@@ -150,4 +154,4 @@ async def old_software_stops(cluster: Mixed, node: str, release: str) -> None:
     async def look() -> bool | None:
         return "does not know" in cluster.log(node)[written:] or None
 
-    await until_shown(look, "the old node to stop", 120, lambda: cluster.log(node)[written:])
+    await wait_for(look, "the old node to stop", 120, lambda: cluster.log(node)[written:])

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from tests.cluster.cluster import Cluster
-from tests.cluster.patience import insisted
+from tests.cluster.polling import retry_until_success
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -22,7 +22,7 @@ steps:
 async def greeting(cluster: Cluster, execution: str) -> str:
     """What it ends with, once it is told to go on."""
     await cluster.becomes(execution, lambda shown: shown["state"] == "WAITING", what="is WAITING")
-    await insisted(
+    await retry_until_success(
         lambda: cluster.post(f"/api/v1/executions/{execution}/signals/go", {}, key=execution)
     )
     assert (await cluster.ended(execution))["state"] == "COMPLETED"
@@ -32,13 +32,15 @@ async def greeting(cluster: Cluster, execution: str) -> str:
 
 async def begun(cluster: Cluster, name: str) -> str:
     body = {"process": "greets", "environment": "here", "input": {}}
-    answer = await insisted(lambda: cluster.post("/api/v1/executions", body, key=name))
+    answer = await retry_until_success(lambda: cluster.post("/api/v1/executions", body, key=name))
     return str(answer.json()["execution"])
 
 
 async def moved(cluster: Cluster, verb: str, **fields: str) -> Any:
     body = {"environment": "here", **fields}
-    answer = await insisted(lambda: cluster.post(f"/api/v1/processes/greets/{verb}", body))
+    answer = await retry_until_success(
+        lambda: cluster.post(f"/api/v1/processes/greets/{verb}", body)
+    )
     return answer.json()
 
 

@@ -11,8 +11,8 @@ from molecule.cli.client.polling import poll_until
 from molecule.model.errors import Unavailable
 from tests.cluster import processes
 from tests.cluster.cluster import NODES, Cluster
-from tests.cluster.members import drain, knows_that_it_drains, undrain_all
-from tests.cluster.placing import caller, kill_caller
+from tests.cluster.members import drain, undrain_all, wait_until_draining
+from tests.cluster.placement import caller, kill_caller
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -120,7 +120,7 @@ async def test_the_node_that_runs_it_dies_and_the_caller_gets_its_one_answer(
 ) -> None:
     node, name = await cluster.follower(), cluster.name("node")
     await drain(cluster, node)
-    await knows_that_it_drains(cluster, node)
+    await wait_until_draining(cluster, node)
     try:
         with cluster.recorder.hold(name) as hold:
             asked = asyncio.create_task(look(cluster, name, node))

@@ -14,8 +14,8 @@ import pytest_asyncio
 
 from tests.cluster.cluster import NODES, Cluster
 from tests.cluster.environments import deciding, queued
-from tests.cluster.members import make_whole
-from tests.cluster.patience import insisted, until_shown
+from tests.cluster.members import restore_health
+from tests.cluster.polling import retry_until_success, wait_for
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -29,7 +29,7 @@ def after(seconds: float) -> int:
 
 
 async def told(cluster: Cluster, execution: str, value: object, *, key: str) -> dict[str, object]:
-    answer = await insisted(
+    answer = await retry_until_success(
         lambda: cluster.post(f"/api/v1/executions/{execution}/signals/approved", value, key=key)
     )
     told: dict[str, object] = answer.json()
@@ -62,7 +62,7 @@ class Outlived:
 async def outlived(shared: Cluster) -> Outlived:
     """All nodes die once, for every kind of work, and are started again."""
     cluster = shared
-    await make_whole(cluster)
+    await restore_health(cluster)
     await cluster.deployed(queued(target=cluster.recorder.url), "queued")
     await cluster.deployed(deciding(target=cluster.recorder.url), "deciding")
     once, gathered, asks_name = map(cluster.name, ("killed", "gathered", "decided"))
@@ -125,7 +125,7 @@ async def nothing_is_held(cluster: Cluster) -> None:
         held = {node["id"]: node["held"] for node in nodes}
         return not any(held.values()) or None
 
-    await until_shown(look, "nodes without work", 120, lambda: held)
+    await wait_for(look, "nodes without work", 120, lambda: held)
 
 
 async def waiting(cluster: Cluster, execution: str) -> dict[str, Any]:
@@ -164,7 +164,7 @@ async def test_a_signal_ends_a_wait_that_was_there_before_all_nodes_died(
     shown = await cluster.show(execution)
     assert (shown["state"], shown["reason"]) == ("WAITING", "signal")
     callback = shown["awaited"][0]["callback"]
-    await insisted(lambda: cluster.post(callback, {"by": "bob"}, key=f"{name}.k"))
+    await retry_until_success(lambda: cluster.post(callback, {"by": "bob"}, key=f"{name}.k"))
     assert (await cluster.ended(execution))["state"] == "COMPLETED"
     assert cluster.recorder.counts(name) == {f"{name}-before": 1, f"{name}-behind": 1}
     refused = await cluster.post(callback, {"by": "eve"}, key=f"{name}.other")
@@ -201,7 +201,7 @@ async def test_what_is_put_is_worked_on_once_although_all_nodes_die(
     async def look() -> bool | None:
         return all(counts().values()) or None
 
-    await until_shown(look, "all of them", 120, counts)
+    await wait_for(look, "all of them", 120, counts)
     await cluster.quiet("takes")
     assert counts() == dict.fromkeys(names, 1)
 
@@ -228,7 +228,9 @@ async def test_a_decision_and_what_it_starts_survive_the_death_of_all_nodes(
     assert (asked["execution"], asked["show"]) == (execution, {"asks": name})
     path = f"/api/v1/approvals/{asked['id']}/decision"
     with cluster.recorder.hold(name) as hold:
-        await insisted(lambda: cluster.post(path, {"choice": "approve", "comment": "fine"}))
+        await retry_until_success(
+            lambda: cluster.post(path, {"choice": "approve", "comment": "fine"})
+        )
         await hold.reached()
         waiting = await cluster.becomes(
             execution, lambda shown: shown["reason"] == "dispatched", what="waits for the other"

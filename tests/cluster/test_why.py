@@ -11,9 +11,9 @@ import pytest_asyncio
 from molecule.cli.client.polling import poll_until
 from tests.cluster import processes
 from tests.cluster.cluster import MOVED_WITHIN_S, NODES, Cluster
-from tests.cluster.members import make_whole
-from tests.cluster.patience import insisted
-from tests.cluster.placing import several_held_at
+from tests.cluster.members import restore_health
+from tests.cluster.placement import several_held_at
+from tests.cluster.polling import retry_until_success
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -82,7 +82,7 @@ async def guarded(cluster: Cluster, name: str) -> str:
     files = processes.guarded(target=cluster.fragile.url)
     await cluster.deployed(files, "guarded")
     body = {"process": "guarded", "environment": "guarded", "input": {"name": name}}
-    answer = await insisted(lambda: cluster.post("/api/v1/executions", body, key=name))
+    answer = await retry_until_success(lambda: cluster.post("/api/v1/executions", body, key=name))
     execution = str(answer.json()["execution"])
     await cluster.becomes(
         execution,
@@ -96,7 +96,7 @@ async def held_up(cluster: Cluster) -> dict[str, str]:
     """One execution each that a breaker, a pause, its key, a signal and a doubt hold up."""
     name = cluster.name("held")
     found = {"breaker": await guarded(cluster, f"{name}.guarded")}
-    await insisted(
+    await retry_until_success(
         lambda: cluster.post(
             "/api/v1/processes/nothing/pause", {"environment": "test", "reason": "a look"}
         )
@@ -133,7 +133,7 @@ class Remembered:
 @pytest_asyncio.fixture(scope="module", loop_scope="session")
 async def remembered(shared: Cluster) -> AsyncIterator[Remembered]:
     """All nodes are restarted once. Tests take `shared`: to make it whole would let work go on."""
-    await make_whole(shared)
+    await restore_health(shared)
     after_a_loss = await lost(shared)
     executions = await held_up(shared)
     told = {node: await all_decided(shared, executions, node) for node in NODES}

@@ -13,9 +13,9 @@ from prometheus_client.samples import Sample
 
 from tests.adapters.gateway.collector import Collector, Taken
 from tests.cluster.cluster import NODES, Cluster
-from tests.cluster.patience import insisted, until_shown
+from tests.cluster.polling import retry_until_success, wait_for
 from tests.cluster.recorder import Hold
-from tests.fakes.figures import said_by_promtool
+from tests.fakes.metric_values import promtool_findings
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -87,11 +87,11 @@ async def test_the_metrics_of_the_leader_have_what_was_done_on_nodes_without_a_p
         told = {(one.name, *sorted(one.labels.values())): one.value for one in _samples(text)}
         return text if told.get(documents) == WORK else None
 
-    text = await until_shown(look, "all documents", 120, lambda: told.get(documents))
+    text = await wait_for(look, "all documents", 120, lambda: told.get(documents))
     assert told["molecule_raft_is_leader",] == 1
     assert told["molecule_raft_voters", "up"] == 1
     assert told["molecule_node_resident_memory_bytes", "worker"] > 0
-    assert said_by_promtool(text.encode()) == ""
+    assert promtool_findings(text.encode()) == ""
 
 
 def _samples(text: str) -> Iterator[Sample]:
@@ -104,7 +104,7 @@ async def test_an_execution_is_followed_from_its_call_to_the_logs_of_its_worker(
 ) -> None:
     """By one id: spans, and the steps that a person asked to see."""
     path = "/api/v1/processes/once/log-level"
-    await insisted(
+    await retry_until_success(
         lambda: mixed.post(path, {"level": "debug", "for_ms": 600_000, "reason": "slow"})
     )
     lines: list[dict[str, Any]] = []
@@ -122,7 +122,7 @@ async def test_an_execution_is_followed_from_its_call_to_the_logs_of_its_worker(
         ]
         return next((line for line in lines if line["msg"] == "step_ran"), None)
 
-    told = await until_shown(look, "a line of a step", 120, lambda: lines)
+    told = await wait_for(look, "a line of a step", 120, lambda: lines)
     assert (told["level"], told["process"], told["step"]) == ("debug", "once", "tell")
 
     def spans() -> dict[str, Taken]:
@@ -132,7 +132,7 @@ async def test_an_execution_is_followed_from_its_call_to_the_logs_of_its_worker(
         names = {"POST /api/v1/executions", "once", "tell", "http.request"}
         return spans() if names <= set(spans()) else None
 
-    found = await until_shown(all_are_there, "the spans of its trace", 120, spans)
+    found = await wait_for(all_are_there, "the spans of its trace", 120, spans)
     assert found["once"].parent == found["POST /api/v1/executions"].span
     assert found["once"].span == found["tell"].parent == found["http.request"].parent
     assert found["once"].told["molecule.execution"] == told["execution"]
@@ -151,7 +151,7 @@ async def test_an_execution_that_no_worker_had_is_in_the_traces_too(
         ends = {one.told["molecule.execution"]: one for one in collector.named("nothing")}
         return (idle in ends and ends[idle].told["molecule.state"] == "CANCELLED") or None
 
-    await until_shown(its_end, "the span of what no worker had", 120, lambda: collector.spans)
+    await wait_for(its_end, "the span of what no worker had", 120, lambda: collector.spans)
 
 
 async def test_metrics_name_traces_that_the_collector_has(
@@ -170,7 +170,7 @@ async def test_metrics_name_traces_that_the_collector_has(
         """Spans take half a second."""
         return named <= {span.trace for span in collector.spans} or None
 
-    await until_shown(all_are_recorded, "the traces that metrics name", 120, lambda: named)
+    await wait_for(all_are_recorded, "the traces that metrics name", 120, lambda: named)
 
 
 async def test_large_documents_go_through_the_voters(mixed: Cluster) -> None:

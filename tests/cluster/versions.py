@@ -11,7 +11,7 @@ from tests.cluster.cluster import Cluster
 from tests.upgrade import releases
 
 
-class Versions(LocalCluster):
+class VersionedLocalCluster(LocalCluster):
     """Starts each node with the release named in `runs`, or with the current source by default."""
 
     def __init__(self, place: ClusterFolder, sources: Path) -> None:
@@ -33,7 +33,7 @@ class Versions(LocalCluster):
         return mark
 
 
-class Mixed(Cluster):
+class MixedVersionCluster(Cluster):
     """Three nodes that initially run an earlier release."""
 
     def __init__(self, folder: Path, release: str) -> None:
@@ -42,7 +42,7 @@ class Mixed(Cluster):
 
     def opened(self, place: ClusterFolder) -> LocalCluster:
         """Return a local cluster that starts all nodes with the release."""
-        self.versions = Versions(place, self._folder / "sources")
+        self.versions = VersionedLocalCluster(place, self._folder / "sources")
         self.versions.runs = {node.id: self._release for node in place.nodes}
         return self.versions
 

@@ -38,7 +38,7 @@ class Database:
     closed: Event = field(default_factory=Event)
     """Set when a connection is closed."""
 
-    def told(self, start: str) -> list[str]:
+    def sent_with_prefix(self, start: str) -> list[str]:
         """Return the statements that start with this prefix."""
         return [statement for statement in self.sent if statement.startswith(start)]
 
@@ -56,23 +56,23 @@ class Cursor:
         self.outputtypehandler: Any = None
 
     def execute(self, statement: str, values: Any = None) -> None:
-        told = " ".join(statement.split())
-        greeting = [rows for start, rows in _GREETING.items() if told.startswith(start)]
+        normalized = " ".join(statement.split())
+        greeting = [rows for start, rows in _GREETING.items() if normalized.startswith(start)]
         if greeting:
-            found: Rows | int | Exception | None = greeting[0]
+            result: Rows | int | Exception | None = greeting[0]
         else:
-            self._database.sent.append(told)
+            self._database.sent.append(normalized)
             self._database.values.append(values)
-            found = self._database.answer(told, values)
-        if isinstance(found, Exception):
-            raise found
+            result = self._database.answer(normalized, values)
+        if isinstance(result, Exception):
+            raise result
         self._rows, self.description, self.rowcount = [], None, -1
-        if isinstance(found, int):
-            self.rowcount = found
-        elif found is not None:
-            names = list(found[0]) if found else ["none"]
+        if isinstance(result, int):
+            self.rowcount = result
+        elif result is not None:
+            names = list(result[0]) if result else ["none"]
             self.description = [(name, str, None, None, None, None, True) for name in names]
-            self._rows = [tuple(row.values()) for row in found]
+            self._rows = [tuple(row.values()) for row in result]
 
     def executemany(self, statement: str, values: Any) -> None:
         for each in values:
@@ -105,7 +105,7 @@ class Variable:
         return self.values[place]
 
 
-class Waiting:
+class AsyncCursor:
     """Wraps a cursor for an asynchronous driver."""
 
     def __init__(self, cursor: Cursor) -> None:
@@ -145,8 +145,8 @@ class OracleConnection:
     def __init__(self, database: Database) -> None:
         self._database = database
 
-    def cursor(self) -> Waiting:
-        return Waiting(Cursor(self._database))
+    def cursor(self) -> AsyncCursor:
+        return AsyncCursor(Cursor(self._database))
 
     async def commit(self) -> None:
         self._database.sent.append("commit")

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 from molecule.config import Limits
 from molecule.definition.process.parser import parse_process
-from tests.components.calls import REGISTRY
+from tests.components.builders import REGISTRY
 
 
 def faults_of(step: str, connections: Mapping[str, str] | None = None) -> list[str]:

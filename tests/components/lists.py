@@ -5,10 +5,10 @@ from typing import Any
 
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
-from tests.components.calls import a_context, a_step
+from tests.components.builders import a_context, a_step
 
 
-def handed_on(
+def outputs(
     config: str, *values: Any, tables: Mapping[str, str] | None = None
 ) -> list[tuple[str, Any]]:
     """Return the id and value of each output document."""
@@ -19,4 +19,4 @@ def handed_on(
 
 def values(config: str, *given: Any, tables: Mapping[str, str] | None = None) -> list[Any]:
     """Return the value of each output document."""
-    return [value for _, value in handed_on(config, *given, tables=tables)]
+    return [value for _, value in outputs(config, *given, tables=tables)]

@@ -24,7 +24,7 @@ from tests.connectors.programs import require_account
 
 PASSWORD = "a-test-only-word"
 _AS_POSTGRES = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups")
-_WITH_US = ("--pdeathsig", "KILL")
+_DIE_WITH_PARENT = ("--pdeathsig", "KILL")
 """Makes the kernel kill the server if its parent is killed."""
 
 
@@ -116,7 +116,7 @@ class Server:
 @asynccontextmanager
 async def running() -> AsyncIterator[Server]:
     """Yield a new server. Skips the test if PostgreSQL is not installed."""
-    programs = found()
+    programs = find_programs()
     if programs is None:
         pytest.skip("PostgreSQL is not installed (Debian: postgresql)")
     if os.geteuid() == 0:
@@ -124,20 +124,20 @@ async def running() -> AsyncIterator[Server]:
     folder = Path(tempfile.mkdtemp(prefix="molecule-postgresql-"))
     if os.geteuid() == 0:
         shutil.chown(folder, "postgres", "postgres")
-    word = folder / "word"
-    word.write_text(PASSWORD)
-    word.chmod(0o644)
-    made = await asyncio.create_subprocess_exec(
+    password_file = folder / "word"
+    password_file.write_text(PASSWORD)
+    password_file.chmod(0o644)
+    initdb = await asyncio.create_subprocess_exec(
         *_owner(),
         str(programs / "initdb"),
         *("-D", str(folder / "data"), "-U", "tester", "-A", "scram-sha-256"),
-        *("--pwfile", str(word), "-E", "UTF8", "--locale", "C"),
+        *("--pwfile", str(password_file), "-E", "UTF8", "--locale", "C"),
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         cwd=folder,
     )
-    told, _ = await made.communicate()
-    assert made.returncode == 0, told.decode()
+    output, _ = await initdb.communicate()
+    assert initdb.returncode == 0, output.decode()
     server = Server(folder, servers.free_port(), programs)
     try:
         await server.start()
@@ -147,7 +147,7 @@ async def running() -> AsyncIterator[Server]:
         shutil.rmtree(folder, ignore_errors=True)
 
 
-def found() -> Path | None:
+def find_programs() -> Path | None:
     """Return the directory of the PostgreSQL programs, or None if it is not installed."""
     places = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"), reverse=True)
     on_path = shutil.which("initdb")
@@ -156,5 +156,5 @@ def found() -> Path | None:
 
 def _owner() -> tuple[str, ...]:
     if os.geteuid() == 0:
-        return (*_AS_POSTGRES, *_WITH_US)
-    return ("setpriv", *_WITH_US) if shutil.which("setpriv") else ()
+        return (*_AS_POSTGRES, *_DIE_WITH_PARENT)
+    return ("setpriv", *_DIE_WITH_PARENT) if shutil.which("setpriv") else ()

@@ -3,7 +3,7 @@
 import asyncio
 import sys
 
-from tests.components.calls import a_call, a_client, a_context, a_document, a_step
+from tests.components.builders import a_call, a_client, a_context, a_document, a_step
 
 CONFIG = """
     type: sql.upsert

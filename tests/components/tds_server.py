@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 
-from tests.connectors.certificates import Files
+from tests.connectors.certificates import CertificateFiles
 
 _RESPONSE, _PRELOGIN, _LAST = 4, 18, 1
 _ENCRYPTION_ON = b"\x01"
@@ -17,7 +17,7 @@ _TEXT = "Login failed for user 'u'."
 
 
 @dataclass
-class Heard:
+class Received:
     """The server's port and the login packets that it received."""
 
     port: int
@@ -25,38 +25,38 @@ class Heard:
 
 
 @contextmanager
-def refusing(files: Files) -> Iterator[Heard]:
+def refusing(files: CertificateFiles) -> Iterator[Received]:
     """Listen on a loopback port until the block ends."""
     with socket.create_server(("127.0.0.1", 0)) as listening:
-        heard = Heard(listening.getsockname()[1])
-        thread = threading.Thread(target=_serve, args=(listening, files, heard), daemon=True)
+        received = Received(listening.getsockname()[1])
+        thread = threading.Thread(target=_serve, args=(listening, files, received), daemon=True)
         thread.start()
         try:
-            yield heard
+            yield received
         finally:
             listening.shutdown(socket.SHUT_RDWR)
             thread.join(10)
 
 
-def _serve(listening: socket.socket, files: Files, heard: Heard) -> None:
+def _serve(listening: socket.socket, files: CertificateFiles, received: Received) -> None:
     while True:
         try:
             client, _ = listening.accept()
         except OSError:
             return
         with client, contextlib.suppress(OSError, EOFError):
-            _meet(client, files, heard)
+            _handle(client, files, received)
 
 
-def _meet(client: socket.socket, files: Files, heard: Heard) -> None:
+def _handle(client: socket.socket, files: CertificateFiles, received: Received) -> None:
     _read(client)
     offered = struct.pack(">BHHBHHB", 0, 11, 6, 1, 17, 1, 255)
     _write(client, _RESPONSE, offered + b"\x10\x00\x03\xe8\x00\x00" + _ENCRYPTION_ON)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.maximum_version = ssl.TLSVersion.TLSv1_2
     context.load_cert_chain(files.certificate, files.key)
-    came, goes = ssl.MemoryBIO(), ssl.MemoryBIO()
-    tls = context.wrap_bio(came, goes, server_side=True)
+    incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+    tls = context.wrap_bio(incoming, outgoing, server_side=True)
     is_done = False
     while not is_done:  # Only the handshake is wrapped in TDS packets.
         try:
@@ -64,22 +64,22 @@ def _meet(client: socket.socket, files: Files, heard: Heard) -> None:
             is_done = True
         except ssl.SSLWantReadError:
             pass
-        if answer := goes.read():
+        if answer := outgoing.read():
             _write(client, _PRELOGIN, answer)
         if not is_done:
-            came.write(_read(client))
+            incoming.write(_read(client))
     # Wait for the login, or the client could read the rejection as part of the handshake.
     login = b""
     while not login:
         try:
             login = tls.read(65536)
         except ssl.SSLWantReadError:
-            came.write(client.recv(65536) or _end())
-    heard.logins.append(login)
-    told = struct.pack("<iBBH", 18456, 1, 14, len(_TEXT)) + _TEXT.encode("utf-16le") + bytes(6)
-    error = b"\xaa" + struct.pack("<H", len(told)) + told
+            incoming.write(client.recv(65536) or _end())
+    received.logins.append(login)
+    token = struct.pack("<iBBH", 18456, 1, 14, len(_TEXT)) + _TEXT.encode("utf-16le") + bytes(6)
+    error = b"\xaa" + struct.pack("<H", len(token)) + token
     tls.write(_packet(_RESPONSE, error + b"\xfd" + struct.pack("<HHQ", 2, 0, 0)))
-    client.sendall(goes.read())
+    client.sendall(outgoing.read())
     client.recv(1)  # Wait until the client disconnects.
 
 
@@ -97,10 +97,10 @@ def _read(client: socket.socket) -> bytes:
 
 
 def _exactly(client: socket.socket, size: int) -> bytes:
-    found = b""
-    while len(found) < size:
-        found += client.recv(size - len(found)) or _end()
-    return found
+    data = b""
+    while len(data) < size:
+        data += client.recv(size - len(data)) or _end()
+    return data
 
 
 def _end() -> bytes:

@@ -7,7 +7,7 @@ import pytest
 from molecule.component.registry import Component, Registry
 from molecule.sdk import ConnectorSpec, missing_library
 from molecule.sdk.testing import contract
-from tests.components.calls import REGISTRY
+from tests.components.builders import REGISTRY
 
 
 def for_each(check: Callable[[Component, Registry], None]) -> pytest.MarkDecorator:

@@ -9,7 +9,7 @@ import pytest
 from molecule import sdk
 from molecule.component.registry import Registry
 from molecule.sdk import testing
-from tests.components.calls import REGISTRY
+from tests.components.builders import REGISTRY
 
 STEP = sdk.Spec("Copy.", example=sdk.Example("{type: it}", ({"n": 1},), ((None, {"n": 1}),)))
 

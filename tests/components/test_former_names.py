@@ -17,7 +17,7 @@ from molecule.model import effect, instants
 from molecule.sdk import testing
 from molecule.triggers import messages
 from molecule.worker.services.trigger_runner import TriggerRunner
-from tests.components.calls import REGISTRY
+from tests.components.builders import REGISTRY
 from tests.components.faults import faults_of
 
 BODY = "[{id: x, type: stop}]"

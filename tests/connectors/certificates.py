@@ -7,7 +7,7 @@ from molecule.rpc import certificates
 
 
 @dataclass(frozen=True)
-class Files:
+class CertificateFiles:
     """Paths of the PEM files. `other_ca` is an unrelated CA."""
 
     ca: Path
@@ -16,9 +16,11 @@ class Files:
     key: Path
 
 
-def made(folder: Path) -> Files:
+def create_files(folder: Path) -> CertificateFiles:
     """Write a CA and a certificate for a server at 127.0.0.1 into the folder."""
-    files = Files(*(folder / name for name in ("ca.pem", "other.pem", "server.pem", "server.key")))
+    files = CertificateFiles(
+        *(folder / name for name in ("ca.pem", "other.pem", "server.pem", "server.key"))
+    )
     authority = certificates.create_authority("tests")
     issued = certificates.issue_gateway(
         authority, cluster="tests", name="server", addresses=("127.0.0.1", "localhost")

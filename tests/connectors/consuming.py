@@ -10,8 +10,8 @@ from molecule.cli.client.polling import poll_until
 from molecule.component.triggering import Trigger
 from molecule.config import Limits
 from molecule.definition.process.parser import parse_process
-from tests.components.calls import REGISTRY
-from tests.components.files import Cluster, Context, Died
+from tests.components.builders import REGISTRY
+from tests.components.trigger_fakes import Cluster, Context, Died
 from tests.connectors.programs import WITHIN_S
 
 A_DATE_MS = 1_700_000_000_000
@@ -31,7 +31,7 @@ def a_trigger(type_: str, **fields: Any) -> Trigger:
 
 
 @dataclass
-class Rounds(Context):
+class CountingContext(Context):
     """A trigger context that records its counts after each poll, once all is acknowledged."""
 
     executions: int = 0
@@ -44,10 +44,10 @@ class Rounds(Context):
 
 
 @dataclass
-class Life:
+class TriggerRun:
     """One run of a trigger."""
 
-    context: Rounds
+    context: CountingContext
     task: asyncio.Task[None]
 
     async def taken(self, executions: int, *, letters: int = 0) -> list[Any]:
@@ -66,10 +66,12 @@ class Life:
 
 
 @asynccontextmanager
-async def living(trigger: Trigger, client: Any, cluster: Cluster) -> AsyncIterator[Life]:
+async def running_trigger(
+    trigger: Trigger, client: Any, cluster: Cluster
+) -> AsyncIterator[TriggerRun]:
     """Run a trigger in the background. Any error it raises is available from `task`."""
-    context = Rounds(cluster, client, rounds=-1)
-    life = Life(context, asyncio.create_task(trigger.run(context)))
+    context = CountingContext(cluster, client, rounds=-1)
+    life = TriggerRun(context, asyncio.create_task(trigger.run(context)))
     try:
         yield life
     finally:
@@ -77,7 +79,7 @@ async def living(trigger: Trigger, client: Any, cluster: Cluster) -> AsyncIterat
         await asyncio.wait([life.task])
 
 
-async def dies(trigger: Trigger, client: Any, cluster: Cluster, *, dies_at: int) -> None:
+async def run_until_crash(trigger: Trigger, client: Any, cluster: Cluster, *, dies_at: int) -> None:
     """Run a trigger until it crashes at cluster call number `dies_at`."""
     with suppress(Died):
         await trigger.run(Context(cluster, client, rounds=-1, dies_at=dies_at))

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from tests.components.calls import a_client
+from tests.components.builders import a_client
 from tests.connectors import certificates
 from tests.connectors.programs import Program, require_account, running
 
@@ -34,8 +34,8 @@ class FileServer:
     def client(self, **more: Any) -> Any:
         """Return an unopened client. Keywords override settings, and None removes one."""
         fields = {"port": self.program.port, **self.fields, **more}
-        told = {name: value for name, value in fields.items() if value is not None}
-        return a_client(self.connector, json.dumps(told, default=str), self.secrets)
+        settings = {name: value for name, value in fields.items() if value is not None}
+        return a_client(self.connector, json.dumps(settings, default=str), self.secrets)
 
     def names(self) -> list[str]:
         """Return the names of all files, except the triggers' bookkeeping files."""
@@ -83,8 +83,8 @@ async def openssh(**more: str) -> AsyncIterator[FileServer]:
             "Subsystem": "sftp internal-sftp",
             **more,
         }
-        said = [word for name, value in options.items() for word in ("-o", f"{name}={value}")]
-        return ["-D", "-e", "-f", "/dev/null", "-p", str(port), *said]
+        flags = [word for name, value in options.items() for word in ("-o", f"{name}={value}")]
+        return ["-D", "-e", "-f", "/dev/null", "-p", str(port), *flags]
 
     async with running("sshd", "openssh-server", arguments, _greets) as program:
         root = program.folder / "at" / "home"
@@ -112,7 +112,7 @@ async def vsftpd() -> AsyncIterator[FileServer]:
     owner = "ftp" if os.geteuid() == 0 else None
 
     def arguments(folder: Path, port: int) -> list[str]:
-        files = certificates.made(folder)
+        files = certificates.create_files(folder)
         for name in ("empty", "at", "at/home"):
             (folder / name).mkdir()
         folder.chmod(0o755)

@@ -15,7 +15,7 @@ from typing import Any, Final
 import pytest
 
 from molecule.connectors.kafka.connector import Kafka
-from tests.components.calls import a_client
+from tests.components.builders import a_client
 
 PASSWORD = "a-test-only-word"
 _PRODUCER: Final = 0
@@ -85,9 +85,9 @@ class Cluster:
 def running() -> Iterator[Cluster]:
     """Run a new mock cluster, or skip the test if the library is missing. CI fails on skips."""
     library = _library()
-    told = ctypes.create_string_buffer(512)
-    client = library.rd_kafka_new(_PRODUCER, library.rd_kafka_conf_new(), told, len(told))
-    assert client, told.value
+    error = ctypes.create_string_buffer(512)
+    client = library.rd_kafka_new(_PRODUCER, library.rd_kafka_conf_new(), error, len(error))
+    assert client, error.value
     handle = library.rd_kafka_mock_cluster_new(client, 1)
     library.rd_kafka_mock_group_initial_rebalance_delay_ms(handle, 0)
     try:

@@ -19,17 +19,17 @@ from aiosmtpd.smtp import SMTP, AuthResult, Envelope, LoginPassword, Session
 from imapclient import IMAPClient
 
 from tests.connectors import certificates, programs
-from tests.connectors.certificates import Files
+from tests.connectors.certificates import CertificateFiles
 from tests.connectors.programs import Program
 
 USER, PASSWORD = "shop@example.com", "a-test-only-word"
 
 
 @dataclass
-class Post:
+class SmtpServer:
     """An SMTP handler that records accepted mails and can reject recipients or content."""
 
-    files: Files
+    files: CertificateFiles
     port: int = 0
     taken: list[Envelope] = field(default_factory=list)
     refusals: dict[str, str] = field(default_factory=dict)
@@ -68,12 +68,12 @@ class Post:
 
 
 @contextmanager
-def an_smtp_server(folder: Path, *, wrapped: bool = False) -> Iterator[Post]:
+def an_smtp_server(folder: Path, *, wrapped: bool = False) -> Iterator[SmtpServer]:
     """Run an SMTP server that requires TLS and, unless `wrapped` is set, the password."""
-    files = certificates.made(folder)
+    files = certificates.create_files(folder)
     trust = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     trust.load_cert_chain(files.certificate, files.key)
-    post = Post(files, programs.free_port())
+    post = SmtpServer(files, programs.free_port())
     tls: dict[str, Any] = {"ssl_context": trust} if wrapped else {"tls_context": trust}
     controller = Controller(
         post,
@@ -94,11 +94,11 @@ def an_smtp_server(folder: Path, *, wrapped: bool = False) -> Iterator[Post]:
 
 
 @dataclass
-class Boxes:
+class ImapServer:
     """A Dovecot server with one account."""
 
     program: Program
-    files: Files
+    files: CertificateFiles
 
     def settings(self, **more: str) -> str:
         """Return the settings of a connection to this server."""
@@ -119,9 +119,9 @@ class Boxes:
 
 
 @asynccontextmanager
-async def an_imap_server(tmp: Path) -> AsyncIterator[Boxes]:
+async def an_imap_server(tmp: Path) -> AsyncIterator[ImapServer]:
     """Run a new Dovecot server, or skip the test if it is not installed."""
-    files = certificates.made(tmp)
+    files = certificates.create_files(tmp)
 
     def arguments(folder: Path, port: int) -> tuple[str, ...]:
         folder.chmod(0o711)
@@ -130,10 +130,10 @@ async def an_imap_server(tmp: Path) -> AsyncIterator[Boxes]:
         return "-F", "-c", str(folder / "dovecot.conf")
 
     async with programs.running("dovecot", "dovecot-imapd", arguments, _greets) as program:
-        yield Boxes(program, files)
+        yield ImapServer(program, files)
 
 
-def _configured(folder: Path, port: int, files: Files) -> str:
+def _configured(folder: Path, port: int, files: CertificateFiles) -> str:
     me, group = getpass.getuser(), grp.getgrgid(os.getgid()).gr_name
     is_root = os.getuid() == 0
     # Dovecot refuses to run its login process as root or to deliver mail to root.

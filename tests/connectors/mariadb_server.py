@@ -16,7 +16,7 @@ import pytest
 from molecule.connectors.sql.connector import Sql
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from tests.components.calls import a_client
+from tests.components.builders import a_client
 from tests.connectors import certificates, programs
 from tests.connectors.programs import Program
 
@@ -71,24 +71,24 @@ def a_sql(server: Program, **more: Any) -> Sql:
 
 
 async def rows(server: Program, statement: str = "SELECT flight, minutes FROM late") -> list[Any]:
-    return sorted((await asked(server.port, statement))[0])
+    return sorted((await query(server.port, statement))[0])
 
 
-def of(raised: pytest.ExceptionInfo[StepError]) -> tuple[ErrorClass, str]:
+def error_of(raised: pytest.ExceptionInfo[StepError]) -> tuple[ErrorClass, str]:
     return raised.value.error_class, raised.value.error_code
 
 
 @asynccontextmanager
 async def connected(server: Program) -> AsyncIterator[Sql]:
     """Yield an open client, after emptying the table `late` and dropping the effect keys."""
-    await asked(server.port, f"DROP TABLE IF EXISTS {', '.join(TABLES)}", TABLE)
+    await query(server.port, f"DROP TABLE IF EXISTS {', '.join(TABLES)}", TABLE)
     made = a_sql(server)
     await made.open()
     yield made
     await made.close()
 
 
-async def asked(port: int, *statements: str) -> list[list[Any]]:
+async def query(port: int, *statements: str) -> list[list[Any]]:
     """Run statements with an independent client and return the rows of each."""
     import aiomysql
 
@@ -116,7 +116,7 @@ async def asked(port: int, *statements: str) -> list[list[Any]]:
 
 
 def _arguments(folder: Path, port: int) -> tuple[str, ...]:
-    files = certificates.made(folder)
+    files = certificates.create_files(folder)
     (folder / "users.sql").write_text(_USERS)
     data = folder / "data"
     # A starting server deletes all temporary tables in its temporary folder, so each needs its own.
@@ -140,4 +140,4 @@ def _arguments(folder: Path, port: int) -> tuple[str, ...]:
 
 
 async def _answers(port: int) -> bool:
-    return await asked(port, "SELECT 1") == [[(1,)]]
+    return await query(port, "SELECT 1") == [[(1,)]]

@@ -15,7 +15,7 @@ import pytest
 
 from molecule.cli.client.polling import poll_until
 from tests.connectors import programs
-from tests.connectors.rabbitmq_server import certified
+from tests.connectors.rabbitmq_server import write_certificates
 
 PASSWORD = "a-test-only-word"
 _PROGRAM = shutil.which("mosquitto", path="/usr/sbin:/usr/local/sbin:/usr/bin:/usr/local/bin")
@@ -78,7 +78,7 @@ async def running() -> AsyncIterator[Server]:
     folder = Path(tempfile.mkdtemp(prefix="molecule-mosquitto-"))
     port, tls_port = programs.free_ports(2)
     server = Server(folder, port, tls_port)
-    certified(folder)
+    write_certificates(folder)
     made = await asyncio.create_subprocess_exec(
         "mosquitto_passwd", "-b", "-c", str(folder / "users"), "tester", PASSWORD
     )

@@ -55,7 +55,7 @@ async def streams(port: int) -> AsyncIterator["JetStreamContext"]:
 
 
 def _arguments(folder: Path, port: int) -> tuple[str, ...]:
-    files = certificates.made(folder)
+    files = certificates.create_files(folder)
     users = [
         {"user": "tester", "password": PASSWORD},
         {"user": "reader", "password": PASSWORD, "permissions": {"publish": {"deny": "late.>"}}},

@@ -16,7 +16,7 @@ import pytest
 from molecule.cli.client.polling import poll_until
 from molecule.cli.local import cluster_folder
 
-WITH_US: Final = ("setpriv", "--pdeathsig", "KILL") if shutil.which("setpriv") else ()
+DIE_WITH_PARENT: Final = ("setpriv", "--pdeathsig", "KILL") if shutil.which("setpriv") else ()
 """A command prefix that makes the kernel kill the server when the test process dies."""
 
 WITHIN_S: Final = 300.0
@@ -35,11 +35,11 @@ class Program:
 
     async def start(self) -> None:
         """Start the server and wait until it responds."""
-        with (self.folder / "told").open("ab") as told:
+        with (self.folder / "told").open("ab") as log:
             self.process = await asyncio.create_subprocess_exec(
-                *(*WITH_US, *self.command),
-                stdout=told,
-                stderr=told,
+                *(*DIE_WITH_PARENT, *self.command),
+                stdout=log,
+                stderr=log,
                 cwd=self.folder,
                 # Ctrl-C must reach only the test run, which then stops its servers.
                 start_new_session=True,
@@ -93,9 +93,9 @@ async def kill(process: asyncio.subprocess.Process) -> None:
         first.suspend()  # so that it cannot start more children
         # Suspend the children too, or one could notice another's death and notify its client.
         # Repeat, because they may fork before they are suspended.
-        while begun := [each for each in first.children(recursive=True) if each not in left]:
-            left += begun
-            for each in begun:
+        while new_children := [each for each in first.children(recursive=True) if each not in left]:
+            left += new_children
+            for each in new_children:
                 with suppress(psutil.NoSuchProcess):
                     each.suspend()
         for each in (*left, first):

@@ -76,10 +76,10 @@ class Server:
     async def control(self, *words: str) -> None:
         """Run `rabbitmqctl` with these arguments."""
         program = str(_PROGRAM.with_name("rabbitmqctl"))
-        told = await asyncio.create_subprocess_exec(
+        process = await asyncio.create_subprocess_exec(
             program, *words, env=self.environment, cwd=self.folder, stdout=subprocess.DEVNULL
         )
-        assert await told.wait() == 0, words
+        assert await process.wait() == 0, words
 
     async def kill(self) -> None:
         """Kill the server without a clean shutdown."""
@@ -112,7 +112,7 @@ async def running() -> AsyncIterator[Server]:
     folder = Path(tempfile.mkdtemp(prefix="molecule-rabbitmq-"))
     port, tls_port = programs.free_ports(2)
     server = Server(folder, port, tls_port)
-    certified(folder)
+    write_certificates(folder)
     settings = {
         "listeners.tcp.1": f"127.0.0.1:{server.port}",
         "listeners.ssl.1": f"127.0.0.1:{server.tls_port}",
@@ -136,7 +136,7 @@ async def running() -> AsyncIterator[Server]:
         shutil.rmtree(folder, ignore_errors=True)
 
 
-def certified(folder: Path) -> None:
+def write_certificates(folder: Path) -> None:
     """Write `server.pem` and its key for 127.0.0.1, and the `ca.pem` that signed it."""
     authority = certificates.create_authority("broker")
     pair = certificates.issue_gateway(

@@ -30,7 +30,7 @@ async def running() -> AsyncIterator[Program]:
         yield found
 
 
-async def asked(server: Program, *command: str | bytes | int) -> Any:
+async def execute(server: Program, *command: str | bytes | int) -> Any:
     """Run a command with an independent client and return the reply."""
     from redis.asyncio import Redis
 
@@ -40,7 +40,7 @@ async def asked(server: Program, *command: str | bytes | int) -> Any:
 
 async def entries(server: Program, stream: str) -> list[dict[bytes, bytes]]:
     """Return the fields of all entries of a stream, in order."""
-    found = await asked(server, "XRANGE", stream, "-", "+")
+    found = await execute(server, "XRANGE", stream, "-", "+")
     return [fields for _, fields in found]
 
 

@@ -15,10 +15,10 @@ from molecule.cli.client.polling import PollTimeout, poll_until
 from molecule.connectors.amqp.connector import Amqp
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
-from tests.components.calls import Fence, a_client, let_pass, performed
-from tests.components.files import Cluster, Context
-from tests.connectors import rabbitmq_server, wire
-from tests.connectors.consuming import a_trigger, dies, living
+from tests.components.builders import Fence, a_client, let_pass, performed
+from tests.components.trigger_fakes import Cluster, Context
+from tests.connectors import rabbitmq_server, tcp_proxy
+from tests.connectors.consuming import a_trigger, run_until_crash, running_trigger
 from tests.connectors.programs import WITHIN_S, free_port
 from tests.connectors.rabbitmq_server import PASSWORD, Server
 
@@ -204,7 +204,9 @@ async def test_a_refused_credential_is_told_without_it(server: Server) -> None:
         assert (error.error_class, error.error_code) == (ErrorClass.PERMANENT, "credential")
         assert "a-wrong-word" not in error.message
         with pytest.raises(StepError, match="rejected the credentials"):
-            await dies(a_trigger("amqp", connection="b", queue="q"), client, Cluster(), dies_at=9)
+            await run_until_crash(
+                a_trigger("amqp", connection="b", queue="q"), client, Cluster(), dies_at=9
+            )
 
 
 async def test_nothing_is_sent_to_a_broker_that_is_short_of_memory(
@@ -231,7 +233,7 @@ async def test_a_lost_confirmation_leaves_it_unknown_and_the_receiver_knows_it_a
     server: Server, client: Amqp
 ) -> None:
     queue = await a_queue(server, "doubtful")
-    async with wire.between(server.port) as line, an_amqp(server, port=line.port) as far:
+    async with tcp_proxy.proxy_to(server.port) as line, an_amqp(server, port=line.port) as far:
         await performed(far, publish(queue), {"id": 1}, key="e1/tell/0")
         line.loses_answers = True
         error = await refusal(far, publish(queue), key="e2/tell/0", timeout_s=2)
@@ -239,7 +241,9 @@ async def test_a_lost_confirmation_leaves_it_unknown_and_the_receiver_knows_it_a
         line.cut()
     await performed(client, publish(queue), {"id": 1}, key="e2/tell/0")
     cluster = Cluster()
-    async with living(a_trigger("amqp", connection="b", queue=queue), client, cluster) as life:
+    async with running_trigger(
+        a_trigger("amqp", connection="b", queue=queue), client, cluster
+    ) as life:
         assert await life.taken(2) == [{"id": 1}, {"id": 1}]
     assert await emptied(server, queue) == []
 
@@ -248,10 +252,10 @@ async def test_a_broker_that_says_nothing_any_more_is_an_error_and_no_cancel(
     server: Server,
 ) -> None:
     queue = await a_queue(server, "silent")
-    async with wire.between(server.port) as line, an_amqp(server, port=line.port) as far:
+    async with tcp_proxy.proxy_to(server.port) as line, an_amqp(server, port=line.port) as far:
         await performed(far, publish(queue), {"id": 1}, key="e1/tell/0")
         trigger = a_trigger("amqp", connection="b", queue=queue)
-        async with living(trigger, far, Cluster()) as life:
+        async with running_trigger(trigger, far, Cluster()) as life:
             await life.taken(1)
             line.loses_answers = True
             publishing = asyncio.create_task(refusal(far, publish(queue), timeout_s=600))
@@ -271,7 +275,7 @@ async def test_a_message_that_is_delivered_again_runs_once(
     queue = f"again-{kind}"
     trigger = a_trigger("amqp", connection="b", queue=queue, declare=kind, prefetch=2)
     cluster = Cluster()
-    async with living(trigger, client, cluster) as life:
+    async with running_trigger(trigger, client, cluster) as life:
         await poll_until(
             partial(is_there, server, queue), what="the queue is declared", within_s=WITHIN_S
         )
@@ -279,9 +283,9 @@ async def test_a_message_that_is_delivered_again_runs_once(
         await life.taken(1)
     await sent(server, queue, b"1", b"2", b"3", b"no json")
     # It dies when all that it had is committed, and nothing acknowledged.
-    await dies(trigger, client, cluster, dies_at=1)
+    await run_until_crash(trigger, client, cluster, dies_at=1)
     assert 1 < len(cluster.values()) <= 3
-    async with living(trigger, client, cluster) as life:
+    async with running_trigger(trigger, client, cluster) as life:
         assert await life.taken(4, letters=1) == [0, 1, 2, 3]
     assert await emptied(server, queue) == []
     told = next(iter(cluster.executions.values())).documents[0].properties["trigger"]
@@ -332,7 +336,9 @@ async def test_what_a_predecessor_gives_back_as_it_ends_comes_in_its_order(
         await predecessor.set_qos(prefetch_count=2)
         await (await predecessor.get_queue(queue)).consume(never_done)
         await arrived.wait()
-        async with living(a_trigger("amqp", connection="b", queue=queue), client, cluster) as life:
+        async with running_trigger(
+            a_trigger("amqp", connection="b", queue=queue), client, cluster
+        ) as life:
             # Long enough for one that does not wait to have taken what is left.
             with suppress(PollTimeout):
                 await poll_until(partial(has_executions, cluster), what="it overtakes", within_s=1)
@@ -343,7 +349,7 @@ async def test_what_a_predecessor_gives_back_as_it_ends_comes_in_its_order(
 async def test_a_queue_that_belongs_to_others_is_never_made(client: Amqp, server: Server) -> None:
     trigger = a_trigger("amqp", connection="b", queue="theirs")
     with pytest.raises(StepError, match="no queue 'theirs'"):
-        await dies(trigger, client, Cluster(), dies_at=9)
+        await run_until_crash(trigger, client, Cluster(), dies_at=9)
 
 
 async def test_a_trigger_ends_when_its_queue_is_deleted(client: Amqp, server: Server) -> None:
@@ -360,7 +366,7 @@ async def test_a_trigger_ends_when_its_queue_is_deleted(client: Amqp, server: Se
     async with asyncio.TaskGroup() as both:
         both.create_task(delete())
         with pytest.raises(StepError, match=r"deleted|no queue"):
-            await dies(trigger, client, cluster, dies_at=99)
+            await run_until_crash(trigger, client, cluster, dies_at=99)
 
 
 async def test_a_broker_that_dies_is_used_again_when_it_is_back(
@@ -372,7 +378,7 @@ async def test_a_broker_that_dies_is_used_again_when_it_is_back(
     await performed(client, publish(queue), {"id": 1}, key="e1/tell/0")
     trigger = a_trigger("amqp", connection="b", queue=queue)
     cluster = Cluster()
-    async with living(trigger, client, cluster) as life:
+    async with running_trigger(trigger, client, cluster) as life:
         await life.taken(1)
         await server.kill()
         error = await refusal(client, publish(queue))
@@ -383,5 +389,5 @@ async def test_a_broker_that_dies_is_used_again_when_it_is_back(
     assert (error.error_class, error.error_code) == (DEFINITE, "unreachable")
     await server.start()
     await performed(client, publish(queue), {"id": 2}, key="e2/tell/0")
-    async with living(trigger, client, cluster) as life:
+    async with running_trigger(trigger, client, cluster) as life:
         assert await life.taken(2) == [{"id": 1}, {"id": 2}]

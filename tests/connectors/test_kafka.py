@@ -12,8 +12,8 @@ import pytest_asyncio
 from molecule.connectors.kafka.connector import Kafka
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
-from tests.components.calls import Fence, performed
-from tests.connectors import certificates, kafka_cluster, kafka_gate, wire
+from tests.components.builders import Fence, performed
+from tests.connectors import certificates, kafka_auth_server, kafka_cluster, tcp_proxy
 from tests.connectors.kafka_cluster import PASSWORD, Cluster, opened
 from tests.connectors.programs import free_port
 
@@ -101,7 +101,7 @@ async def test_a_refusal_is_sorted_by_its_code_and_the_next_message_goes_on(
 
 
 async def test_a_rejected_credential_is_permanent() -> None:
-    async with kafka_gate.refusing() as port:
+    async with kafka_auth_server.refusing() as port:
         for mechanism in ("plain", "scram-sha-512"):
             wrong = await opened(
                 f"127.0.0.1:{port}", user="me", password="env:WORD", mechanism=mechanism
@@ -115,10 +115,10 @@ async def test_a_rejected_credential_is_permanent() -> None:
 
 
 async def test_a_certificate_is_checked_unless_tls_is_off(cluster: Cluster, tmp_path: Path) -> None:
-    files = certificates.made(tmp_path)
+    files = certificates.create_files(tmp_path)
     identity = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     identity.load_cert_chain(files.certificate, files.key)
-    async with wire.between(cluster.port, tls=identity) as line:
+    async with tcp_proxy.proxy_to(cluster.port, tls=identity) as line:
         cluster.advertise(line.port)
         trusting = await opened(f"127.0.0.1:{line.port}", tls="verify", ca=str(files.ca))
         await performed(trusting, SEND, ROW)
@@ -156,18 +156,18 @@ async def test_a_broker_that_is_gone_answers_again_when_it_is_back(
 async def test_a_lost_answer_is_asked_for_again_under_the_same_number(
     client: Kafka, cluster: Cluster
 ) -> None:
-    async with wire.between(cluster.port) as line:
+    async with tcp_proxy.proxy_to(cluster.port) as line:
         cluster.advertise(line.port)
         far = await opened(f"127.0.0.1:{line.port}")
         await performed(far, SEND, ROW)
-        line.said.clear()
+        line.sent.clear()
         line.cuts_answers = True
         sending = asyncio.ensure_future(performed(far, SEND, ROW))
         await line.lost.wait()
         line.cuts_answers = False
         await sending
         await far.close()
-    first, again, _ = bytes(line.said).split(b'{"flight":"UA1"}')
+    first, again, _ = bytes(line.sent).split(b'{"flight":"UA1"}')
     # Producer, epoch, number and checksum: by these a broker drops it (this one keeps both).
     assert again[-60:] == first[-60:]
 

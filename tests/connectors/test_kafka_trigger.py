@@ -10,10 +10,10 @@ from molecule.cli.client.polling import poll_until
 from molecule.connectors.kafka.connector import Kafka
 from molecule.model.errors import StepError
 from molecule.triggers.brokers import kafka
-from tests.components.calls import performed
-from tests.components.files import Cluster as Accepted
+from tests.components.builders import performed
+from tests.components.trigger_fakes import Cluster as Accepted
 from tests.connectors import kafka_cluster
-from tests.connectors.consuming import A_DATE_MS, a_trigger, dies, living
+from tests.connectors.consuming import A_DATE_MS, a_trigger, run_until_crash, running_trigger
 from tests.connectors.kafka_cluster import Cluster
 
 pytestmark = [pytest.mark.xdist_group("kafka"), pytest.mark.asyncio(loop_scope="module")]
@@ -46,7 +46,7 @@ async def test_what_was_published_is_taken_and_tells_where_it_comes_from(
 ) -> None:
     await publish(client, "UA1", "UA2")
     accepted = Accepted()
-    async with living(a_trigger("kafka", **TAKE), client, accepted) as life:
+    async with running_trigger(a_trigger("kafka", **TAKE), client, accepted) as life:
         assert await life.taken(2) == ["UA1", "UA2"]
     (submission, _) = accepted.executions.values()
     assert submission.came_at_ms > A_DATE_MS, "since then it is in the stream"
@@ -64,10 +64,10 @@ async def test_whenever_the_worker_dies_each_message_is_one_execution_in_order(
     """Once before the commit of the submission, once between that and the one of the offset."""
     await publish(client, "UA1", "UA2")
     accepted = Accepted()
-    await dies(a_trigger("kafka", **TAKE), client, accepted, dies_at=dies_at)
+    await run_until_crash(a_trigger("kafka", **TAKE), client, accepted, dies_at=dies_at)
     assert len(accepted.executions) == dies_at
     await publish(client, "UA3")
-    async with living(a_trigger("kafka", **TAKE), client, accepted) as life:
+    async with running_trigger(a_trigger("kafka", **TAKE), client, accepted) as life:
         assert await life.taken(3) == ["UA1", "UA2", "UA3"]
 
 
@@ -79,7 +79,7 @@ async def test_order_is_kept_by_key_or_by_partition(
     await publish(client, "AA1", key="AA")
     accepted = Accepted()
     trigger = a_trigger("kafka", **TAKE, partitioned=partitioned)
-    async with living(trigger, client, accepted) as life:
+    async with running_trigger(trigger, client, accepted) as life:
         await life.taken(3)
     found = {
         submission.stamp.concurrency_key: submission.documents[0].properties["trigger"]["message"]
@@ -95,9 +95,9 @@ async def test_a_group_may_begin_at_the_end_and_loses_nothing_from_then_on(
     await publish(client, "UA1")
     accepted = Accepted()
     more = {"from": "end"}
-    await dies(a_trigger("kafka", **TAKE, **more), client, accepted, dies_at=0)
+    await run_until_crash(a_trigger("kafka", **TAKE, **more), client, accepted, dies_at=0)
     await publish(client, "UA2")
-    async with living(a_trigger("kafka", **TAKE, **more), client, accepted) as life:
+    async with running_trigger(a_trigger("kafka", **TAKE, **more), client, accepted) as life:
         assert await life.taken(1) == ["UA2"]
 
 
@@ -106,7 +106,7 @@ async def test_a_broker_that_is_gone_ends_the_life_and_the_next_one_loses_nothin
 ) -> None:
     accepted = Accepted()
     await publish(client, "UA1")
-    async with living(a_trigger("kafka", **TAKE), client, accepted) as life:
+    async with running_trigger(a_trigger("kafka", **TAKE), client, accepted) as life:
         await life.taken(1)
         cluster.stop()
         with pytest.raises(StepError):
@@ -115,7 +115,7 @@ async def test_a_broker_that_is_gone_ends_the_life_and_the_next_one_loses_nothin
         await a_trigger("kafka", **TAKE).run(life.context)
     cluster.start()
     await publish(client, "UA2")
-    async with living(a_trigger("kafka", **TAKE), client, accepted) as life:
+    async with running_trigger(a_trigger("kafka", **TAKE), client, accepted) as life:
         assert await life.taken(2) == ["UA1", "UA2"]
 
 
@@ -129,7 +129,7 @@ async def test_the_place_is_kept_while_nothing_comes(
     places = await client.partitions(["late"])
     async with (
         client.open_consumer(places, "molecule-dev-late") as predecessor,
-        living(a_trigger("kafka", **TAKE), client, accepted) as life,
+        running_trigger(a_trigger("kafka", **TAKE), client, accepted) as life,
     ):
         await life.taken(2)
         ends = await predecessor.end_offsets(places)
@@ -150,5 +150,5 @@ async def test_what_others_packed_is_read(client: Kafka, cluster: Cluster, packe
     producer = Producer({"bootstrap.servers": cluster.server, "compression.type": packed})
     producer.produce("late", b'"' + b"UA" * 500 + b'"')
     assert await asyncio.to_thread(producer.flush, 60) == 0
-    async with living(a_trigger("kafka", **TAKE), client, Accepted()) as life:
+    async with running_trigger(a_trigger("kafka", **TAKE), client, Accepted()) as life:
         assert await life.taken(1) == ["UA" * 500]

@@ -11,12 +11,12 @@ import pytest_asyncio
 from molecule.connectors.mail.connector import Mail
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
-from tests.components.calls import Fence, a_client, performed
-from tests.components.files import Cluster
+from tests.components.builders import Fence, a_client, performed
+from tests.components.trigger_fakes import Cluster
 from tests.connectors import mail_servers, programs
-from tests.connectors.consuming import a_trigger, dies, living
-from tests.connectors.mail_servers import PASSWORD, Boxes, Post
-from tests.connectors.wire import between
+from tests.connectors.consuming import a_trigger, run_until_crash, running_trigger
+from tests.connectors.mail_servers import PASSWORD, ImapServer, SmtpServer
+from tests.connectors.tcp_proxy import proxy_to
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
@@ -30,13 +30,13 @@ ANN = {"to": "ann@example.com"}
 
 
 @pytest.fixture
-def post(tmp_path: Path) -> Iterator[Post]:
+def post(tmp_path: Path) -> Iterator[SmtpServer]:
     with mail_servers.an_smtp_server(tmp_path) as found:
         yield found
 
 
 @pytest_asyncio.fixture(loop_scope="module", scope="module")
-async def boxes(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Boxes]:
+async def boxes(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[ImapServer]:
     async with mail_servers.an_imap_server(tmp_path_factory.mktemp("tls")) as found:
         yield found
 
@@ -57,7 +57,7 @@ async def refusal(settings: str, word: str = PASSWORD, **call: Any) -> StepError
     return caught.value
 
 
-def fill(boxes: Boxes, folder: str, *contents: bytes) -> None:
+def fill(boxes: ImapServer, folder: str, *contents: bytes) -> None:
     """A folder with these mails that nobody has read."""
     with boxes.account() as account:
         account.create_folder(folder)
@@ -65,13 +65,13 @@ def fill(boxes: Boxes, folder: str, *contents: bytes) -> None:
             account.append(folder, content)
 
 
-def left(boxes: Boxes, folder: str, criteria: str = "UNSEEN") -> int:
+def left(boxes: ImapServer, folder: str, criteria: str = "UNSEEN") -> int:
     with boxes.account() as account:
         account.select_folder(folder, readonly=True)
         return len(account.search(criteria))
 
 
-async def test_a_mail_arrives_under_the_name_of_its_effect(post: Post) -> None:
+async def test_a_mail_arrives_under_the_name_of_its_effect(post: SmtpServer) -> None:
     async with a_mail(post.settings()) as client:
         reply = await performed(client, SEND, ANN, key="e1/tell/0")
         await performed(client, SEND, ANN, key="e1/tell/0")
@@ -101,7 +101,7 @@ async def test_tls_from_the_first_byte_on(tmp_path: Path) -> None:
     ],
 )
 async def test_what_is_refused_once_goes_to_nobody(
-    post: Post, where: str, answer: str, error_class: ErrorClass
+    post: SmtpServer, where: str, answer: str, error_class: ErrorClass
 ) -> None:
     post.refusals[where] = answer
     error = await refusal(post.settings())
@@ -110,7 +110,7 @@ async def test_what_is_refused_once_goes_to_nobody(
     assert post.taken == []
 
 
-async def test_a_wrong_password_or_certificate_fails_for_good(post: Post) -> None:
+async def test_a_wrong_password_or_certificate_fails_for_good(post: SmtpServer) -> None:
     error = await refusal(post.settings(), word="wrong-word")
     assert (error.error_class, error.error_code) == (PERMANENT, "credential")
     error = await refusal(post.settings(ca=str(post.files.other_ca)))
@@ -119,7 +119,7 @@ async def test_a_wrong_password_or_certificate_fails_for_good(post: Post) -> Non
     assert (error.error_class, error.error_code) == (DEFINITE, "unreachable")
 
 
-async def test_a_fence_that_is_down_lets_no_text_out(post: Post) -> None:
+async def test_a_fence_that_is_down_lets_no_text_out(post: SmtpServer) -> None:
     fence = Fence(down=True)
     async with a_mail(post.settings()) as client:
         with pytest.raises(StaleToken):
@@ -128,8 +128,10 @@ async def test_a_fence_that_is_down_lets_no_text_out(post: Post) -> None:
 
 
 @pytest.mark.parametrize("is_mute", [True, False])
-async def test_an_answer_that_is_lost_behind_the_text_is_unknown(post: Post, is_mute: bool) -> None:
-    async with between(post.port) as wire:
+async def test_an_answer_that_is_lost_behind_the_text_is_unknown(
+    post: SmtpServer, is_mute: bool
+) -> None:
+    async with proxy_to(post.port) as wire:
         seen = Fence()
 
         def fence() -> None:
@@ -143,14 +145,14 @@ async def test_an_answer_that_is_lost_behind_the_text_is_unknown(post: Post, is_
     assert caught.value.error_class is UNKNOWN
 
 
-async def test_a_server_that_says_nothing_before_is_definite(post: Post) -> None:
-    async with between(post.port) as wire:
+async def test_a_server_that_says_nothing_before_is_definite(post: SmtpServer) -> None:
+    async with proxy_to(post.port) as wire:
         wire.loses_answers = True
         error = await refusal(post.settings(port=str(wire.port)), timeout_s=0.3)
     assert (error.error_class, error.error_code) == (DEFINITE, "timed_out")
 
 
-async def test_mails_are_read_and_nothing_changes(boxes: Boxes) -> None:
+async def test_mails_are_read_and_nothing_changes(boxes: ImapServer) -> None:
     contents = [f"Subject: s{n}\r\nFrom: a{n}@example.com\r\n\r\nt{n}".encode() for n in range(3)]
     fill(boxes, "Asked", *contents)
     async with a_mail(boxes.settings()) as client:
@@ -172,7 +174,7 @@ async def test_mails_are_read_and_nothing_changes(boxes: Boxes) -> None:
 
 
 @pytest.mark.parametrize("move_to", ["", "Done"])
-async def test_a_mail_runs_once_wherever_a_life_ends(boxes: Boxes, move_to: str) -> None:
+async def test_a_mail_runs_once_wherever_a_life_ends(boxes: ImapServer, move_to: str) -> None:
     folder = f"Orders{move_to}"
     fill(boxes, folder, b"Subject: one\r\n\r\n1", b"Subject: two\r\n\r\n2")
     if move_to:
@@ -182,8 +184,8 @@ async def test_a_mail_runs_once_wherever_a_life_ends(boxes: Boxes, move_to: str)
     cluster = Cluster()
     async with a_mail(boxes.settings()) as client:
         for dies_at in range(3):
-            await dies(trigger, client, cluster, dies_at=dies_at)
-        async with living(trigger, client, cluster) as life:
+            await run_until_crash(trigger, client, cluster, dies_at=dies_at)
+        async with running_trigger(trigger, client, cluster) as life:
             values = await life.taken(2)
             assert [one["subject"] for one in values] == ["one", "two"]
     assert left(boxes, folder) == 0
@@ -195,14 +197,16 @@ async def test_a_mail_runs_once_wherever_a_life_ends(boxes: Boxes, move_to: str)
     assert (told["name"], told["message"]["folder"]) == ("mail", folder)
 
 
-async def test_what_nobody_can_read_is_kept_and_does_not_hold_up_the_rest(boxes: Boxes) -> None:
+async def test_what_nobody_can_read_is_kept_and_does_not_hold_up_the_rest(
+    boxes: ImapServer,
+) -> None:
     head = b'Content-Type: multipart/mixed; boundary="b"\r\n\r\n'
     fill(boxes, "Odd", head + b"--b\r\n\r\nx\r\n" * 1_001 + b"--b--\r\n", b"Subject: good\r\n\r\n")
     cluster = Cluster()
     trigger = a_trigger("mail", connection="post", folder="Odd")
     async with (
         a_mail(boxes.settings()) as client,
-        living(trigger, client, cluster) as life,
+        running_trigger(trigger, client, cluster) as life,
     ):
         (value,) = await life.taken(1, letters=1)
     assert value["subject"] == "good"
@@ -210,14 +214,14 @@ async def test_what_nobody_can_read_is_kept_and_does_not_hold_up_the_rest(boxes:
     assert left(boxes, "Odd") == 0
 
 
-async def test_a_server_that_was_killed_is_found_again(boxes: Boxes) -> None:
+async def test_a_server_that_was_killed_is_found_again(boxes: ImapServer) -> None:
     fill(boxes, "Later", b"Subject: late\r\n\r\n")
     await boxes.program.kill()
     trigger = a_trigger("mail", connection="post", folder="Later")
     async with a_mail(boxes.settings()) as client:
         with pytest.raises(StepError) as caught:
-            await dies(trigger, client, Cluster(), dies_at=9)
+            await run_until_crash(trigger, client, Cluster(), dies_at=9)
         assert caught.value.error_class is DEFINITE
         await boxes.program.start()
-        async with living(trigger, client, Cluster()) as life:
+        async with running_trigger(trigger, client, Cluster()) as life:
             assert len(await life.taken(1)) == 1

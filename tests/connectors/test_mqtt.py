@@ -15,10 +15,10 @@ from molecule.cli.client.polling import PollTimeout, poll_until
 from molecule.connectors.mqtt.connector import Mqtt
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
-from tests.components.calls import Fence, a_client, performed
-from tests.components.files import Cluster
-from tests.connectors import mosquitto_server, wire
-from tests.connectors.consuming import a_trigger, dies, living
+from tests.components.builders import Fence, a_client, performed
+from tests.components.trigger_fakes import Cluster
+from tests.connectors import mosquitto_server, tcp_proxy
+from tests.connectors.consuming import a_trigger, run_until_crash, running_trigger
 from tests.connectors.mosquitto_server import PASSWORD, Server
 from tests.connectors.programs import free_port
 
@@ -91,7 +91,7 @@ async def test_a_message_arrives_with_what_is_known_of_it(
         await subscribed(client, topic)
         config = publish(topic, qos=f'"{qos}"', expires="1h")
         await performed(client, config, {"id": 1}, key="e1/tell/0")
-        async with living(listening(topic), client, cluster) as life:
+        async with running_trigger(listening(topic), client, cluster) as life:
             assert await life.taken(1) == [{"id": 1}]
     (submission,) = cluster.executions.values()
     told = submission.documents[0].properties["trigger"]["message"]
@@ -127,7 +127,7 @@ async def test_a_refused_credential_is_told_without_it(server: Server) -> None:
             assert (error.error_class, error.error_code) == (ErrorClass.PERMANENT, "credential")
             assert "a-wrong-word" not in error.message
             with pytest.raises(StepError, match="rejected the credentials"):
-                await dies(listening("open/any"), client, Cluster(), dies_at=9)
+                await run_until_crash(listening("open/any"), client, Cluster(), dies_at=9)
 
 
 async def test_a_certificate_is_checked(server: Server) -> None:
@@ -146,8 +146,8 @@ async def test_a_lost_answer_leaves_it_unknown_and_the_receiver_knows_it_again(
     cluster = Cluster()
     trigger = listening("open/doubtful")
     await subscribed(client, "open/doubtful")
-    async with living(trigger, client, cluster) as life:
-        async with wire.between(server.port) as line, an_mqtt(server, port=line.port) as far:
+    async with running_trigger(trigger, client, cluster) as life:
+        async with tcp_proxy.proxy_to(server.port) as line, an_mqtt(server, port=line.port) as far:
             await performed(far, publish("open/doubtful"), {"id": 1}, key="e1/tell/0")
             await life.taken(1)
             line.loses_answers = True
@@ -167,14 +167,14 @@ async def test_a_message_that_is_delivered_again_runs_once(server: Server, versi
     cluster = Cluster()
     async with an_mqtt(server, version=f'"{version}"') as client:
         await subscribed(client, topic)
-        async with living(trigger, client, cluster) as life:
+        async with running_trigger(trigger, client, cluster) as life:
             await foreign(server, topic, b"0")
             await life.taken(1)
         await foreign(server, topic, b"1", b"1", b"no json", b"2")
         # It dies when the first of them are committed, and nothing is acknowledged.
-        await dies(trigger, client, cluster, dies_at=4)
+        await run_until_crash(trigger, client, cluster, dies_at=4)
         assert len(cluster.values()) > 1
-        async with living(trigger, client, cluster) as life:
+        async with running_trigger(trigger, client, cluster) as life:
             await life.taken(4, letters=1)
             await foreign(server, topic, b"1")
             assert await life.taken(5) == [0, 1, 1, 2, 1]
@@ -187,7 +187,10 @@ async def test_what_comes_a_third_time_is_known_although_another_era_began(
     """The acknowledgement of the second time was lost on its way, and newer messages came."""
     topic = f"open/third/{version}"
     trigger = listening(topic)
-    async with wire.between(server.port) as line, an_mqtt(server, version=f'"{version}"') as client:
+    async with (
+        tcp_proxy.proxy_to(server.port) as line,
+        an_mqtt(server, version=f'"{version}"') as client,
+    ):
 
         class Cutting(Cluster):
             def take(self, submissions: Any, group: Any) -> None:
@@ -197,17 +200,17 @@ async def test_what_comes_a_third_time_is_known_although_another_era_began(
         cluster = Cutting()
         await subscribed(client, topic)
         await foreign(server, topic, b"1")
-        await dies(trigger, client, cluster, dies_at=4)
+        await run_until_crash(trigger, client, cluster, dies_at=4)
         assert cluster.values() == [1]
         await foreign(server, topic, b"2")
         line.loses_calls = False
         async with an_mqtt(server, port=line.port, version=f'"{version}"') as far:
-            async with living(trigger, far, cluster):
+            async with running_trigger(trigger, far, cluster):
                 # Long enough for one that does not wait to have taken the second.
                 with contextlib.suppress(PollTimeout):
                     await poll_until(partial(has, cluster, 2), what="both", within_s=1)
             line.cut()
-        async with living(trigger, client, cluster) as life:
+        async with running_trigger(trigger, client, cluster) as life:
             assert await life.taken(2) == [1, 2]
 
 
@@ -221,7 +224,7 @@ async def test_a_broker_that_dies_is_used_again_when_it_is_back(
     trigger, topic = listening("open/kept"), "open/kept"
     cluster = Cluster()
     await subscribed(client, topic)
-    async with living(trigger, client, cluster) as life:
+    async with running_trigger(trigger, client, cluster) as life:
         await performed(client, publish(topic), {"id": 1}, key="e1/tell/0")
         await life.taken(1)
         await server.kill()
@@ -233,7 +236,7 @@ async def test_a_broker_that_dies_is_used_again_when_it_is_back(
     assert (error.error_class, error.error_code) == (DEFINITE, "unreachable")
     await server.start()
     await performed(client, publish(topic), {"id": 2}, key="e2/tell/0")
-    async with living(trigger, client, cluster) as life:
+    async with running_trigger(trigger, client, cluster) as life:
         assert await life.taken(2) == [{"id": 1}, {"id": 2}]
 
 

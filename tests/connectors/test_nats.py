@@ -10,8 +10,8 @@ import pytest_asyncio
 from molecule.connectors.nats.connector import Nats
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
-from tests.components.calls import Fence, a_client, performed
-from tests.connectors import nats_server, wire
+from tests.components.builders import Fence, a_client, performed
+from tests.connectors import nats_server, tcp_proxy
 from tests.connectors.nats_server import PASSWORD, settings, streams
 from tests.connectors.programs import Program, free_port
 
@@ -140,7 +140,7 @@ async def test_a_server_that_dies_answers_again_when_it_is_back(
 async def test_a_lost_answer_is_unknown_and_the_stream_drops_the_repeat(
     client: Nats, server: Program
 ) -> None:
-    async with wire.between(server.port) as line:
+    async with tcp_proxy.proxy_to(server.port) as line:
         far = await opened(line.port)
         await performed(far, SEND, ROW, key="e0/tell/0")  # so that it is connected
         line.cuts_answers = True
@@ -155,7 +155,7 @@ async def test_a_lost_answer_is_unknown_and_the_stream_drops_the_repeat(
 async def test_a_slow_answer_is_unknown_and_the_next_call_gets_its_own(
     client: Nats, server: Program
 ) -> None:
-    async with wire.between(server.port) as line:
+    async with tcp_proxy.proxy_to(server.port) as line:
         far = await opened(line.port)
         await performed(far, SEND, ROW, key="e0/tell/0")
         line.loses_answers = True

@@ -10,10 +10,10 @@ from nats.js.api import AckPolicy, ConsumerConfig
 from molecule.cli.client.polling import poll_until
 from molecule.connectors.nats.connector import Nats
 from molecule.model.errors import StepError
-from tests.components.calls import a_client, performed
-from tests.components.files import Cluster
+from tests.components.builders import a_client, performed
+from tests.components.trigger_fakes import Cluster
 from tests.connectors import nats_server
-from tests.connectors.consuming import A_DATE_MS, a_trigger, dies, living
+from tests.connectors.consuming import A_DATE_MS, a_trigger, run_until_crash, running_trigger
 from tests.connectors.nats_server import PASSWORD, settings, streams
 from tests.connectors.programs import Program
 
@@ -61,7 +61,7 @@ async def test_what_was_published_is_taken_and_tells_where_it_comes_from(
     await publish(client, "UA1", "UA2")
     cluster = Cluster()
     trigger = a_trigger("nats", **TAKE, partitioned="subject")
-    async with living(trigger, client, cluster) as life:
+    async with running_trigger(trigger, client, cluster) as life:
         assert await life.taken(2) == ["UA1", "UA2"]
     (submission, _) = cluster.executions.values()
     assert submission.came_at_ms > A_DATE_MS, "since then it is in the stream"
@@ -79,10 +79,10 @@ async def test_whenever_the_worker_dies_each_message_is_one_execution_in_order(
     """Once before the commit of the submission, once between that and the acknowledgement."""
     await publish(client, "UA1", "UA2")
     cluster = Cluster()
-    await dies(a_trigger("nats", **TAKE), client, cluster, dies_at=dies_at)
+    await run_until_crash(a_trigger("nats", **TAKE), client, cluster, dies_at=dies_at)
     assert len(cluster.executions) == 2 * dies_at
     await publish(client, "UA3")
-    async with living(a_trigger("nats", **TAKE), client, cluster) as life:
+    async with running_trigger(a_trigger("nats", **TAKE), client, cluster) as life:
         assert await life.taken(3) == ["UA1", "UA2", "UA3"]
     told = [
         submission.documents[0].properties["trigger"]["message"]["headers"]
@@ -111,7 +111,7 @@ async def test_what_a_predecessor_was_given_after_its_successor_began_comes_firs
         old = await others.pull_subscribe_bind(GROUP, "LATE")
         predecessor = asyncio.create_task(old.fetch(1, timeout=60))
         await waiting(1)
-        async with living(a_trigger("nats", **TAKE), client, Cluster()) as life:
+        async with running_trigger(a_trigger("nats", **TAKE), client, Cluster()) as life:
             await waiting(2)
             await publish(client, "UA1")
             assert await predecessor, "it was given the first one"
@@ -123,7 +123,7 @@ async def test_a_stream_made_anew_begins_new_executions(client: Nats, server: Pr
     cluster = Cluster()
     for count in (1, 2):
         await publish(client, "UA1")
-        async with living(a_trigger("nats", **TAKE), client, cluster) as life:
+        async with running_trigger(a_trigger("nats", **TAKE), client, cluster) as life:
             assert await life.taken(count) == ["UA1"] * count
         await make_stream(server)
 
@@ -133,9 +133,9 @@ async def test_a_group_may_begin_at_the_end_and_reads_one_subject(
 ) -> None:
     await publish(client, "UA1")
     more = {"group": "other", "from": "end"}
-    await dies(a_trigger("nats", **TAKE, **more), client, Cluster(), dies_at=0)
+    await run_until_crash(a_trigger("nats", **TAKE, **more), client, Cluster(), dies_at=0)
     await publish(client, "UA2")
-    async with living(a_trigger("nats", **TAKE, **more), client, Cluster()) as life:
+    async with running_trigger(a_trigger("nats", **TAKE, **more), client, Cluster()) as life:
         assert await life.taken(1) == ["UA2"]
     early = a_trigger("nats", connection="n", subject="'early.*'", group="other")
     with pytest.raises(StepError, match="already consumes late"):
@@ -147,7 +147,7 @@ async def test_a_server_that_dies_ends_the_life_and_the_next_one_loses_nothing(
 ) -> None:
     cluster = Cluster()
     await publish(client, "UA1")
-    async with living(a_trigger("nats", **TAKE), client, cluster) as life:
+    async with running_trigger(a_trigger("nats", **TAKE), client, cluster) as life:
         await life.taken(1)
         await server.kill()
         with pytest.raises(StepError):
@@ -156,7 +156,7 @@ async def test_a_server_that_dies_ends_the_life_and_the_next_one_loses_nothing(
         await a_trigger("nats", **TAKE).run(life.context)
     await server.start()
     await publish(client, "UA2")
-    async with living(a_trigger("nats", **TAKE), client, cluster) as life:
+    async with running_trigger(a_trigger("nats", **TAKE), client, cluster) as life:
         assert await life.taken(2) == ["UA1", "UA2"]
 
 
@@ -168,7 +168,7 @@ async def test_a_message_with_a_header_of_the_protocols_own_is_taken_as_any_othe
         send = f"{{type: nats.publish, connection: n, subject: late.{flight}, "
         send += "headers: {Status: late}}"
         await performed(client, send, flight, key=f"e/{flight}")
-    async with living(a_trigger("nats", **TAKE), client, Cluster()) as life:
+    async with running_trigger(a_trigger("nats", **TAKE), client, Cluster()) as life:
         assert await life.taken(2) == ["UA1", "UA2"]
         await publish(client, "UA3")
         assert await life.taken(3) == ["UA1", "UA2", "UA3"]

@@ -24,9 +24,9 @@ from molecule.model.settings.backup_settings import BackupSettings
 from molecule.node.backup import destinations
 from molecule.triggers.watch.folder_scanner import FileVersion
 from molecule.triggers.watch.object_folder import ObjectFolder
-from tests.components.calls import REGISTRY, Fence, a_client, performed
-from tests.components.files import Cluster, Context, Died, Idle
-from tests.connectors import seaweedfs_server, wire
+from tests.components.builders import REGISTRY, Fence, a_client, performed
+from tests.components.trigger_fakes import Cluster, Context, Died, Idle
+from tests.connectors import seaweedfs_server, tcp_proxy
 from tests.connectors.seaweedfs_server import KEY, READER, SECRETS, Server
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
@@ -119,7 +119,7 @@ async def test_what_comes_between_the_look_and_the_write_is_not_replaced(
 async def test_a_repeat_knows_what_it_had_written_when_the_answer_was_lost(
     client: ObjectClient, server: Server
 ) -> None:
-    async with wire.between(server.program.port) as line:
+    async with tcp_proxy.proxy_to(server.program.port) as line:
         behind = await a_lake(server, endpoint=f"http://127.0.0.1:{line.port}")
 
         class Cut(Fence):
@@ -138,7 +138,7 @@ async def test_a_repeat_knows_what_it_had_written_when_the_answer_was_lost(
 async def test_a_slow_answer_is_unknown_and_nothing_more_is_sent(
     client: ObjectClient, server: Server
 ) -> None:
-    async with wire.between(server.program.port) as line:
+    async with tcp_proxy.proxy_to(server.program.port) as line:
         behind = await a_lake(server, endpoint=f"http://127.0.0.1:{line.port}")
         line.loses_answers = True
         with pytest.raises(StepError, match="timed out, after sending") as raised:

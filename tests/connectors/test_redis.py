@@ -10,10 +10,10 @@ import pytest_asyncio
 from molecule.connectors.redis.connector import Redis
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
-from tests.components.calls import Fence, a_client, performed
-from tests.connectors import certificates, redis_server, wire
+from tests.components.builders import Fence, a_client, performed
+from tests.connectors import certificates, redis_server, tcp_proxy
 from tests.connectors.programs import Program, free_port
-from tests.connectors.redis_server import PASSWORD, asked, entries, settings
+from tests.connectors.redis_server import PASSWORD, entries, execute, settings
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
@@ -30,7 +30,7 @@ async def server() -> AsyncIterator[Program]:
 
 @pytest_asyncio.fixture(loop_scope="module")
 async def client(server: Program) -> AsyncIterator[Redis]:
-    await asked(server, "FLUSHALL")
+    await execute(server, "FLUSHALL")
     made = await opened(server.port)
     yield made
     await made.close()
@@ -64,7 +64,7 @@ async def test_an_entry_holds_the_document_its_headers_and_its_key(
     ]
     (answer,) = reply.values
     assert answer["stream"] == "late"
-    assert await asked(server, "XRANGE", "late", answer["id"], answer["id"])
+    assert await execute(server, "XRANGE", "late", answer["id"], answer["id"])
 
 
 async def test_a_key_is_added_once_and_its_answer_is_the_same(
@@ -93,7 +93,7 @@ async def test_a_channel_tells_how_many_listened(client: Redis, server: Program)
 
 
 async def test_old_entries_go_where_the_length_is_bounded(client: Redis, server: Program) -> None:
-    await asked(server, "CONFIG", "SET", "stream-node-max-entries", 10)
+    await execute(server, "CONFIG", "SET", "stream-node-max-entries", 10)
     for _ in range(50):
         await performed(client, f"{ADD[:-1]}, length_max: 10}}", ROW)
     assert 10 <= len(await entries(server, "late")) < 30
@@ -124,17 +124,17 @@ async def test_a_rejected_credential_is_permanent_and_nobody_there_is_definite(
 async def test_a_server_without_memory_has_taken_nothing(
     client: Redis, server: Program, config: str
 ) -> None:
-    await asked(server, "CONFIG", "SET", "maxmemory", 1)
+    await execute(server, "CONFIG", "SET", "maxmemory", 1)
     try:
         assert await error_of(client, config) == (ErrorClass.TRANSIENT_DEFINITE, "unavailable")
     finally:
-        await asked(server, "CONFIG", "SET", "maxmemory", 0)
+        await execute(server, "CONFIG", "SET", "maxmemory", 0)
     assert await entries(server, "late") == []
     await performed(client, config, ROW)
 
 
 async def test_a_key_that_is_no_stream_is_permanent(client: Redis, server: Program) -> None:
-    await asked(server, "SET", "late", "x")
+    await execute(server, "SET", "late", "x")
     assert await error_of(client) == (ErrorClass.PERMANENT, "rejected")
     assert await error_of(client, ONCE) == (ErrorClass.PERMANENT, "rejected")
 
@@ -153,7 +153,7 @@ async def test_a_server_that_dies_answers_again_when_it_is_back(
 async def test_a_lost_answer_is_unknown_and_a_repeat_of_its_key_adds_nothing(
     client: Redis, server: Program
 ) -> None:
-    async with wire.between(server.port) as line:
+    async with tcp_proxy.proxy_to(server.port) as line:
         far = await opened(line.port)
         await performed(far, ONCE, ROW, key="e0/tell/0")  # so that it is connected
         line.cuts_answers = True
@@ -168,7 +168,7 @@ async def test_a_lost_answer_is_unknown_and_a_repeat_of_its_key_adds_nothing(
 async def test_a_slow_answer_is_unknown_and_never_given_to_the_next_call(
     client: Redis, server: Program
 ) -> None:
-    async with wire.between(server.port) as line:
+    async with tcp_proxy.proxy_to(server.port) as line:
         far = await opened(line.port, pool="1")
         await performed(far, ADD, ROW)
         line.loses_answers = True
@@ -177,14 +177,14 @@ async def test_a_slow_answer_is_unknown_and_never_given_to_the_next_call(
         line.loses_answers = False
         reply = await performed(far, ADD, ROW)
         await far.close()
-    newest = await asked(server, "XREVRANGE", "late", "+", "-", "COUNT", 1)
+    newest = await execute(server, "XREVRANGE", "late", "+", "-", "COUNT", 1)
     assert reply.values[0]["id"] == newest[0][0].decode()
 
 
 async def test_calls_wait_for_a_free_connection_and_are_definite_when_none_comes(
     client: Redis, server: Program
 ) -> None:
-    async with wire.between(server.port) as line:
+    async with tcp_proxy.proxy_to(server.port) as line:
         far = await opened(line.port, pool="1")
         await performed(far, ADD, ROW)
         line.loses_answers = True
@@ -197,7 +197,7 @@ async def test_calls_wait_for_a_free_connection_and_are_definite_when_none_comes
 
 
 async def test_a_certificate_is_checked_unless_tls_is_off(client: Redis, server: Program) -> None:
-    files, port = certificates.made(server.folder), free_port()
+    files, port = certificates.create_files(server.folder), free_port()
     settings = {
         "tls-cert-file": files.certificate,
         "tls-key-file": files.key,
@@ -206,7 +206,7 @@ async def test_a_certificate_is_checked_unless_tls_is_off(client: Redis, server:
         "tls-port": port,
     }
     written = [str(word) for pair in settings.items() for word in pair]
-    await asked(server, "CONFIG", "SET", *written)
+    await execute(server, "CONFIG", "SET", *written)
     trusting = await opened(port, tls="verify", ca=str(files.ca))
     await performed(trusting, ADD, ROW)
     await trusting.close()

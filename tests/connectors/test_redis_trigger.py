@@ -9,12 +9,12 @@ import pytest_asyncio
 from molecule.cli.client.polling import poll_until
 from molecule.connectors.redis.connector import Redis
 from molecule.model.errors import StepError
-from tests.components.calls import a_client, performed
-from tests.components.files import Cluster
+from tests.components.builders import a_client, performed
+from tests.components.trigger_fakes import Cluster
 from tests.connectors import redis_server
-from tests.connectors.consuming import A_DATE_MS, a_trigger, dies, living
+from tests.connectors.consuming import A_DATE_MS, a_trigger, run_until_crash, running_trigger
 from tests.connectors.programs import Program
-from tests.connectors.redis_server import PASSWORD, asked, settings
+from tests.connectors.redis_server import PASSWORD, execute, settings
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
@@ -30,7 +30,7 @@ async def server() -> AsyncIterator[Program]:
 
 @pytest_asyncio.fixture(loop_scope="module")
 async def client(server: Program) -> AsyncIterator[Redis]:
-    await asked(server, "FLUSHALL")
+    await execute(server, "FLUSHALL")
     made: Redis = a_client("redis", settings(server.port), {"env:WORD": PASSWORD})
     await made.open()
     yield made
@@ -44,7 +44,7 @@ async def publish(client: Redis, *flights: str) -> None:
 
 
 async def pending(server: Program) -> int:
-    found = await asked(server, "XPENDING", "late", GROUP)
+    found = await execute(server, "XPENDING", "late", GROUP)
     return int(found["pending"])
 
 
@@ -52,7 +52,7 @@ async def blocked(server: Program, readers: int) -> None:
     """Wait until so many wait at the server for what comes next."""
 
     async def look() -> bool | None:
-        return (await asked(server, "INFO", "clients"))["blocked_clients"] == readers or None
+        return (await execute(server, "INFO", "clients"))["blocked_clients"] == readers or None
 
     await poll_until(look, what=f"{readers} readers to wait", within_s=60, pause_s=0.02)
 
@@ -62,7 +62,7 @@ async def test_what_was_published_is_taken_and_tells_where_it_comes_from(
 ) -> None:
     await publish(client, "UA1", "UA2")
     cluster = Cluster()
-    async with living(a_trigger("redis", **TAKE), client, cluster) as life:
+    async with running_trigger(a_trigger("redis", **TAKE), client, cluster) as life:
         assert await life.taken(2) == ["UA1", "UA2"]
     (submission, _) = cluster.executions.values()
     assert submission.came_at_ms > A_DATE_MS, "since then it is in the stream"
@@ -81,10 +81,10 @@ async def test_whenever_the_worker_dies_each_entry_is_one_execution(
     """Once before the commit of the submission, once between that and the acknowledgement."""
     await publish(client, "UA1", "UA2")
     cluster = Cluster()
-    await dies(a_trigger("redis", **TAKE), client, cluster, dies_at=dies_at)
+    await run_until_crash(a_trigger("redis", **TAKE), client, cluster, dies_at=dies_at)
     assert len(cluster.executions) == 2 * dies_at
     await publish(client, "UA3")
-    async with living(a_trigger("redis", **TAKE), client, cluster) as life:
+    async with running_trigger(a_trigger("redis", **TAKE), client, cluster) as life:
         assert await life.taken(3) == ["UA1", "UA2", "UA3"]
     assert await pending(server) == 0
 
@@ -92,14 +92,14 @@ async def test_whenever_the_worker_dies_each_entry_is_one_execution(
 async def test_entries_of_others_are_objects_and_what_is_no_input_is_kept_apart(
     client: Redis, server: Program
 ) -> None:
-    await asked(server, "XADD", "late", "*", "flight", "UA1", "minutes", "15")
-    await asked(server, "XADD", "late", "*", "content", "{")
-    gone = await asked(server, "XADD", "late", "*", "content", "1")
-    await asked(server, "XGROUP", "CREATE", "late", GROUP, "0")
-    await asked(server, "XREADGROUP", "GROUP", GROUP, "molecule", "STREAMS", "late", ">")
-    await asked(server, "XDEL", "late", gone)
+    await execute(server, "XADD", "late", "*", "flight", "UA1", "minutes", "15")
+    await execute(server, "XADD", "late", "*", "content", "{")
+    gone = await execute(server, "XADD", "late", "*", "content", "1")
+    await execute(server, "XGROUP", "CREATE", "late", GROUP, "0")
+    await execute(server, "XREADGROUP", "GROUP", GROUP, "molecule", "STREAMS", "late", ">")
+    await execute(server, "XDEL", "late", gone)
     await publish(client, "UA2")
-    async with living(a_trigger("redis", **TAKE), client, Cluster()) as life:
+    async with running_trigger(a_trigger("redis", **TAKE), client, Cluster()) as life:
         assert await life.taken(2, letters=2) == [{"flight": "UA1", "minutes": "15"}, "UA2"]
     assert await pending(server) == 0
 
@@ -108,11 +108,11 @@ async def test_what_a_predecessor_was_given_after_its_successor_began_comes_firs
     client: Redis, server: Program
 ) -> None:
     """A frozen or cut off node still waits at the server, and is served first."""
-    await asked(server, "XGROUP", "CREATE", "late", GROUP, "0", "MKSTREAM")
+    await execute(server, "XGROUP", "CREATE", "late", GROUP, "0", "MKSTREAM")
     waits = ("GROUP", GROUP, "molecule", "COUNT", 1, "BLOCK", 60_000, "STREAMS", "late", ">")
-    predecessor = asyncio.create_task(asked(server, "XREADGROUP", *waits))
+    predecessor = asyncio.create_task(execute(server, "XREADGROUP", *waits))
     await blocked(server, 1)
-    async with living(a_trigger("redis", **TAKE), client, Cluster()) as life:
+    async with running_trigger(a_trigger("redis", **TAKE), client, Cluster()) as life:
         await blocked(server, 2)
         await publish(client, "UA1")
         assert await predecessor, "it was given the first one"
@@ -125,11 +125,11 @@ async def test_entries_that_another_consumer_left_are_taken_over(
     client: Redis, server: Program
 ) -> None:
     await publish(client, "UA1")
-    await asked(server, "XGROUP", "CREATE", "late", GROUP, "0")
-    await asked(server, "XREADGROUP", "GROUP", GROUP, "gone", "STREAMS", "late", ">")
-    (entry,) = await asked(server, "XRANGE", "late", "-", "+")
-    await asked(server, "XCLAIM", "late", GROUP, "gone", 0, entry[0], "IDLE", 61_000)
-    async with living(a_trigger("redis", **TAKE), client, Cluster()) as life:
+    await execute(server, "XGROUP", "CREATE", "late", GROUP, "0")
+    await execute(server, "XREADGROUP", "GROUP", GROUP, "gone", "STREAMS", "late", ">")
+    (entry,) = await execute(server, "XRANGE", "late", "-", "+")
+    await execute(server, "XCLAIM", "late", GROUP, "gone", 0, entry[0], "IDLE", 61_000)
+    async with running_trigger(a_trigger("redis", **TAKE), client, Cluster()) as life:
         assert await life.taken(1) == ["UA1"]
 
 
@@ -137,11 +137,11 @@ async def test_a_group_may_begin_at_the_end_and_keep_its_order(
     client: Redis, server: Program
 ) -> None:
     await publish(client, "UA1")
-    await asked(server, "XGROUP", "CREATE", "late", "other", "$")
+    await execute(server, "XGROUP", "CREATE", "late", "other", "$")
     await publish(client, "UA2")
     cluster = Cluster()
     trigger = a_trigger("redis", **TAKE, group="other", partitioned="stream")
-    async with living(trigger, client, cluster) as life:
+    async with running_trigger(trigger, client, cluster) as life:
         assert await life.taken(1) == ["UA2"]
     (submission,) = cluster.executions.values()
     assert submission.stamp.concurrency_key == "late"
@@ -152,7 +152,7 @@ async def test_a_server_that_dies_ends_the_life_and_the_next_one_loses_nothing(
 ) -> None:
     cluster = Cluster()
     await publish(client, "UA1")
-    async with living(a_trigger("redis", **TAKE), client, cluster) as life:
+    async with running_trigger(a_trigger("redis", **TAKE), client, cluster) as life:
         await life.taken(1)
         await server.kill()
         with pytest.raises(StepError):
@@ -161,5 +161,5 @@ async def test_a_server_that_dies_ends_the_life_and_the_next_one_loses_nothing(
         await a_trigger("redis", **TAKE).run(life.context)
     await server.start()
     await publish(client, "UA2")
-    async with living(a_trigger("redis", **TAKE), client, cluster) as life:
+    async with running_trigger(a_trigger("redis", **TAKE), client, cluster) as life:
         assert await life.taken(2) == ["UA1", "UA2"]

@@ -15,8 +15,8 @@ from molecule.engine.state.document_lists import reference_of
 from molecule.model.document import DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
-from tests.components.calls import Fence, let_pass, performed
-from tests.connectors import wire
+from tests.components.builders import Fence, let_pass, performed
+from tests.connectors import tcp_proxy
 from tests.connectors.file_servers import SERVERS, WORD, FileServer
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
@@ -182,7 +182,7 @@ async def test_no_name_and_no_link_leads_out_of_the_root(
 
 async def test_an_answer_that_is_lost_after_the_effect_does_no_harm(server: FileServer) -> None:
     server.put("in/a", "1")
-    async with wire.between(server.program.port) as line:
+    async with tcp_proxy.proxy_to(server.program.port) as line:
         client = await opened(server, port=line.port)
 
         class Cut(Fence):
@@ -206,7 +206,7 @@ async def test_a_server_that_says_nothing_or_is_gone_is_known_before_anything_is
     server: FileServer,
 ) -> None:
     server.put("in/a", "1")
-    async with wire.between(server.program.port) as line:
+    async with tcp_proxy.proxy_to(server.program.port) as line:
         client = await opened(server, port=line.port)
         line.loses_answers = True
         late = await error_of(client, "write", "path: b", timeout_s=0.2)
@@ -226,7 +226,7 @@ async def test_a_server_that_says_nothing_or_is_gone_is_known_before_anything_is
 
 async def test_logins_are_few_and_end_when_nobody_needs_them(server: FileServer) -> None:
     server.put("a", "1")
-    async with wire.between(server.program.port) as line:
+    async with tcp_proxy.proxy_to(server.program.port) as line:
         client = await opened(server, port=line.port, pool=2)
         most = 0
 

@@ -11,7 +11,7 @@ import pytest_asyncio
 
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
-from tests.components.calls import a_client, performed
+from tests.components.builders import a_client, performed
 from tests.connectors.file_servers import WORD, FileServer, openssh, vsftpd
 from tests.connectors.programs import free_port
 

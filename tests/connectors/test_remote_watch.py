@@ -12,8 +12,8 @@ from molecule.config import Limits
 from molecule.connectors.remote.connector import RemoteFiles
 from molecule.definition.process.parser import parse_process
 from molecule.model.errors import StepError, Unavailable
-from tests.components.calls import REGISTRY
-from tests.components.files import Cluster, Context, Died, Idle
+from tests.components.builders import REGISTRY
+from tests.components.trigger_fakes import Cluster, Context, Died, Idle
 from tests.connectors.file_servers import SERVERS, FileServer
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]

@@ -31,7 +31,7 @@ def test_uploading_to_the_sftp_server_needs_no_ftp_account(tmp_path: Path) -> No
 def test_a_pattern_names_a_missing_account(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(postgresql_server, "found", lambda: tmp_path)
+    monkeypatch.setattr(postgresql_server, "find_programs", lambda: tmp_path)
     monkeypatch.setattr(sys, "argv", ["pattern", "price-and-stock"])
     assert patterns.main() == 2
     assert "user postgres does not exist (Debian: postgresql)" in capsys.readouterr().err

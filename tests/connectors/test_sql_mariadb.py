@@ -10,9 +10,9 @@ import pytest_asyncio
 from molecule.connectors.sql.connector import Sql
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from tests.components.calls import performed
+from tests.components.builders import performed
 from tests.connectors import mariadb_server
-from tests.connectors.mariadb_server import ROW, UPSERT, a_sql, asked, of, rows
+from tests.connectors.mariadb_server import ROW, UPSERT, a_sql, error_of, query, rows
 from tests.connectors.programs import Program
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
@@ -129,14 +129,14 @@ async def test_a_number_names_no_texts(client: Sql, server: Program) -> None:
 async def test_constraints_are_data_errors_and_a_missing_table_is_permanent(
     client: Sql, server: Program
 ) -> None:
-    await asked(server.port, "ALTER TABLE late ADD CHECK (minutes > 0), ADD UNIQUE (big)")
+    await query(server.port, "ALTER TABLE late ADD CHECK (minutes > 0), ADD UNIQUE (big)")
     with pytest.raises(StepError) as raised:
         await performed(client, UPSERT, {**ROW, "minutes": -1})
-    assert of(raised) == (ErrorClass.DATA, "integrity")
+    assert error_of(raised) == (ErrorClass.DATA, "integrity")
     await performed(client, UPSERT, {**ROW, "big": 1})
     with pytest.raises(StepError, match="Duplicate") as raised:
         await performed(client, UPSERT, {"flight": "UA2", "big": 1}, key="e2")
-    assert of(raised) == (ErrorClass.DATA, "integrity")
+    assert error_of(raised) == (ErrorClass.DATA, "integrity")
     with pytest.raises(StepError, match="table nowhere does not exist") as raised:
         await performed(client, UPSERT.replace("table: late", "table: nowhere"), ROW, key="e3")
     assert raised.value.error_class is ErrorClass.PERMANENT
@@ -156,7 +156,7 @@ async def test_a_query_cannot_write(client: Sql, server: Program, statement: str
 async def test_inserted_rows_tell_their_numbers_and_a_repeat_tells_the_same(
     client: Sql, server: Program
 ) -> None:
-    await asked(
+    await query(
         server.port,
         "CREATE TABLE bookings (id bigint AUTO_INCREMENT PRIMARY KEY, name varchar(9),"
         " seats int DEFAULT 1)",
@@ -206,7 +206,7 @@ async def test_a_statement_that_would_not_be_taken_back_is_refused(
 async def test_functions_and_procedures_are_called_by_the_names_of_their_parameters(
     client: Sql, server: Program
 ) -> None:
-    await asked(
+    await query(
         server.port,
         "DROP FUNCTION IF EXISTS doubled",
         "CREATE FUNCTION doubled(n int) RETURNS int DETERMINISTIC RETURN 2 * n",
@@ -250,7 +250,7 @@ async def test_functions_and_procedures_are_called_by_the_names_of_their_paramet
 async def test_who_writes_is_told_to_the_triggers_of_the_database(
     client: Sql, server: Program
 ) -> None:
-    await asked(
+    await query(
         server.port,
         "CREATE TRIGGER noted BEFORE INSERT ON late FOR EACH ROW SET NEW.note = @molecule_writer",
     )

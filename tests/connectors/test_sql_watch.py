@@ -14,11 +14,11 @@ from molecule.connectors.sql.connector import Sql
 from molecule.model.errors import StepError
 from molecule.model.runtime import trigger_offsets
 from tests.components import postgresql_server
-from tests.components.calls import a_client, performed
-from tests.components.files import Cluster, Context, Idle, OpenDoor
+from tests.components.builders import a_client, performed
 from tests.components.postgresql_server import Server
+from tests.components.trigger_fakes import Cluster, Context, Idle, OpenDoor
 from tests.connectors import mariadb_server
-from tests.connectors.consuming import a_trigger, dies, living
+from tests.connectors.consuming import a_trigger, run_until_crash, running_trigger
 from tests.connectors.programs import Program
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
@@ -82,7 +82,7 @@ async def database(
 
         async def ask(statement: str) -> list[Any]:
             if kind == "mariadb":
-                return (await mariadb_server.asked(mariadb.port, statement))[0]
+                return (await mariadb_server.query(mariadb.port, statement))[0]
             return (await server.run(statement))[0]
 
         is_mariadb = kind == "mariadb"
@@ -136,9 +136,11 @@ async def test_whenever_the_worker_dies_each_change_is_taken_once(
     """What came meanwhile is no part of the batch that is asked for again."""
     await database.change("N1", "N2")
     cluster = Cluster()
-    await dies(a_trigger("sql.watch", **CHANGES, per=per), client, cluster, dies_at=dies_at)
+    await run_until_crash(
+        a_trigger("sql.watch", **CHANGES, per=per), client, cluster, dies_at=dies_at
+    )
     await database.change("N3")
-    async with living(a_trigger("sql.watch", **CHANGES, per=per), client, cluster) as life:
+    async with running_trigger(a_trigger("sql.watch", **CHANGES, per=per), client, cluster) as life:
         await life.taken(3 if per == "row" else 1 if dies_at < 2 else 2)
     assert tails(cluster) == ["N1", "N2", "N3"]
     assert await database.run("SELECT * FROM changes") == []
@@ -152,7 +154,7 @@ async def test_a_change_is_taken_once_although_its_key_is_forgotten(
     await database.change("N1", "N2")
     cluster = Cluster()
     trigger = a_trigger("sql.watch", **CHANGES, per=per)
-    await dies(trigger, client, cluster, dies_at=2)
+    await run_until_crash(trigger, client, cluster, dies_at=2)
     assert tails(cluster) == ["N1", "N2"]
     cluster.executions.clear()
     await database.change("N3")
@@ -220,7 +222,7 @@ async def test_whenever_the_worker_dies_each_row_is_taken_once(
     await database.write("N1", 1)
     await database.write("N2", 2)
     cluster = Cluster()
-    await dies(trigger, client, cluster, dies_at=dies_at)
+    await run_until_crash(trigger, client, cluster, dies_at=dies_at)
     await database.write("N3", 3)
     await looks(trigger, client, cluster, 2)
     assert tails(cluster) == ["N1", "N2", "N3"]
@@ -296,14 +298,14 @@ async def test_a_server_that_dies_ends_the_life_and_the_next_one_loses_nothing(
     client: Sql = a_client("sql", server.settings(), SECRETS)
     await client.open()
     cluster = Cluster()
-    async with living(a_trigger("sql.watch", **CHANGES), client, cluster) as life:
+    async with running_trigger(a_trigger("sql.watch", **CHANGES), client, cluster) as life:
         await life.taken(1)
         await server.kill()
         with pytest.raises(StepError):
             await life.task
     await server.start()
     await server.run("INSERT INTO changes (tail) VALUES ('N2')")
-    async with living(a_trigger("sql.watch", **CHANGES), client, cluster) as life:
+    async with running_trigger(a_trigger("sql.watch", **CHANGES), client, cluster) as life:
         await life.taken(2)
     await client.close()
     assert tails(cluster) == ["N1", "N2"]

@@ -21,16 +21,16 @@ _DESK = ("prod", "desk")
 def scraped(form: MetricsFormat) -> bytes:
     """Return the body of this node's `/metrics` response."""
     node = NodeMetrics(software="0.2.0", limits=Limits())
-    _work(node)
-    _standing(node)
-    _machine(node)
-    node.workers.add("w1", _tally())
+    _record_work(node)
+    _set_gauges(node)
+    _record_machine(node)
+    node.workers.add("w1", _worker_metrics())
     gateway = GatewayMetrics(["executions"])
     gateway.record_request("/api/v1/executions", "POST", code=200, seconds=0.1)
     return gateway.render(node.render(form).decode(), form)
 
 
-def _work(node: NodeMetrics) -> None:
+def _record_work(node: NodeMetrics) -> None:
     node.accepted(PROCESS)
     for state in ("COMPLETED", "FAILED"):
         node.execution_finished(PROCESS, state)
@@ -49,7 +49,7 @@ def _work(node: NodeMetrics) -> None:
     node.volatile.dropped(1)
 
 
-def _standing(node: NodeMetrics) -> None:
+def _set_gauges(node: NodeMetrics) -> None:
     node.cluster.update(
         ClusterGauges(
             active={("ASSIGNED",): 1},
@@ -74,7 +74,7 @@ def _standing(node: NodeMetrics) -> None:
     node.clock_offsets({"n2": 5})
 
 
-def _machine(node: NodeMetrics) -> None:
+def _record_machine(node: NodeMetrics) -> None:
     node.raft.role_changed(1, "n1")
     node.raft.is_leader.set(1)
     node.raft.committed(0.01)
@@ -93,7 +93,7 @@ def _machine(node: NodeMetrics) -> None:
     node.storage.refused("storage_full", "http")
 
 
-def _tally() -> w.Measured:
+def _worker_metrics() -> w.Measured:
     tally = MetricBuffer()
     for outcome in ("completed", "failed"):
         tally.count(metric_families.DOCUMENTS, PROCESS, outcome)
@@ -108,6 +108,6 @@ def _tally() -> w.Measured:
     tally.set_gauge(metric_families.POOL, {(*_DESK, "used"): 1, (*_DESK, "free"): 1})
     tally.set_gauge(metric_families.REACHABLE, {(*_DESK, "n1"): 1})
     tally.set_gauge(metric_families.CREDENTIAL_EXPIRY, {("prod", "desk-token"): 2_000_000_000})
-    told = tally.take()
-    assert told is not None
-    return told
+    measured = tally.take()
+    assert measured is not None
+    return measured

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 
 @dataclass(slots=True)
-class GivenTime:
+class FakeClusterTime:
     """A cluster clock that advances only when the test sets it."""
 
     at_ms: int = 0

@@ -63,7 +63,7 @@ from molecule.model.naming.ids import (
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.worker.runtime import component_calls
 from tests.fakes import target as fake_target
-from tests.fakes.stored import StoredParts
+from tests.fakes.stored_documents import StoredParts
 from tests.fakes.target import Target
 
 NOW_MS = 1_700_000_000_000
@@ -88,7 +88,7 @@ def a_process(
     maps table names to CSV text.
     """
     text = HEAD + steps
-    known = registry or fake_target.registry()
+    components = registry or fake_target.registry()
     files = {
         f"processes/{name}.yaml": f"molecule: 1\nprocess: {name}\n{body}".encode()
         for name, body in (called or {}).items()
@@ -96,7 +96,7 @@ def a_process(
     parsed = parse_process(
         text.encode(),
         "processes/story.yaml",
-        known,
+        components,
         limits,
         connections={},
         tables=set(tables or ()),
@@ -109,9 +109,9 @@ def a_process(
         definition = replace(definition, options=replace(definition.options, max_failed=max_failed))
     environment = Environment("test")
     version = VersionId("v1")
-    door = ProcessStamper(definition.options, environment, definition.name, version, limits)
+    stamper = ProcessStamper(definition.options, environment, definition.name, version, limits)
     read = {name: a_table(name, text) for name, text in (tables or {}).items()}
-    return RunnableProcess(definition, version, environment, {}, read, door)
+    return RunnableProcess(definition, version, environment, {}, read, stamper)
 
 
 def a_table(name: str, text: str) -> Table:
@@ -147,7 +147,7 @@ def at_points(numbers: Iterable[int]) -> Crash:
 
 
 @dataclass
-class Kept:
+class CommittedState:
     """The state that the cluster stores for one execution."""
 
     position: bytes = b""
@@ -183,7 +183,7 @@ class Execution:
         self.name = "e1"
         self.origin = ""
         """The execution whose effect keys this one reuses, or empty for its own."""
-        self.kept = Kept()
+        self.kept = CommittedState()
         self.attempts = 0
         self.finishes: list[Finish] = []
         self.ran: dict[str, int] = {}
@@ -264,7 +264,7 @@ class Execution:
             choices = [item for item in waiting if not self._is_deadline(item)] or waiting
             chosen = self.choose(choices)
             waiting.remove(chosen)
-            event = self._obey(chosen)
+            event = self._carry_out(chosen)
         raise AssertionError
 
     def facts(self) -> ExecutionFacts:
@@ -304,7 +304,7 @@ class Execution:
         if self.crash(name, instruction):
             raise Crashed
 
-    def _obey(self, instruction: Instruction) -> Event:
+    def _carry_out(self, instruction: Instruction) -> Event:
         self._point("before", instruction)
         event = self._event(instruction)
         self._point("after", instruction)
@@ -347,10 +347,10 @@ class Execution:
         if came and item.step.effect is Effect.IDEMPOTENT:
             assert item.may_repeat, "the request is a repeat but is not marked as one"
         call = CallContext(item.effect_key, 1.0, 1.0, before_send, item.retry)
-        found = fake_target.now(item.step.component.perform(self.client(item), item.request, call))
-        if isinstance(found, Failure):
-            return RequestFailed(item.call, at_ms, 10, found, sent)
-        return RequestPerformed(item.call, at_ms, 10, found)
+        result = fake_target.now(item.step.component.perform(self.client(item), item.request, call))
+        if isinstance(result, Failure):
+            return RequestFailed(item.call, at_ms, 10, result, sent)
+        return RequestPerformed(item.call, at_ms, 10, result)
 
     def client(self, item: PerformRequest) -> Any:
         """Return the client that the operation uses."""

@@ -117,48 +117,48 @@ class NodeSide:
         return c.DocumentRef(digest=digest, size_bytes=len(content))
 
     def _apply(self, command: c.Command) -> w.WordOutcome:
-        said = getattr(command, str(command.WhichOneof("kind")))
-        if said.token != self.token or self.ended is not None:
+        body = getattr(command, str(command.WhichOneof("kind")))
+        if body.token != self.token or self.ended is not None:
             return w.WordOutcome(code="stale_token")
         match command.WhichOneof("kind"):
             case "record_checkpoint":
-                self._checkpoint(said)
+                self._checkpoint(body)
             case "record_intents":
-                for intent in said.intents:
+                for intent in body.intents:
                     known = self.intents.get(intent.effect_key)
                     assert known is None or known[1] == "not_done", (
                         "an in-doubt effect was started again"
                     )
                     self.intents[intent.effect_key] = (intent, "")
             case "confirm_effects":
-                for one in said.confirmations:
+                for one in body.confirmations:
                     intent, _ = self.intents[one.effect_key]
                     self.intents[one.effect_key] = (intent, CONFIRMED.get(one.how, "not_done"))
             case "end_attempt":
-                if said.state == "IN_DOUBT" and all(how for _, how in self.intents.values()):
+                if body.state == "IN_DOUBT" and all(how for _, how in self.intents.values()):
                     return w.WordOutcome(code="nothing_in_doubt")
-                if said.state == "COMPENSATION_FAILED" and not self.undo:
+                if body.state == "COMPENSATION_FAILED" and not self.undo:
                     return w.WordOutcome(code="invalid")
-                self._end(said)
+                self._end(body)
         return w.WordOutcome(applied=True)
 
-    def _checkpoint(self, said: c.RecordCheckpoint) -> None:
-        assert said.sequence == self.sequence + 1
-        self.undo = said.undo
-        self.sequence = said.sequence
-        inline = said.position.WhichOneof("body") == "inline"
-        self.position = said.position.inline if inline else self.store[said.position.stored.digest]
-        assert all(reference.digest in self.store for reference in said.position.refers_to)
+    def _checkpoint(self, body: c.RecordCheckpoint) -> None:
+        assert body.sequence == self.sequence + 1
+        self.undo = body.undo
+        self.sequence = body.sequence
+        inline = body.position.WhichOneof("body") == "inline"
+        self.position = body.position.inline if inline else self.store[body.position.stored.digest]
+        assert all(reference.digest in self.store for reference in body.position.refers_to)
         self.intents = {key: known for key, known in self.intents.items() if not known[1]}
-        self.signals = [one for one in self.signals if one.id not in said.consumed]
-        self.steps += [step.step for step in said.steps]
-        self.dead_letters += said.dead_letters
+        self.signals = [one for one in self.signals if one.id not in body.consumed]
+        self.steps += [step.step for step in body.steps]
+        self.dead_letters += body.dead_letters
 
-    def _end(self, said: c.EndAttempt) -> None:
-        assert said.state != "COMPLETED" or all(how for _, how in self.intents.values())
-        self.ended = said
-        self.steps += [step.step for step in said.steps]
-        self.dead_letters += said.dead_letters
+    def _end(self, body: c.EndAttempt) -> None:
+        assert body.state != "COMPLETED" or all(how for _, how in self.intents.values())
+        self.ended = body
+        self.steps += [step.step for step in body.steps]
+        self.dead_letters += body.dead_letters
 
     def results(self) -> tuple[Document, ...]:
         """Return the result documents of the finished execution."""
@@ -189,7 +189,7 @@ class Owners:
         self.lease = HeldLease()
         self.attempts = 0
         self.counting = WorkerMetrics(node="n1")
-        self.told_steps: list[str] = []
+        self.reported_steps: list[str] = []
         self.attempt_number = 1
         self.is_careful = False
         self.origin = ""
@@ -246,10 +246,10 @@ class Owners:
 
     def _tell_step(self, execution: str, token: int, step: str) -> Awaitable[None]:
         del execution, token
-        self.told_steps.append(step)
-        heard = asyncio.get_running_loop().create_future()
-        heard.set_result(None)
-        return heard
+        self.reported_steps.append(step)
+        acknowledged = asyncio.get_running_loop().create_future()
+        acknowledged.set_result(None)
+        return acknowledged
 
     def order(self) -> w.RunExecution:
         """Return the order that the node would send to a worker now."""

@@ -75,7 +75,7 @@ class Target:
         self.received.append((call.effect_key, payload.encode_value(request.body)))
 
 
-class Sending:
+class SendOperation:
     """The base of the operations that send a request. Subclasses set the effect type."""
 
     effect: Effect
@@ -107,12 +107,12 @@ _SPEC = Spec(
 
 
 @operation("target.tell", _SPEC)
-class Tell(Sending):
+class Tell(SendOperation):
     effect = Effect.ONCE
 
 
 @operation("target.put", _SPEC)
-class Put(Sending):
+class Put(SendOperation):
     effect = Effect.IDEMPOTENT
 
 

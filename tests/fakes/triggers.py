@@ -5,10 +5,10 @@ from molecule.node.leader.trigger_health import TriggerHealthClient
 from molecule.wire.v1 import peer_pb2 as p
 
 
-async def _nobody(leader: str) -> p.TriggersReply:
+async def _unreachable(leader: str) -> p.TriggersReply:
     raise NoLeader(f"{leader} is not there")
 
 
-def untold(me: str = "n1") -> TriggerHealthClient:
+def empty_trigger_health(me: str = "n1") -> TriggerHealthClient:
     """Return a client that has no local reports and cannot reach any other node."""
-    return TriggerHealthClient(me=me, read_local=p.TriggersReply, ask=_nobody)
+    return TriggerHealthClient(me=me, read_local=p.TriggersReply, ask=_unreachable)

@@ -31,8 +31,8 @@ def helm(*words: str, values: Mapping[str, Any] | None = None) -> subprocess.Com
     command = [program("helm"), *words]
     if values is not None:
         command += ["--values", "-"]
-    told = json.dumps(values or {})
-    return subprocess.run(command, input=told, capture_output=True, text=True, check=False)
+    values_json = json.dumps(values or {})
+    return subprocess.run(command, input=values_json, capture_output=True, text=True, check=False)
 
 
 def render(

@@ -69,7 +69,7 @@ class Kubernetes:
         )
         (self.folder / "accounts.key").write_bytes(pem)
         (self.folder / "tokens.csv").write_text(f"{self._token},admin,1,system:masters\n")
-        told = {
+        kubeconfig = {
             "apiVersion": "v1",
             "kind": "Config",
             "current-context": "test",
@@ -82,7 +82,7 @@ class Kubernetes:
             "users": [{"name": "admin", "user": {"token": self._token}}],
             "contexts": [{"name": "test", "context": {"cluster": "test", "user": "admin"}}],
         }
-        self.config.write_text(yaml.safe_dump(told))
+        self.config.write_text(yaml.safe_dump(kubeconfig))
         self.config.chmod(0o600)
 
     def commands(self, etcd: int, etcd_peers: int, manager: int) -> Iterator[list[str]]:
@@ -123,23 +123,28 @@ class Kubernetes:
             f"--service-account-private-key-file={folder / 'accounts.key'}",
         ]
 
-    def ask(self, method: str, path: str, body: object = None, **headers: str) -> httpx2.Response:
+    def request(
+        self, method: str, path: str, body: object = None, **headers: str
+    ) -> httpx2.Response:
         """Send one API request."""
         content = None if body is None else json.dumps(body)
-        told = {"authorization": f"Bearer {self._token}", "content-type": "application/json"}
+        default_headers = {
+            "authorization": f"Bearer {self._token}",
+            "content-type": "application/json",
+        }
         with httpx2.Client(
             verify=ssl.create_default_context(cafile=str(self.ca)),
             trust_env=False,
             timeout=WITHIN_S,
         ) as client:
             return client.request(
-                method, f"{self.url}{path}", content=content, headers=told | headers
+                method, f"{self.url}{path}", content=content, headers=default_headers | headers
             )
 
     def items(self, path: str, **labels: str) -> list[dict[str, Any]]:
         """Return the objects of a kind that match the labels."""
         chosen = ",".join(f"{name.replace('_', '/')}={value}" for name, value in labels.items())
-        answer = self.ask("GET", f"{path}?labelSelector={chosen}")
+        answer = self.request("GET", f"{path}?labelSelector={chosen}")
         assert answer.is_success, answer.text
         found: list[dict[str, Any]] = answer.json()["items"]
         return found
@@ -147,7 +152,7 @@ class Kubernetes:
     def is_ready(self) -> bool | None:
         """Return True if the API server is ready, otherwise None."""
         try:
-            return self.ask("GET", "/readyz").is_success or None
+            return self.request("GET", "/readyz").is_success or None
         except httpx2.TransportError:
             return None
 

@@ -138,11 +138,11 @@ class Pod:
             "PYTHONPATH": str(ROOT),
         }
         for each in container["env"]:
-            told = each.get("value")
-            if told is None:
+            value = each.get("value")
+            if value is None:
                 assert each["valueFrom"] == {"fieldRef": {"fieldPath": "metadata.name"}}
-                told = self.name
-            found[each["name"]] = self.pods.local(told, self.name)
+                value = self.name
+            found[each["name"]] = self.pods.local(value, self.name)
         return found
 
     def command(self, container: Manifest) -> list[str]:
@@ -207,10 +207,10 @@ class Pod:
         """Run an HTTP probe and return whether it succeeds."""
         assert self.mark is not None
         assert process_sessions.is_running(self.mark), self.log.read_text()
-        told: dict[str, Any] = self.spec["containers"][0][kind]["httpGet"]
-        assert (told["scheme"], told["port"]) == ("HTTPS", "https")
+        probe: dict[str, Any] = self.spec["containers"][0][kind]["httpGet"]
+        assert (probe["scheme"], probe["port"]) == ("HTTPS", "https")
         try:
-            return (await client.get(f"{self.url}{told['path']}")).is_success
+            return (await client.get(f"{self.url}{probe['path']}")).is_success
         except httpx2.TransportError:
             return False
 

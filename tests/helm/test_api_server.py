@@ -58,7 +58,7 @@ def run_job(server: Kubernetes, folder: Path) -> str:
 
     pod = until(look, "the pod of the job")
     account = pod["spec"]["serviceAccountName"]
-    made = server.ask("POST", f"{_CORE}/serviceaccounts/{account}/token", {"spec": {}})
+    made = server.request("POST", f"{_CORE}/serviceaccounts/{account}/token", {"spec": {}})
     assert made.is_success, made.text
     folder.mkdir(exist_ok=True)
     (folder / "token").write_text(made.json()["status"]["token"])
@@ -76,7 +76,7 @@ def run_job(server: Kubernetes, folder: Path) -> str:
         check=False,
     )
     assert done.returncode == 0, done.stderr
-    ended = server.ask(
+    ended = server.request(
         "PATCH",
         f"{_CORE}/pods/{pod['metadata']['name']}/status",
         {"status": {"phase": "Succeeded"}},
@@ -101,7 +101,7 @@ def pods(server: Kubernetes, component: str, count: int) -> None:
 
 def secrets(server: Kubernetes) -> dict[str, dict[str, bytes]]:
     """All that the job makes."""
-    found = {name: server.ask("GET", f"{_CORE}/secrets/{name}") for name in SECRETS}
+    found = {name: server.request("GET", f"{_CORE}/secrets/{name}") for name in SECRETS}
     return {name: decoded(answer.json()) for name, answer in found.items()}
 
 
@@ -135,10 +135,10 @@ def test_a_cluster_is_installed_grows_and_is_removed_under_the_restricted_profil
 ) -> None:
     with kubernetes.running(tmp_path, os.environ) as server:
         space = {"metadata": {"name": NAMESPACE, "labels": {_LEVEL: "restricted"}}}
-        assert server.ask("POST", "/api/v1/namespaces", space).is_success
+        assert server.request("POST", "/api/v1/namespaces", space).is_success
         loose = {"metadata": {"name": "x"}, "spec": {"containers": [{"name": "x", "image": "x"}]}}
         until(
-            lambda: "restricted" in server.ask("POST", f"{_CORE}/pods", loose).text or None,
+            lambda: "restricted" in server.request("POST", f"{_CORE}/pods", loose).text or None,
             "a pod to be refused that is not restricted",
         )
 

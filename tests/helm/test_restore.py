@@ -8,7 +8,7 @@ import pytest
 from molecule.cli.local import serve
 from molecule.node.wiring.startup import open_data
 from molecule.offline import replica_reader
-from tests.adapters.offline.backups import KEY_TEXT, make
+from tests.adapters.offline.backups import KEY_TEXT, write_backup
 from tests.helm.chart import render
 from tests.helm.pods import Pods
 from tests.tidy.source import ROOT
@@ -24,7 +24,7 @@ async def test_the_first_voter_goes_on_with_the_backup_and_waits_for_nobody(tmp_
     assert told is not None
     replica = Replica()
     replica.start("runs")
-    file = await make(replica, tmp_path / "backups")
+    file = await write_backup(replica, tmp_path / "backups")
     pods = Pods.of(tmp_path / "pods", render({"cluster": "test", "voters": {"founders": 0}}))
     pods.secrets["molecule-master-key"] = {"master.key": KEY_TEXT.encode()}
     pod = pods.pod("molecule-0", "StatefulSet")

@@ -15,7 +15,7 @@ from typing import Any, Final
 from molecule.cli.client.polling import poll_until
 from molecule.demo import external_systems as demo_external_systems
 from tests.cluster.cluster import Cluster
-from tests.cluster.patience import insisted
+from tests.cluster.polling import retry_until_success
 from tests.connectors import file_servers, seaweedfs_server
 from tests.connectors.file_servers import FileServer
 from tests.patterns import folders
@@ -124,7 +124,7 @@ async def submit(cluster: Cluster, environment: str = "dev") -> str:
     """Submit the execution that the schedule would start, and return its id."""
     request = {"process": "total-flights", "environment": environment, "input": {}}
     key = f"night-{secrets.token_hex(8)}"
-    answer = await insisted(lambda: cluster.post("/api/v1/executions", request, key=key))
+    answer = await retry_until_success(lambda: cluster.post("/api/v1/executions", request, key=key))
     return str(answer.json()["execution"])
 
 

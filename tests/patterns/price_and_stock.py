@@ -12,7 +12,7 @@ import psutil
 
 from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import NODES, Cluster
-from tests.cluster.patience import until_shown
+from tests.cluster.polling import wait_for
 from tests.components import postgresql_server
 from tests.components.postgresql_server import Server
 from tests.patterns import folders
@@ -108,7 +108,7 @@ async def run_scenario(cluster: Cluster, databases: Databases, log: Callable[[st
         last_response = f"{answer.status_code} {answer.text}"
         return answer if answer.is_success else None  # connections are made within the deadline
 
-    answer = await until_shown(quote, "a quote", 120, lambda: last_response)
+    answer = await wait_for(quote, "a quote", 120, lambda: last_response)
     log(f"GET articles/A-1: {answer.status_code} {answer.text}")
     answer = await cluster.get("/in/dev/articles/B-7")
     log(f"GET articles/B-7: {answer.status_code} {answer.text}")

@@ -32,7 +32,7 @@ class HandedBack(Execution):
                 return self._leave(interpreter, waiting)
             chosen = self.choose(waiting)
             waiting.remove(chosen)
-            event = self._obey(chosen)  # type: ignore[assignment]
+            event = self._carry_out(chosen)  # type: ignore[assignment]
 
     def _leave(self, interpreter: Interpreter, waiting: list[Instruction]) -> Finish:
         under_way: list[Instruction] = [

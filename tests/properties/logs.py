@@ -12,10 +12,17 @@ from molecule.cluster.commands import required_rules
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.model.naming.ids import ExecutionId, NodeId, ProcessName
 from molecule.wire.v1 import commands_pb2 as wire
-from tests.properties import asking, draining, key_words, letter_words, stragglers, waits
-from tests.properties.beginning import ENVIRONMENT, PROCESSES, setting_up
-from tests.properties.log_purges import purge
-from tests.properties.model_parts import KEEPS
+from tests.properties import (
+    approval_commands,
+    dead_letter_commands,
+    membership_commands,
+    straggler_model,
+    table_model,
+    wait_model,
+)
+from tests.properties.model_records import KEEPS
+from tests.properties.purge_commands import purge
+from tests.properties.setup_commands import ENVIRONMENT, PROCESSES, setting_up
 
 START_MS = 1_700_000_000_000
 NODES = (NodeId("n1"), NodeId("n2"), NodeId("n3"))
@@ -47,8 +54,8 @@ def seeded(seed: int, length: int, *, rules: int = RULES_VERSION) -> list[bytes]
     machine.apply_entry(1, 1, log[0])
     for index in range(2, length + 2):
         at_ms += chance.choice((0, 10, 1_000, 5_000))
-        said = [command(machine.state, chosen(chance)) for _ in range(chance.randint(1, 3))]
-        log.append(entry(at_ms, *(each for each in said if required_rules(each) <= rules)))
+        commands = [command(machine.state, chosen(chance)) for _ in range(chance.randint(1, 3))]
+        log.append(entry(at_ms, *(each for each in commands if required_rules(each) <= rules)))
         machine.apply_entry(index, 1, log[-1])
     return log
 
@@ -212,23 +219,23 @@ def _end(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any]:
             token=_token(state, name, d),
             state=ENDS[b % len(ENDS)],
             result=wire.Payload(stored=wire.DocumentRef(digest=f"d{c % 4}", size_bytes=10)),
-            **waits.ways(c, d),
+            **wait_model.wait_conditions(c, d),
         )
     }
 
 
 def _signal(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]:
-    return {"signal_execution": waits.told(_in(state, a, "WAITING", "ASSIGNED"), b, c)}
+    return {"signal_execution": wait_model.signal(_in(state, a, "WAITING", "ASSIGNED"), b, c)}
 
 
 def _use(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any]:
     name = _in(state, a, "ASSIGNED")
-    return key_words.use(state, name, _token(state, name, d), (b, c))
+    return table_model.use(state, name, _token(state, name, d), (b, c))
 
 
 def _claim_key(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any]:
     name = _in(state, a, "ASSIGNED")
-    return key_words.claim(state, name, _token(state, name, d), (b, c))
+    return table_model.claim(state, name, _token(state, name, d), (b, c))
 
 
 def _cancel(state: ClusterState, a: int, _b: int, _c: int, _d: int) -> dict[str, Any]:
@@ -291,15 +298,17 @@ def _pause(state: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str, A
     paused = sorted(name for (_, name), item in state.deployments.items() if item.pause)
     process = paused[0] if paused else PROCESSES[a % len(PROCESSES)]
     # Seldom for long, or nothing would ever run.
-    said = wire.PauseProcess(environment=ENVIRONMENT, process=process, paused=not paused and b > 3)
-    return {"pause_process": said}
+    commands = wire.PauseProcess(
+        environment=ENVIRONMENT, process=process, paused=not paused and b > 3
+    )
+    return {"pause_process": commands}
 
 
 def _settle_key(state: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str, Any]:
     held = sorted(state.key_holds)
     key = held[a % len(held)].key if held and b % 4 else "x"
-    said = wire.SettleKey(environment=ENVIRONMENT, process=KEEPS, concurrency_key=key)
-    return {"settle_key": said}
+    commands = wire.SettleKey(environment=ENVIRONMENT, process=KEEPS, concurrency_key=key)
+    return {"settle_key": commands}
 
 
 def _claim(_: ClusterState, a: int, _b: int, _c: int, _d: int) -> dict[str, Any]:
@@ -372,29 +381,29 @@ _WRITERS: tuple[_Writer, ...] = (
     _signal,
     _pause,
     _settle_key,
-    draining.drain,
-    draining.undrain,
+    membership_commands.drain,
+    membership_commands.undrain,
     _use,
     _claim_key,
-    key_words.edit,
-    stragglers.last_word,
-    stragglers.release_key,
+    table_model.edit,
+    straggler_model.final_acknowledgement,
+    straggler_model.release_key,
     _claim,
     purge,
     _trigger,
     _group,
     _settle,
     _submit_of_group,
-    draining.token,
-    draining.admit,
-    draining.forget,
-    *letter_words.writers(_submit),
-    *asking.WRITERS,
+    membership_commands.token,
+    membership_commands.admit,
+    membership_commands.forget,
+    *dead_letter_commands.writers(_submit),
+    *approval_commands.WRITERS,
 )
 
 WEIGHTS = (
     *(12, 16, 4, 10, 8, 10, 8, 4, 1, 1, 6, 6, 1, 3, 2, 1, 3, 6, 3, 3, 2, 4, 8, 8, 1, 4, 2),
-    *(1, 2, 3, 3, 2, 6, 2, 2, 1, 3, 6, *asking.WEIGHTS),
+    *(1, 2, 3, 3, 2, 6, 2, 2, 1, 3, 6, *approval_commands.WEIGHTS),
 )
 
 KINDS_OF_THE_MODEL = _WRITERS.index(purge) + 1  # the model knows nothing of triggers and groups

@@ -7,8 +7,7 @@ decides for each command from `logs.py` whether it takes effect.
 from typing import Any
 
 from molecule.wire.v1 import commands_pb2 as wire
-from tests.properties.key_words import KeyWords
-from tests.properties.model_parts import (
+from tests.properties.model_records import (
     BUDGET,
     EXPIRES,
     FAILOVER,
@@ -20,9 +19,10 @@ from tests.properties.model_parts import (
     Member,
     Run,
 )
+from tests.properties.table_model import TableModel
 
 
-class Model(KeyWords):
+class Model(TableModel):
     """Applies commands; `apply` gives True when the command took effect."""
 
     def __init__(self, hold_ms: int) -> None:

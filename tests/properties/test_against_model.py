@@ -9,9 +9,9 @@ from molecule.cluster.lifecycle import compensation
 from molecule.cluster.rules import failover_tracking
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.outcome import Applied
-from tests.properties import beginning, key_words, logs
+from tests.properties import logs, setup_commands, table_model
 from tests.properties.model import Model
-from tests.properties.model_parts import Run
+from tests.properties.model_records import Run
 
 # Kinds weighted as in `logs`: executions must start before anything can happen to them.
 _KINDS = st.sampled_from(
@@ -26,7 +26,7 @@ STEPS = st.lists(st.tuples(st.sampled_from([0, 10, 1_000, 5_000]), CHOICES), max
 
 def a_machine() -> tuple[StateMachine, Model]:
     machine, model = StateMachine(), Model(hold_ms=2_750)
-    machine.apply_entry(1, 1, logs.entry(logs.START_MS, *beginning.setting_up(_RULES)))
+    machine.apply_entry(1, 1, logs.entry(logs.START_MS, *setup_commands.setting_up(_RULES)))
     model.time, model.epoch = logs.START_MS, 1
     return machine, model
 
@@ -51,7 +51,7 @@ def test_machine_agrees_with_the_model(steps: list[tuple[int, logs.Choice]]) -> 
         assert state_checks.violations(machine.state) == []
         assert told(machine) == expected(model)
         assert lost(machine) == model.losses[-failover_tracking.REPORTS_MAX :]
-        assert key_words.told(machine.state) == (model.rows, model.claims())
+        assert table_model.rows_and_claims(machine.state) == (model.rows, model.claims())
         assert able(machine) == {run.name for run in model.runs if model.may_start(run)}
 
 

@@ -9,7 +9,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, at_points, documents
 from tests.fakes.target import Target
-from tests.properties.trees import Numbering, Step, trees, written
+from tests.properties.process_strategies import Numbering, Step, trees, written
 
 
 def without_reads(execution: Execution) -> list[tuple[str, Any]]:

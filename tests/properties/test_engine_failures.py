@@ -21,7 +21,7 @@ from molecule.model.naming.ids import DocumentId
 from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Crashed, Execution, a_process, at_points, documents
 from tests.fakes.target import Target
-from tests.properties.trees import Numbering, Step, trees, written
+from tests.properties.process_strategies import Numbering, Step, trees, written
 
 DONE = (ExecutionState.COMPLETED, ExecutionState.FAILED, ExecutionState.CANCELLED)
 FAILURES = (

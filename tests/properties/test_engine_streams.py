@@ -11,8 +11,8 @@ from molecule.model.effect import ErrorClass
 from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, at_points, documents
 from tests.fakes.target import Target
+from tests.properties.process_strategies import Numbering, Step, trees, written
 from tests.properties.test_engine_crashes import without_reads
-from tests.properties.trees import Numbering, Step, trees, written
 
 FOREACH = """
 steps:

@@ -13,9 +13,9 @@ from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, at_points, documents
 from tests.fakes.target import Target
 from tests.properties.handing_back import HandedBack
+from tests.properties.process_strategies import BLOCKS, Numbering, Step, trees, written
 from tests.properties.test_engine_crashes import without_reads
 from tests.properties.test_engine_failures import ended, harsher, no_effect_is_repeated
-from tests.properties.trees import BLOCKS, Numbering, Step, trees, written
 
 LISTS: tuple[Step, ...] = (
     {"type": "split", "path": "[{'n': n}, {'n': n + 1}]"},

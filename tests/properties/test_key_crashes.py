@@ -12,7 +12,7 @@ from molecule.engine.protocol.instructions import Instruction, StartTimer
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.fakes.executions import Crashed, a_process, at_points, documents
-from tests.fakes.keyed import KeyedExecution
+from tests.fakes.keyed_execution import KeyedExecution
 from tests.fakes.target import Target
 from tests.unit.cluster.builders import ENVIRONMENT, Replica
 

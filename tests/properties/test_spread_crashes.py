@@ -11,12 +11,12 @@ from hypothesis import strategies as st
 from molecule.cluster.invariants import state_checks
 from molecule.model.effect import ErrorClass
 from molecule.model.runtime.execution_states import ExecutionState
-from tests.fakes.dispatching import Keeping
+from tests.fakes.dispatching_execution import PayloadReplica
+from tests.fakes.distributed_execution import DistributedExecution
 from tests.fakes.executions import Execution, a_process, at_points, documents
-from tests.fakes.spreading import Spreading
 from tests.fakes.target import Target
+from tests.properties.process_strategies import Numbering, Step, trees, written
 from tests.properties.test_engine_crashes import without_reads
-from tests.properties.trees import Numbering, Step, trees, written
 
 _OF_WHOLE = {"await": "wait", "book": "tell"}
 """Leaves that no part can have, and what stands for them here."""
@@ -74,7 +74,7 @@ def test_rounds_on_other_nodes_do_the_same_whatever_the_crashes(
     calm = Execution(process(steps), given_documents, seed=seed)
     state = calm.run().state
 
-    replica = Keeping()
+    replica = PayloadReplica()
     spread = process(spread_out(steps))
     once = {step.path for step in spread.definition.all_steps() if step.type == "target.tell"}
     target = Target()
@@ -83,7 +83,9 @@ def test_rounds_on_other_nodes_do_the_same_whatever_the_crashes(
     for path in sorted(once)[:may_doubt]:
         target.failures[path] = [(ErrorClass.TRANSIENT_UNKNOWN, was) for was in unknown]
     crash = at_points(crashes)
-    stormy = Spreading(replica, spread, given_documents, target=target, crash=crash, seed=seed)
+    stormy = DistributedExecution(
+        replica, spread, given_documents, target=target, crash=crash, seed=seed
+    )
     finish = stormy.run()
     event(f"parts: {min(len(stormy.parts), 3)}")
 

@@ -5,7 +5,7 @@ from typing import Any
 from molecule.cluster.rules import connection_gates
 from molecule.cluster.state.outcome import Applied
 from molecule.wire.v1 import commands_pb2 as wire
-from tests.scenarios.parked import Parked
+from tests.scenarios.parked_verbs import ParkedVerbs
 from tests.scenarios.script import Command, milliseconds
 from tests.scenarios.world import ENVIRONMENT
 
@@ -29,7 +29,7 @@ def gates_of(options: dict[str, str]) -> list[wire.GatePolicy]:
     return list(found.values())
 
 
-class GateVerbs(Parked):
+class GateVerbs(ParkedVerbs):
     """A part of `Runner`."""
 
     def _say_gate(self, name: str, token: int, command: Command) -> dict[str, Any]:

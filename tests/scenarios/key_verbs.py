@@ -4,11 +4,11 @@ from typing import Any
 
 from molecule.model.naming.ids import ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire
-from tests.scenarios.deciding import Deciding
+from tests.scenarios.approval_verbs import ApprovalVerbs
 from tests.scenarios.script import Command
 
 
-class KeyVerbs(Deciding):
+class KeyVerbs(ApprovalVerbs):
     """The part of `Runner` with these verbs."""
 
     def _say_put(self, name: str, token: int, command: Command) -> dict[str, Any]:

@@ -2,12 +2,12 @@
 
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.scenarios.gate_verbs import gates_of
-from tests.scenarios.parked import Parked
+from tests.scenarios.parked_verbs import ParkedVerbs
 from tests.scenarios.script import Command, milliseconds
 from tests.scenarios.world import ENVIRONMENT
 
 
-class ProcessVerbs(Parked):
+class ProcessVerbs(ParkedVerbs):
     """A part of `Runner`."""
 
     def do_process(self, command: Command) -> None:

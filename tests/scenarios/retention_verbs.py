@@ -1,12 +1,12 @@
 """Scenario verbs for purges and document reference counts."""
 
 from molecule.wire.v1 import commands_pb2 as wire
-from tests.scenarios.parked import Parked
+from tests.scenarios.parked_verbs import ParkedVerbs
 from tests.scenarios.script import Command
 from tests.scenarios.world import START_MS
 
 
-class RetentionVerbs(Parked):
+class RetentionVerbs(ParkedVerbs):
     """A part of the runner."""
 
     def do_purge(self, command: Command) -> None:

@@ -7,14 +7,14 @@ from molecule.cluster.views import core_views
 from molecule.config import Limits
 from molecule.model.naming.ids import ExecutionId, GroupId, ProcessName
 from molecule.wire.v1 import commands_pb2 as wire
-from tests.scenarios.asking import Asking
+from tests.scenarios.explanation_verbs import ExplanationVerbs
 from tests.scenarios.gate_verbs import GateVerbs
 from tests.scenarios.process_verbs import ProcessVerbs
 from tests.scenarios.queue_verbs import QueueVerbs
 from tests.scenarios.retention_verbs import RetentionVerbs
 from tests.scenarios.script import Command, milliseconds, parse, render
-from tests.scenarios.submitted import input_of, key_of
-from tests.scenarios.world import ENVIRONMENT, told
+from tests.scenarios.submission_inputs import input_of, key_of
+from tests.scenarios.world import ENVIRONMENT, format_facts
 
 
 def run(text: str) -> str:
@@ -24,7 +24,7 @@ def run(text: str) -> str:
     return render(blocks, [runner.block(block.commands) for block in blocks])
 
 
-class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
+class Runner(ExplanationVerbs, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
     """Carries out the commands of one scenario on a world of its own."""
 
     def block(self, commands: tuple[Command, ...]) -> list[str]:
@@ -327,7 +327,7 @@ class Runner(Asking, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVerbs):
             self.world.output.append(" ".join(row.kind for row in rows))
         for row in rows:
             if row.kind in kinds:
-                facts = told({key: row.facts[key] for key in sorted(row.facts)})
+                facts = format_facts({key: row.facts[key] for key in sorted(row.facts)})
                 self.world.output.append(" ".join([row.kind, f"token={row.token}", *facts]))
 
     def do_look(self, command: Command) -> None:

@@ -71,15 +71,15 @@ class World:
         entry = wire.Entry(at_ms=START_MS + self.now_ms, commands=commands)
         index = self.machine.index + 1
         result = self.machine.apply_entry(index, 1, entry.SerializeToString(deterministic=True))
-        self._tell(result.changes)
+        self._record(result.changes)
         self.check()
         return result.outcomes
 
     def write(self, name: str, token: int) -> None:
         """Check a document write against the fencing token, as every voter does."""
         execution = self.state.executions[ExecutionId(name)]
-        said = "written" if fencing.may_write(execution, token) else "refused stale_token"
-        self.output.append(f"document of {name} token={token} {said} current={execution.token}")
+        result = "written" if fencing.may_write(execution, token) else "refused stale_token"
+        self.output.append(f"document of {name} token={token} {result} current={execution.token}")
 
     def check(self) -> None:
         """Check the invariants, and that no two agents believe they own the same execution."""
@@ -114,7 +114,7 @@ class World:
                 rules_version=RULES_VERSION,
             )
         )
-        self.output.append(f"{name} leads epoch={numbered(outcome)}")
+        self.output.append(f"{name} leads epoch={issued_number(outcome)}")
         self.beat()
 
     def register(self, name: str, **options: Any) -> None:
@@ -123,7 +123,7 @@ class World:
         outcome = self.propose(
             register_node=wire.RegisterNode(node=name, life=str(agent.life), voter=True, **options)
         )
-        agent.incarnation = numbered(outcome)
+        agent.incarnation = issued_number(outcome)
         agent.is_dead = False
         self.output.append(f"{name} up incarnation={agent.incarnation}")
 
@@ -185,7 +185,7 @@ class World:
 
     # -- output
 
-    def _tell(self, changes: Changes) -> None:
+    def _record(self, changes: Changes) -> None:
         self.timeline.extend(changes.timeline)
         self.dead_letters.extend(changes.dead_letters)
         for row in changes.history:
@@ -214,7 +214,7 @@ class World:
         if "until_ms" in shown:
             shown["until_ms"] -= START_MS
         move = f"{source} -> {transition.target.value}" if source else "accepted"
-        return " ".join([execution, move, *told(shown)])
+        return " ".join([execution, move, *format_facts(shown)])
 
     def view(self, name: str) -> dict[str, Any]:
         """Return the API view of a live or finished execution."""
@@ -226,21 +226,21 @@ class World:
         )
 
 
-def told(facts: Any) -> list[str]:
+def format_facts(facts: Any) -> list[str]:
     """Format the non-empty facts as `name=value`."""
     return [f"{name}={value}" for name, value in facts.items() if value not in ("", [], {})]
 
 
-def numbered(outcome: Outcome) -> int:
+def issued_number(outcome: Outcome) -> int:
     """Return the number that an applied command issued."""
     assert isinstance(outcome, Applied), outcome
     return outcome.value
 
 
-def answer(outcome: Outcome) -> str:
+def format_outcome(outcome: Outcome) -> str:
     """Format an outcome as one line."""
     head = f"rejected {outcome.reason}" if isinstance(outcome, Rejected) else "applied"
     facts = dict(outcome.facts)
     if "not_before_ms" in facts:
         facts["not_before_ms"] = int(facts["not_before_ms"]) - START_MS
-    return " ".join([head, *told(facts)])
+    return " ".join([head, *format_facts(facts)])

@@ -16,8 +16,8 @@ from typing import Protocol
 import structlog
 
 from chaos.git_commit import current_commit
-from tests.simulation.collecting import keep_what_is_loaded
 from tests.simulation.faults import Fault
+from tests.simulation.gc_control import freeze_loaded_objects
 from tests.simulation.minimise import minimise
 from tests.simulation.options import VOTER_COUNTS
 from tests.simulation.setups import Setup
@@ -51,7 +51,7 @@ class Failure:
 
 
 @dataclass(slots=True)
-class Sum:
+class Totals:
     """The totals of a series of runs. Only `add` and `merge` change them."""
 
     runs: int = 0
@@ -73,7 +73,7 @@ class Sum:
 
     def add(self, report: Report) -> None:
         self.runs += 1
-        self.faults += report.struck
+        self.faults += report.injected
         self.rounds += report.rounds
         self.written += report.tally.written
         self.read += report.tally.read
@@ -84,7 +84,7 @@ class Sum:
         self.virtual_s += report.virtual_s
         self.leader_after_s += report.leader_after_s
 
-    def merge(self, other: "Sum") -> None:
+    def merge(self, other: "Totals") -> None:
         for name in _COUNTS:
             setattr(self, name, getattr(self, name) + getattr(other, name))
         self.virtual_s += other.virtual_s
@@ -129,23 +129,23 @@ def explain(report: Report, setup: AnySetup, *, minimises: bool = True) -> str:
     return "\n".join(lines)
 
 
-def hush() -> None:
+def silence_logging() -> None:
     """Silence logging, because thousands of short-lived members run in one process."""
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.CRITICAL))
 
 
 def _prepare() -> None:
-    hush()
-    keep_what_is_loaded()
+    silence_logging()
+    freeze_loaded_objects()
 
 
-def run_some(setups: Iterable[tuple[int, AnySetup]], *, minimises: bool = True) -> Sum:
+def run_batch(setups: Iterable[tuple[int, AnySetup]], *, minimises: bool = True) -> Totals:
     """Run the given seeds in this process."""
-    total = Sum()
+    total = Totals()
     for seed, setup in setups:
-        began_s = time.process_time()
+        started_s = time.process_time()
         report = setup.run(seed)
-        total.cpu_s += time.process_time() - began_s
+        total.cpu_s += time.process_time() - started_s
         total.add(report)
         if report.violation is not None:
             text = explain(report, setup, minimises=minimises)
@@ -172,16 +172,16 @@ def run_many(
     *,
     processes: int,
     minimises: bool = True,
-) -> Iterator[Sum]:
+) -> Iterator[Totals]:
     """Run until `total_faults` were injected, yielding the running totals after each batch."""
-    total = Sum()
+    total = Totals()
     # Spawn new interpreters, because forked ones would inherit the parent's imports and patches.
     with ProcessPoolExecutor(processes, get_context("spawn"), initializer=_prepare) as pool:
-        running: list[Future[Sum]] = []
+        running: list[Future[Totals]] = []
         while total.faults < total_faults and len(total.failures) < _BATCH:
             while len(running) < 2 * processes:
                 batch = tuple(itertools.islice(seeds, _BATCH))
-                running.append(pool.submit(run_some, batch, minimises=minimises))
+                running.append(pool.submit(run_batch, batch, minimises=minimises))
             total.merge(running.pop(0).result())
             yield total
         for future in running:

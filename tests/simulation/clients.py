@@ -37,7 +37,7 @@ class Connectivity(Protocol):
 
 
 @dataclass(slots=True)
-class _Asked:
+class _Request:
     """A request in flight. It is removed when it is answered or abandoned."""
 
     client: "_Client | None"
@@ -57,7 +57,7 @@ class _Client:
 
 
 @dataclass(slots=True)
-class _Leading:
+class _LeaderLoop:
     """The state of one member's leader loop. It is lost when the process dies."""
 
     life: int = 0
@@ -99,23 +99,25 @@ class Traffic:
         self._checker = checker
         self._profile = profile
         self._connectivity = connectivity
-        self._asked: dict[int, _Asked] = {}
+        self._requests: dict[int, _Request] = {}
         self._tickets = 0
         self._clients = [_Client(f"c{number}") for number in range(profile.clients)]
-        self._leading = {name: _Leading() for name in hosts}
+        self._leading = {name: _LeaderLoop() for name in hosts}
         self.tally = Tally()
         self.is_stopping = False
 
     def start(self) -> None:
         for client in self._clients:
-            self._queue.after(self._rng.random() * self._profile.pause_s, self._ask, client)
+            self._queue.after(
+                self._rng.random() * self._profile.pause_s, self._send_request, client
+            )
         for name in self._hosts:
             self._queue.after(self._rng.random(), self._lead, name)
 
     def burst(self, host: Host, count: int) -> None:
         """Propose `count` entries without waiting for the responses."""
         for _ in range(count):
-            self._say(host, put(f"b-{self._tickets}"))
+            self._propose(host, put(f"b-{self._tickets}"))
 
     def is_drained(self) -> bool:
         """Return whether every client has received its response."""
@@ -125,58 +127,58 @@ class Traffic:
         """Abandon all pending requests, as if the clients had disconnected."""
         for client in self._clients:
             if client.waiting is not None:
-                self._give_up(client, client.waiting)
+                self._abandon(client, client.waiting)
 
     # Responses.
 
     def settled(self, member: str, ticket: int, index: int | None, *, definite: bool) -> None:
         """Handle the result of a proposal on a member."""
-        asked = self._asked.pop(ticket, None)
-        if asked is None or asked.data is None:
+        request = self._requests.pop(ticket, None)
+        if request is None or request.data is None:
             return
         if index is not None:
-            self._check_reach(member, asked, f"acknowledged entry {index}")
-            self._checker.acknowledged(member, index, asked.data)
-            self.tally.written += asked.client is not None
+            self._check_reach(member, request, f"acknowledged entry {index}")
+            self._checker.acknowledged(member, index, request.data)
+            self.tally.written += request.client is not None
             if self._leading[member].claim == ticket:
                 self._leading[member].claim_index = index
         elif definite:
             self.tally.refused += 1
         else:
             self.tally.unknown += 1
-        client = asked.client
+        client = request.client
         if client is not None and client.waiting == ticket:
-            client.again = asked.data if index is None and definite else None
+            client.again = request.data if index is None and definite else None
             self._next(client)
 
     def read_from(self, member: str, ticket: int, index: int | None) -> None:
         """Handle the result of a linearizable read on a member."""
-        asked = self._asked.pop(ticket, None)
-        if asked is None:
+        request = self._requests.pop(ticket, None)
+        if request is None:
             return
         if index is None:
             self.tally.refused += 1
         else:
-            self._check_reach(member, asked, f"served a fresh read from {index}")
-            self._checker.read(member, index, asked.floor)
+            self._check_reach(member, request, f"served a fresh read from {index}")
+            self._checker.read(member, index, request.floor)
             # A later read must not return an older state.
             self._checker.acknowledged_last = max(self._checker.acknowledged_last, index)
             self.tally.read += 1
-        if asked.client is not None and asked.client.waiting == ticket:
-            self._next(asked.client)
+        if request.client is not None and request.client.waiting == ticket:
+            self._next(request.client)
 
-    def _check_reach(self, member: str, asked: _Asked, what: str) -> None:
-        if not self._connectivity.has_met_majority(member, asked.began_s):
-            self._checker.spoke_while_cut_off(member, what, asked.began_s)
+    def _check_reach(self, member: str, request: _Request, what: str) -> None:
+        if not self._connectivity.has_met_majority(member, request.began_s):
+            self._checker.answered_while_partitioned(member, what, request.began_s)
 
     # Clients.
 
     def _next(self, client: _Client) -> None:
         client.waiting = None
         pause_s = self._profile.pause_s * (0.2 + 1.6 * self._rng.random())
-        self._queue.after(pause_s, self._ask, client)
+        self._queue.after(pause_s, self._send_request, client)
 
-    def _ask(self, client: _Client) -> None:
+    def _send_request(self, client: _Client) -> None:
         if client.waiting is not None or (self.is_stopping and client.again is None):
             return
         host = self._choose()
@@ -186,15 +188,15 @@ class Traffic:
         profile = self._profile
         ticket = self._ticket()
         client.waiting = ticket
-        self._queue.after(profile.patience_s, self._give_up, client, ticket)
+        self._queue.after(profile.patience_s, self._abandon, client, ticket)
         if client.again is None and self._rng.random() < profile.reads:
             floor = self._checker.acknowledged_last
-            self._asked[ticket] = _Asked(client, self._queue.now_s, floor=floor)
+            self._requests[ticket] = _Request(client, self._queue.now_s, floor=floor)
             host.call(lambda member: member.barrier(ticket))
             return
         data = client.again or self._new_entry(client)
         client.again = None
-        self._asked[ticket] = _Asked(client, self._queue.now_s, data)
+        self._requests[ticket] = _Request(client, self._queue.now_s, data)
         host.call(lambda member: member.propose(data, ticket))
 
     def _new_entry(self, client: _Client) -> bytes:
@@ -202,7 +204,7 @@ class Traffic:
         padding = int(self._profile.padding_max_bytes * self._rng.random() ** 4)
         return put(f"{client.name}-{client.sequence}", padding)
 
-    def _give_up(self, client: _Client, ticket: int) -> None:
+    def _abandon(self, client: _Client, ticket: int) -> None:
         # During recovery the cluster is healthy, so a waiting client must get a response.
         if client.waiting == ticket and not self.is_stopping:
             self.tally.unknown += 1
@@ -230,32 +232,32 @@ class Traffic:
         if host.state is not ProcessState.RUNNING or view is None or view.role is not Role.LEADER:
             return
         if leading.life != host.life:
-            self._leading[name] = leading = _Leading(host.life)
+            self._leading[name] = leading = _LeaderLoop(host.life)
         if leading.term != view.term:
-            self._leading[name] = leading = _Leading(host.life, view.term)
+            self._leading[name] = leading = _LeaderLoop(host.life, view.term)
         epoch = host.register.minted.get(leading.claim_index)
         if epoch is None or epoch != host.register.epoch:
             self._claim(host, leading)
         elif not self.is_stopping:
             leading.planned = max(leading.planned, host.register.job) + 1
             planning_s = self._profile.planning_s * self._rng.random()
-            self._queue.after(planning_s, self._carry_out, name, epoch, leading.planned)
+            self._queue.after(planning_s, self._propose_job, name, epoch, leading.planned)
 
-    def _claim(self, host: Host, leading: _Leading) -> None:
+    def _claim(self, host: Host, leading: _LeaderLoop) -> None:
         now_s = self._queue.now_s
         if not leading.claim or now_s - leading.claimed_at_s > self._profile.patience_s:
             leading.claimed_at_s = now_s
-            leading.claim = self._say(host, claim(host.name, f"{host.life}.{self._tickets}"))
+            leading.claim = self._propose(host, claim(host.name, f"{host.life}.{self._tickets}"))
 
-    def _carry_out(self, planner: str, epoch: int, job: int) -> None:
+    def _propose_job(self, planner: str, epoch: int, job: int) -> None:
         """Propose a job some time after it was planned, through the member that leads by then."""
         host = self._choose()
         if host is not None:
             self.tally.jobs += 1
-            self._say(host, give_job(planner, epoch, job, str(self._tickets)))
+            self._propose(host, give_job(planner, epoch, job, str(self._tickets)))
 
-    def _say(self, host: Host, data: bytes) -> int:
+    def _propose(self, host: Host, data: bytes) -> int:
         ticket = self._ticket()
-        self._asked[ticket] = _Asked(None, self._queue.now_s, data)
+        self._requests[ticket] = _Request(None, self._queue.now_s, data)
         host.call(lambda member: member.propose(data, ticket))
         return ticket

@@ -29,7 +29,7 @@ class Survival(enum.Enum):
     """Any sectors of a write survive, for example its end without its start."""
 
 
-DRAWN = (Survival.NOTHING, Survival.PREFIX, Survival.SOME)
+RANDOM_SURVIVALS = (Survival.NOTHING, Survival.PREFIX, Survival.SOME)
 """The values that random runs choose from. Adding one would change the run of every seed."""
 
 
@@ -65,7 +65,7 @@ class _NameChange:
 
 
 @dataclass(frozen=True, slots=True)
-class Syncing:
+class PendingSync:
     """A sync in progress, which covers the first `written` changes of the file."""
 
     inode: Inode
@@ -168,12 +168,12 @@ class Disk:
         """Make all writes to this file durable, but not its directory entry."""
         self.finish_sync(self.begin_sync(path))
 
-    def begin_sync(self, path: str) -> Syncing:
+    def begin_sync(self, path: str) -> PendingSync:
         """Start a sync, recording which changes it covers."""
         inode = self._inode(path)
-        return Syncing(inode, inode.written())
+        return PendingSync(inode, inode.written())
 
-    def finish_sync(self, syncing: Syncing) -> None:
+    def finish_sync(self, syncing: PendingSync) -> None:
         """Make the changes that a sync covers durable, or raise EIO if the disk is failing."""
         self._step()
         if self.is_failing and not self.forgets_failed:

@@ -313,7 +313,7 @@ class Host:
         self._checker.voted(self.name, term, candidate)
 
     def spoke(self, term: int) -> None:
-        self._checker.spoke(self.name, term)
+        self._checker.sent_message(self.name, term)
 
     def promised(self, term: int, index: int) -> None:
         self._checker.promised(self.name, index)

@@ -26,7 +26,7 @@ class Violation:
 
 
 @dataclass(slots=True)
-class _Life:
+class _MemberRecord:
     """The checker's record of one member."""
 
     term: int = 0
@@ -52,7 +52,7 @@ class Checker:
     """Checks the invariants of one run. The world calls one method per observation."""
 
     def __init__(self, members: tuple[str, ...]) -> None:
-        self._lives = {member: _Life() for member in members}
+        self._members = {member: _MemberRecord() for member in members}
         self._majority = len(members) // 2 + 1
         self._committed: dict[int, Entry] = {}
         self._votes: dict[tuple[str, int], str] = {}
@@ -72,61 +72,63 @@ class Checker:
         """Check that a member votes once per term, across all its incarnations."""
         first = self._votes.setdefault((member, term), candidate)
         if first != candidate:
-            self._broken(
+            self._record_violation(
                 "one vote per member and term",
                 f"{member} voted for {first} and for {candidate} in term {term}",
             )
 
     def seen(self, member: str, view: View) -> None:
         """Check the state of a member after a round."""
-        life = self._lives[member]
-        life.view = view
-        if view.term < life.term:
-            self._broken("terms never decrease", f"{member} fell from {life.term} to {view.term}")
-        life.term = view.term
+        record = self._members[member]
+        record.view = view
+        if view.term < record.term:
+            self._record_violation(
+                "terms never decrease", f"{member} fell from {record.term} to {view.term}"
+            )
+        record.term = view.term
         if view.role is Role.LEADER:
             first = self._leaders.setdefault(view.term, member)
             if first != member:
-                self._broken(
+                self._record_violation(
                     "one leader per term", f"{first} and {member} both lead term {view.term}"
                 )
-        if view.log_last < life.applied:
-            self._broken(
+        if view.log_last < record.applied:
+            self._record_violation(
                 "a committed entry is never lost",
-                f"{member} applied up to {life.applied} and its log now ends at {view.log_last}",
+                f"{member} applied up to {record.applied} and its log now ends at {view.log_last}",
             )
 
-    def spoke(self, member: str, term: int) -> None:
+    def sent_message(self, member: str, term: int) -> None:
         """Record that a member sent a message in a term. Only such terms must survive a restart."""
-        life = self._lives[member]
-        life.spoken_term = max(life.spoken_term, term)
+        record = self._members[member]
+        record.spoken_term = max(record.spoken_term, term)
 
     def damaged(self, member: str) -> None:
         """Forget a member's votes and acknowledgements, because its disk lost data."""
-        life = self._lives[member]
-        life.promised = life.spoken_term = 0
+        record = self._members[member]
+        record.promised = record.spoken_term = 0
         for vote in [vote for vote in self._votes if vote[0] == member]:
             del self._votes[vote]
 
     def starting(self, member: str) -> None:
         """Record a restart. The state machine is empty until a snapshot or the log fills it."""
-        life = self._lives[member]
-        life.view = None
-        life.applied = 0
-        life.term = life.spoken_term
+        record = self._members[member]
+        record.view = None
+        record.applied = 0
+        record.term = record.spoken_term
 
     def started(self, member: str, view: View) -> None:
         """Check the state that a restarted member recovered from its disk."""
-        life = self._lives[member]
+        record = self._members[member]
         if view.log_last - view.log_first > _ENTRIES_MAX:
-            self._broken(
+            self._record_violation(
                 "corruption is never read as data",
                 f"{member} came back with {view.log_first} to {view.log_last}",
             )
-        if view.log_last < life.promised:
-            self._broken(
+        if view.log_last < record.promised:
+            self._record_violation(
                 "acknowledged entries are durable",
-                f"{member} acknowledged its log up to {life.promised} but restarted with "
+                f"{member} acknowledged its log up to {record.promised} but restarted with "
                 f"entries {view.log_first} to {view.log_last}",
             )
 
@@ -134,8 +136,8 @@ class Checker:
 
     def promised(self, member: str, index: int) -> None:
         """Record that a member acknowledged the log up to `index`."""
-        life = self._lives[member]
-        life.promised = max(life.promised, index)
+        record = self._members[member]
+        record.promised = max(record.promised, index)
 
     def cut(self, member: str, index: int, term: int, *, in_term: int) -> None:
         """Check an entry that a member truncated from its log.
@@ -143,11 +145,11 @@ class Checker:
         The entry must not have been committed in the member's term or earlier. A later leader may
         have committed it on other members while this one still follows an earlier leader.
         """
-        life = self._lives[member]
-        life.promised = min(life.promised, index - 1)
+        record = self._members[member]
+        record.promised = min(record.promised, index - 1)
         entry = self._committed.get(index)
         if entry is not None and entry.term == term and in_term >= entry.in_term:
-            self._broken(
+            self._record_violation(
                 "a committed entry is never lost",
                 f"{member} truncated entry {index} of term {term} in term {in_term}, but "
                 f"{entry.member} had applied it in term {entry.in_term}",
@@ -156,19 +158,19 @@ class Checker:
     def applied(self, index: int, entry: Entry, outcome: Outcome) -> None:
         """Check that all members apply the same entries, in order, with the same result."""
         member, data = entry.member, entry.data
-        life = self._lives[member]
-        if index <= life.applied:
-            self._broken(
+        record = self._members[member]
+        if index <= record.applied:
+            self._record_violation(
                 "entries are applied once and in order",
-                f"{member} applied {index} after {life.applied}",
+                f"{member} applied {index} after {record.applied}",
             )
-        for skipped in range(life.applied + 1, index):
+        for skipped in range(record.applied + 1, index):
             if skipped in self._committed or skipped in self._acknowledged:
-                self._broken(
+                self._record_violation(
                     "entries are applied once and in order",
-                    f"{member} went from {life.applied} to {index} past committed {skipped}",
+                    f"{member} went from {record.applied} to {index} past committed {skipped}",
                 )
-        life.applied = index
+        record.applied = index
         known = self._committed.get(index)
         if known is None:
             self._committed[index] = entry
@@ -178,13 +180,13 @@ class Checker:
             if acknowledged is not None and acknowledged != data:
                 self._lost_acknowledged(index, acknowledged, data)
         elif (known.term, known.data) != (entry.term, data):
-            self._broken(
+            self._record_violation(
                 "a committed entry is never changed",
                 f"{index} is {show(known.data)} of term {known.term} on {known.member} "
                 f"and {show(data)} of term {entry.term} on {member}",
             )
         elif known.chain != entry.chain:
-            self._broken(
+            self._record_violation(
                 "applied prefixes are equal",
                 f"{member} and {known.member} differ after {index}",
             )
@@ -193,17 +195,17 @@ class Checker:
         """Check the state that a member loaded from a snapshot at `index`."""
         known = self._committed.get(index)
         if known is not None and known.chain != chain:
-            self._broken(
+            self._record_violation(
                 "applied prefixes are equal", f"{member} loaded a different state for index {index}"
             )
-        self._lives[member].applied = index
+        self._members[member].applied = index
 
-    def active_configuration(
+    def counted_as_replicated(
         self, leader: str, follower: str, index: int, *, own: int | None, theirs: int | None
     ) -> None:
         """Check that a follower really stores an entry that its leader counts as replicated."""
         if own is not None and own != theirs:
-            self._broken(
+            self._record_violation(
                 "acknowledged entries are durable",
                 f"{leader} counts {index} of term {own} as held by {follower}, which has {theirs}",
             )
@@ -223,14 +225,14 @@ class Checker:
     def read(self, member: str, index: int, floor: int) -> None:
         """Check that a read served at `index` sees everything acknowledged before it (`floor`)."""
         if index < floor:
-            self._broken(
+            self._record_violation(
                 "a fresh read sees what was acknowledged before it",
                 f"{member} served it from {index} although {floor} was acknowledged",
             )
 
-    def spoke_while_cut_off(self, member: str, what: str, since_s: float) -> None:
+    def answered_while_partitioned(self, member: str, what: str, since_s: float) -> None:
         """Fail because a member answered a request without reaching a majority since it started."""
-        self._broken(
+        self._record_violation(
             "a partitioned leader acknowledges nothing",
             f"{member}, without a majority since {since_s:.3f} s, {what}",
         )
@@ -241,30 +243,32 @@ class Checker:
         """Check each member's last applied index and state, once all of them should be equal."""
         for index in self._acknowledged:
             if index not in self._committed:
-                self._broken(
+                self._record_violation(
                     "acknowledged entries stay committed", f"entry {index} no longer exists"
                 )
         for member in sorted(states):
             index, chain = states[member]
             if index < self.acknowledged_last:
-                self._broken(
+                self._record_violation(
                     "a committed entry is never lost",
                     f"{member} ends at {index} and {self.acknowledged_last} was acknowledged",
                 )
             known = self._committed.get(index)
             if known is not None and known.chain != chain:
-                self._broken("applied prefixes are equal", f"{member} ends with a different state")
+                self._record_violation(
+                    "applied prefixes are equal", f"{member} ends with a different state"
+                )
 
     def missed(self, invariant: str, detail: str) -> None:
         """Record a liveness violation."""
-        self._broken(invariant, detail)
+        self._record_violation(invariant, detail)
 
     def _first_applied(self, index: int, outcome: Outcome) -> None:
         if outcome.job is not None:
             self._job_given(index, outcome)
         elif outcome.epoch is not None and outcome.leader is not None:
             if outcome.epoch != self._epoch + 1:
-                self._broken(
+                self._record_violation(
                     "epochs never decrease",
                     f"entry {index} created epoch {outcome.epoch} after epoch {self._epoch}",
                 )
@@ -274,24 +278,24 @@ class Checker:
     def _job_given(self, index: int, outcome: Outcome) -> None:
         holder = self._epoch_leaders.get(outcome.epoch or 0)
         if outcome.leader != holder:
-            self._broken(
+            self._record_violation(
                 "one leader per epoch",
                 f"{outcome.leader} acted at {index} in epoch {outcome.epoch} of {holder}",
             )
         job = outcome.job or 0
         if job in self._jobs:
-            self._broken(
+            self._record_violation(
                 "one leader per epoch",
                 f"job {job} was assigned at {self._jobs[job]} and again at {index}",
             )
         self._jobs[job] = index
 
     def _lost_acknowledged(self, index: int, acknowledged: bytes, now: bytes) -> None:
-        self._broken(
+        self._record_violation(
             "acknowledged entries stay committed",
             f"{index} was acknowledged as {show(acknowledged)} and is {show(now)}",
         )
 
-    def _broken(self, invariant: str, detail: str) -> None:
+    def _record_violation(self, invariant: str, detail: str) -> None:
         if self.violation is None:
             self.violation = Violation(invariant, self.now_s, detail)

@@ -18,9 +18,9 @@ from pathlib import Path
 from typing import Any
 
 from chaos.git_commit import current_commit
-from tests.simulation.campaign import AnySetup, hush
-from tests.simulation.setups import MISSED_BY, ROWS, Setup
-from tests.simulation.whole.museum import GUARDS
+from tests.simulation.campaign import AnySetup, silence_logging
+from tests.simulation.setups import FINDINGS, VOTERS_BY_FINDING, Setup
+from tests.simulation.whole.mutations import MUTATIONS
 from tests.simulation.whole.setups import WholeSetup
 
 _RUNS_MAX = 200
@@ -37,33 +37,33 @@ def main() -> int:
         nargs="*",
         help="Raft findings by number, or whole-node safety checks by name (default: all)",
     )
-    asked = parser.parse_args()
-    hush()
-    every = [*map(str, ROWS), *GUARDS]
-    if unknown := [name for name in asked.guards if name not in every]:
+    options = parser.parse_args()
+    silence_logging()
+    every = [*map(str, FINDINGS), *MUTATIONS]
+    if unknown := [name for name in options.guards if name not in every]:
         parser.error(f"unknown safety check {unknown[0]}; valid checks: {', '.join(every)}")
     sys.stdout.write(
         "| safety check | series | median runs | max runs | undetected | CPU s per run |\n"
     )
     sys.stdout.write("|---|---|---|---|---|---|\n")
     measured: dict[str, dict[str, Any]] = {}
-    for name in asked.guards or every:
-        began_s = time.process_time()
-        measured[name] = one = {**_measured(name, asked.series), "commit": current_commit()}
-        spent_s = time.process_time() - began_s
+    for name in options.guards or every:
+        started_s = time.process_time()
+        measured[name] = one = {**_measure(name, options.series), "commit": current_commit()}
+        spent_s = time.process_time() - started_s
         sys.stdout.write(
             f"| {name} | {one['series']} | {one['median']:g} | {one['most']} "
             f"| {one['not_found']} | {spent_s / one['runs']:.1f} |\n"
         )
         sys.stdout.flush()
-        if asked.json is not None:
-            asked.json.write_text(json.dumps(measured, indent=1) + "\n", encoding="utf-8")
+        if options.json is not None:
+            options.json.write_text(json.dumps(measured, indent=1) + "\n", encoding="utf-8")
     return 0
 
 
-def _measured(name: str, series: int) -> dict[str, Any]:
+def _measure(name: str, series: int) -> dict[str, Any]:
     """Measure one safety check. A series that detects nothing counts as `_RUNS_MAX` runs."""
-    found = [_runs_until_found(_setups(name)) for _ in range(series)]
+    found = [_runs_until_detected(_setups(name)) for _ in range(series)]
     runs = [_RUNS_MAX if one is None else one for one in found]
     return {
         "series": series,
@@ -76,16 +76,16 @@ def _measured(name: str, series: int) -> dict[str, Any]:
 
 def _setups(name: str) -> Callable[[int], AnySetup]:
     """Return a function from run number to setup that matches the mutation tests."""
-    if name in GUARDS:
+    if name in MUTATIONS:
         return lambda _: WholeSetup(guard_off=name)
     row = int(name)
-    counts = MISSED_BY.get(row, (3, 5))
+    counts = VOTERS_BY_FINDING.get(row, (3, 5))
     return lambda number: Setup(
         voters=counts[number % len(counts)], faults=_FAULTS, guards_off=(row,)
     )
 
 
-def _runs_until_found(setup: Callable[[int], AnySetup]) -> int | None:
+def _runs_until_detected(setup: Callable[[int], AnySetup]) -> int | None:
     for number in range(_RUNS_MAX):
         if setup(number).run(secrets.randbits(40)).violation is not None:
             return number + 1

@@ -28,20 +28,20 @@ def minimise(
 
     faults = report.plan
     runs = 0
-    struck = tuple(fault for fault in faults if fault.at_s <= violation.at_s)
-    if len(struck) < len(faults):
+    injected = tuple(fault for fault in faults if fault.at_s <= violation.at_s)
+    if len(injected) < len(faults):
         runs += 1
-        faults = struck if breaks(struck) else faults
+        faults = injected if breaks(injected) else faults
     size = max(1, len(faults) // 2)
     while faults and runs < runs_max:
-        place, dropped = 0, False
-        while place < len(faults) and runs < runs_max:
-            fewer = faults[:place] + faults[place + size :]
+        offset, dropped = 0, False
+        while offset < len(faults) and runs < runs_max:
+            fewer = faults[:offset] + faults[offset + size :]
             runs += 1
             if breaks(fewer):
                 faults, dropped = fewer, True
             else:
-                place += size
+                offset += size
         if size == 1 and not dropped:
             break
         size = max(1, size // 2)

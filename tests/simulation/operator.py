@@ -36,7 +36,7 @@ class Site(Protocol):
 
 
 @dataclass(slots=True)
-class _Asked:
+class _PendingChange:
     """A pending membership change. It ends when it is answered or its member dies."""
 
     ticket: int
@@ -51,7 +51,7 @@ class Operator:
         self._site = site
         self._rng = rng
         self._tickets = 0
-        self._asked: _Asked | None = None
+        self._pending: _PendingChange | None = None
         self._every_s = 0.0
         self._waits = True
         self.committed = Configuration.initial(founders)
@@ -78,8 +78,8 @@ class Operator:
 
     def settled(self, ticket: int) -> None:
         """Handle the response to a change."""
-        if self._asked is not None and self._asked.ticket == ticket:
-            self._asked = None
+        if self._pending is not None and self._pending.ticket == ticket:
+            self._pending = None
 
     def is_expelled(self, host: Host) -> bool:
         """Return whether this machine was permanently removed with its current data directory."""
@@ -92,7 +92,7 @@ class Operator:
         return (
             self.emptied is None
             # A change that a leader starts later would alter the majority.
-            and (self._asked is None or not self._is_under_way(self._asked))
+            and (self._pending is None or not self._is_under_way(self._pending))
             and not committed.learners
             and all(known is not None and known.index == committed.index for known in in_force)
             and all(self._is_here(member) for member in committed.voters)
@@ -112,28 +112,28 @@ class Operator:
 
     def _round(self) -> None:
         self._later()
-        asked = self._asked
-        if asked is not None and self._waits:
-            if self._is_under_way(asked):
+        pending = self._pending
+        if pending is not None and self._waits:
+            if self._is_under_way(pending):
                 return
-            self._asked = None
+            self._pending = None
         leader = self._leader()
         if leader is None or leader.view is None or leader.view.configuration is None:
             return
-        now_in = leader.view.configuration
+        current = leader.view.configuration
         if self.is_finishing:
             # Snapshots happen at random, and a leader that never took one rejects further changes
             # because its configuration history is full.
             leader.call(lambda member: member.snapshot())
-        if self.emptied is not None and not now_in.is_voter(self.emptied):
+        if self.emptied is not None and not current.is_voter(self.emptied):
             self._forget_emptied()
         if self.emptied is not None:
-            self._ask(leader, Remove(self.emptied))
-        elif not self._tidy_up(leader, now_in) and not self.is_finishing:
-            self._begin_something(leader, now_in)
+            self._request(leader, Remove(self.emptied))
+        elif not self._tidy_up(leader, current) and not self.is_finishing:
+            self._begin_something(leader, current)
 
-    def _is_under_way(self, asked: _Asked) -> bool:
-        return asked.host.life == asked.life and asked.host.state is not ProcessState.DOWN
+    def _is_under_way(self, pending: _PendingChange) -> bool:
+        return pending.host.life == pending.life and pending.host.state is not ProcessState.DOWN
 
     def _leader(self) -> Host | None:
         leading = [
@@ -143,29 +143,29 @@ class Operator:
         ]
         return self._rng.choice(leading) if leading else None
 
-    def _tidy_up(self, leader: Host, now_in: Configuration) -> bool:
+    def _tidy_up(self, leader: Host, current: Configuration) -> bool:
         """Continue unfinished changes for learners, joining nodes and removed nodes."""
         ready = leader.view.ready if leader.view is not None else ()
-        for learner in now_in.learners:
+        for learner in current.learners:
             if not self._is_here(learner):
-                return self._ask(leader, Remove(learner.node))
+                return self._request(leader, Remove(learner.node))
             if learner.node in ready and self._rng.random() < 0.8:
-                return self._ask(leader, Promote(learner.node))
+                return self._request(leader, Promote(learner.node))
             if self._rng.random() < (0.0 if self.is_finishing else 0.05):
-                return self._ask(leader, Remove(learner.node))
+                return self._request(leader, Remove(learner.node))
         for host in self._site.hosts.values():
-            if not host.is_enrolled or self._belongs(host) or now_in.member(host.name):
+            if not host.is_enrolled or self._belongs(host) or current.member(host.name):
                 continue
             lingers = not self.is_finishing and self._rng.random() < 0.7
             if self.is_expelled(host) or host.name not in self.committed.addresses:
                 if lingers and not self.is_expelled(host):
-                    return self._ask(leader, AddLearner(self._member(host)))
+                    return self._request(leader, AddLearner(self._member(host)))
                 if not lingers:
                     self._retire(host)
         return False
 
-    def _begin_something(self, leader: Host, now_in: Configuration) -> None:
-        voters = now_in.voter_ids
+    def _begin_something(self, leader: Host, current: Configuration) -> None:
+        voters = current.voter_ids
         kind = self._rng.choice(_KINDS if self._waits else _HASTY_KINDS)
         some = self._rng.choice(voters)
         if not self._waits and kind == "leave":
@@ -173,16 +173,16 @@ class Operator:
             silent = [v for v in voters if not self._reaches(leader, v)]
             some = self._rng.choice(silent) if silent else some
             kind = kind if silent or self._rng.random() < _HASTY_LEAVES else "join"
-        if kind == "join" and len(voters) < _VOTERS_MAX and not now_in.learners:
+        if kind == "join" and len(voters) < _VOTERS_MAX and not current.learners:
             self._let_join(leader)
         elif kind == "leave" and len(voters) > 1:
-            self._ask(leader, Remove(some))
+            self._request(leader, Remove(some))
         elif kind == "replace":
             self._lose_disk(self._site.hosts[some])
         elif kind == "move":
             leader.call(lambda member: member.transfer_leadership(some))
         elif kind == "readdress":
-            self._ask(leader, Readdress(some, f"{some}:{self._rng.randrange(1000)}"))
+            self._request(leader, Readdress(some, f"{some}:{self._rng.randrange(1000)}"))
 
     def _reaches(self, leader: Host, voter: str) -> bool:
         return voter == leader.name or self._site.network.is_linked(leader.name, voter)
@@ -196,14 +196,14 @@ class Operator:
             self._site.note("joins", host.name, host.birth)
             host.start()
             self._site.reach_changed()
-            self._ask(leader, AddLearner(self._member(host)))
+            self._request(leader, AddLearner(self._member(host)))
 
     def _lose_disk(self, host: Host) -> None:
         """Destroy a machine's disk, if every configuration that may apply keeps a majority."""
-        everybody = [other for other in self._site.hosts.values() if other.configurations]
-        others = [other for other in everybody if other is not host and other.is_enrolled]
+        hosts = [other for other in self._site.hosts.values() if other.configurations]
+        others = [other for other in hosts if other is not host and other.is_enrolled]
         is_settled = all(
-            other.configurations[-1][1].index <= self.committed.index for other in everybody
+            other.configurations[-1][1].index <= self.committed.index for other in hosts
         )
         is_sound = all(other.view is not None and not other.view.has_doubts for other in others)
         if len(self.committed.voters) < 3 or not is_settled or not is_sound:
@@ -225,10 +225,10 @@ class Operator:
             host.empty_disk()
             self._site.reach_changed()
 
-    def _ask(self, leader: Host, change: Change) -> bool:
+    def _request(self, leader: Host, change: Change) -> bool:
         self._tickets -= 1
         ticket = self._tickets
-        self._asked = _Asked(ticket, leader, leader.life)
+        self._pending = _PendingChange(ticket, leader, leader.life)
         self._site.note("asks", leader.name, change)
         ask: Callable[..., None] = lambda member: member.change(change, ticket)  # noqa: E731
         leader.call(ask)

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from tests.simulation.clients import TrafficProfile
-from tests.simulation.disk import DRAWN, DiskProfile, Survival
+from tests.simulation.disk import RANDOM_SURVIVALS, DiskProfile, Survival
 from tests.simulation.faults import FaultKind
 from tests.simulation.network import NetworkProfile
 
@@ -60,7 +60,7 @@ class Options:
         return DiskProfile(self.sync_min_s, self.sync_max_s)
 
 
-def draw(seed: int, voters: int, faults: int) -> Options:
+def random_options(seed: int, voters: int, faults: int) -> Options:
     """Return the random options of a seed."""
     rng = random.Random(f"options {seed}")
     kinds = tuple(kind for kind in FaultKind if rng.random() < 0.45)
@@ -80,7 +80,7 @@ def draw(seed: int, voters: int, faults: int) -> Options:
         sync_min_s=sync_max_s / 4,
         sync_max_s=sync_max_s,
         drift=rng.choice((0.0, 0.01, 0.1)),
-        survivals=tuple(s for s in DRAWN if rng.random() < 0.6) or (Survival.PREFIX,),
+        survivals=tuple(s for s in RANDOM_SURVIVALS if rng.random() < 0.6) or (Survival.PREFIX,),
         snapshot_every_s=rng.choice((0.0, 0.5, 3.0)),
         traffic=TrafficProfile(
             clients=rng.choice((1, 2, 4)),
@@ -109,9 +109,9 @@ def _with_large_entries(options: Options) -> Options:
     )
 
 
-def directed(options: Options, row: int, seed: int) -> Options:
+def biased_towards(options: Options, finding: int, seed: int) -> Options:
     """Return the options biased towards the conditions that expose a finding."""
-    return replace(options, **_DIRECTIONS[row](random.Random(f"directed {seed}")))
+    return replace(options, **_BIASES[finding](random.Random(f"directed {seed}")))
 
 
 def with_changes(options: Options, seed: int) -> Options:
@@ -183,7 +183,7 @@ def _towards_snapshots(rng: random.Random) -> Changes:
     }
 
 
-def _towards_late_words(_: random.Random) -> Changes:
+def _towards_stale_messages(_: random.Random) -> Changes:
     """Favour finding 5: stale messages arrive, and some nodes have long uncommitted logs."""
     return {
         "kinds": (FaultKind.HELD_WORDS,),
@@ -198,7 +198,7 @@ def _towards_late_words(_: random.Random) -> Changes:
     }
 
 
-def _towards_lonely_candidates(rng: random.Random) -> Changes:
+def _towards_isolated_candidates(rng: random.Random) -> Changes:
     """Favour finding 6: members campaign while the others have a leader."""
     return {
         "kinds": (FaultKind.ISOLATE, FaultKind.ONE_WAY, FaultKind.FLAP, FaultKind.SLOW_LINK),
@@ -221,7 +221,7 @@ def _towards_slow_disks(_: random.Random) -> Changes:
     }
 
 
-def _towards_lonely_changes(_: random.Random) -> Changes:
+def _towards_minority_changes(_: random.Random) -> Changes:
     """Favour finding 9: leaders without a majority change the membership before stepping down."""
     return {
         "kinds": (FaultKind.ISOLATE,),
@@ -235,7 +235,7 @@ def _towards_lonely_changes(_: random.Random) -> Changes:
     }
 
 
-def _towards_cut_off_leaders(_: random.Random) -> Changes:
+def _towards_deposed_leaders(_: random.Random) -> Changes:
     """Favour findings 8 and 15: leaders do not know that they were deposed."""
     return {
         "kinds": (FaultKind.ISOLATE, FaultKind.PAUSE, FaultKind.HALVES),
@@ -244,16 +244,16 @@ def _towards_cut_off_leaders(_: random.Random) -> Changes:
     }
 
 
-_DIRECTIONS: dict[int, Callable[[random.Random], Changes]] = {
+_BIASES: dict[int, Callable[[random.Random], Changes]] = {
     1: _towards_lost_power,
     2: _towards_lost_power,
     3: _towards_crossing_appends,
     4: _towards_snapshots,
-    5: _towards_late_words,
-    6: _towards_lonely_candidates,
+    5: _towards_stale_messages,
+    6: _towards_isolated_candidates,
     7: _towards_slow_disks,
-    8: _towards_cut_off_leaders,
-    9: _towards_lonely_changes,
+    8: _towards_deposed_leaders,
+    9: _towards_minority_changes,
     10: _towards_snapshots,
-    15: _towards_cut_off_leaders,
+    15: _towards_deposed_leaders,
 }

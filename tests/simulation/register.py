@@ -67,15 +67,15 @@ NOTHING = Outcome()
 
 
 @lru_cache(maxsize=1024)
-def _said(data: bytes) -> Outcome:
+def _intended_outcome(data: bytes) -> Outcome:
     """Return the effect of an entry without its epoch. Cached, as all members apply it."""
     command = wire.Entry.FromString(data).commands[0]
     match command.WhichOneof("kind"):
         case "claim_leadership":
             return Outcome(leader=command.claim_leadership.node)
         case "assign_trigger":
-            given = command.assign_trigger
-            return Outcome(leader=given.environment, job=int(given.process))
+            assignment = command.assign_trigger
+            return Outcome(leader=assignment.environment, job=int(assignment.process))
         case _:
             return NOTHING
 
@@ -120,20 +120,20 @@ class Register(StateCopy):
 
     def apply(self, index: int, term: int, data: bytes) -> Outcome:
         """Apply one committed entry."""
-        said = _said(data)
-        if said.job is not None and not self._checks_epoch:
+        intended = _intended_outcome(data)
+        if intended.job is not None and not self._checks_epoch:
             # Disable the epoch check by rewriting the command to carry the current epoch.
             command = wire.Entry.FromString(data).commands[0]
             command.assign_trigger.epoch = self.epoch
             data = wire.Entry(commands=[command]).SerializeToString()
         outcome = self._machine.apply_entry(index, term, data).outcomes[0]
-        if said is NOTHING or not isinstance(outcome, Applied):
+        if intended is NOTHING or not isinstance(outcome, Applied):
             return NOTHING
-        if said.job is None:
+        if intended.job is None:
             self.minted[index] = self.epoch
         else:
-            self.job = max(self.job, said.job)
-        return replace(said, epoch=self.epoch)
+            self.job = max(self.job, intended.job)
+        return replace(intended, epoch=self.epoch)
 
     def dump(self) -> bytes:
         """Serialize the state for a snapshot."""

@@ -18,7 +18,7 @@ from molecule.raft.protocol.replica import Replica
 from molecule.wire.v1.raft_pb2 import RaftFrame
 from tests.simulation.generations import Generation
 from tests.simulation.member import Member, MemberStopped, Port, Role, View
-from tests.simulation.snapshot_transfer import Transfers, Word
+from tests.simulation.snapshot_transfer import TransferMessage, Transfers
 
 # Small limits make segment changes, compactions and snapshots frequent.
 BOUNDS = RaftLimits(
@@ -81,7 +81,7 @@ class ReplicaMember:
             port.loaded(content[0].index)
         self._parts = self._replica._context
         self._journal = journal
-        self._watch_cuts()
+        self._watch_truncations()
         self._handed = mark or journal.head
         self._saved = mark or SnapshotMark(0, 0)
         self._reads: list[tuple[int, int]] = []
@@ -101,8 +101,8 @@ class ReplicaMember:
     def receive(self, peer: str, connection: int, frame: object) -> None:
         if isinstance(frame, bytes):
             self._replica.receive(peer, connection, frame, self._port.now_s())
-        elif isinstance(frame, Word):
-            self._transfers.hear(peer, connection, frame)
+        elif isinstance(frame, TransferMessage):
+            self._transfers.receive(peer, connection, frame)
 
     def wake(self) -> None:
         """Do nothing, because `settle` runs the round."""
@@ -327,7 +327,7 @@ class ReplicaMember:
         self._is_ended = True
         if self._journal.log.term_at(mark.index) != mark.term:
             # Entries that conflict with the snapshot are discarded with the old generation.
-            self._tell_cut(mark.index + 1)
+            self._report_truncation(mark.index + 1)
 
         def put_in_place() -> None:
             try:
@@ -339,17 +339,17 @@ class ReplicaMember:
 
         self._port.run_later(self._port.disk.sync_delay_s(), put_in_place)
 
-    def _watch_cuts(self) -> None:
+    def _watch_truncations(self) -> None:
         """Report each entry to the checker just before it is truncated."""
         journal, cut_from = self._journal, self._journal.truncate_from
 
         def watched(index: int) -> None:
-            self._tell_cut(index)
+            self._report_truncation(index)
             cut_from(index)
 
         setattr(journal, "truncate_from", watched)  # noqa: B010 - an observer, not a new behaviour
 
-    def _tell_cut(self, index: int) -> None:
+    def _report_truncation(self, index: int) -> None:
         journal = self._journal
         for lost in range(max(index, journal.head.index + 1), journal.last_index + 1):
             term = journal.log.term_at(lost) or 0

@@ -18,16 +18,16 @@ from pathlib import Path
 from chaos.git_commit import current_commit
 from tests.simulation.campaign import (
     AnySetup,
-    Sum,
+    Totals,
     all_setups,
     explain,
-    hush,
     run_many,
+    silence_logging,
     whole_setups,
 )
-from tests.simulation.setups import ROWS, Setup
-from tests.simulation.whole.aims import AIMS
-from tests.simulation.whole.museum import GUARDS
+from tests.simulation.setups import FINDINGS, Setup
+from tests.simulation.whole.mutations import MUTATIONS
+from tests.simulation.whole.scenarios import AIMS
 from tests.simulation.whole.setups import WholeSetup
 
 _FAULTS = 1_200
@@ -37,25 +37,25 @@ time however many faults came before.
 _WHOLE_FAULTS = 4_800
 """The default number of faults per run with `--whole`, where most faults are small."""
 _VOTERS = 3
-_OF_CONSENSUS = ("member", "guards_off", "aim", "changes")
-_OF_WHOLE_NODES = ("guard_off", "control", "toward")
-_OF_ONE_RUN = ("voters", "trace", *_OF_CONSENSUS, *_OF_WHOLE_NODES)
-_OF_MANY_RUNS = ("processes", "json")
+_RAFT_OPTIONS = ("member", "guards_off", "aim", "changes")
+_WHOLE_NODE_OPTIONS = ("guard_off", "control", "toward")
+_SINGLE_RUN_OPTIONS = ("voters", "trace", *_RAFT_OPTIONS, *_WHOLE_NODE_OPTIONS)
+_SERIES_OPTIONS = ("processes", "json")
 
 
 def main(arguments: list[str] | None = None) -> int:
     """Run the requested simulation, and return 1 if an invariant was violated."""
-    hush()
+    silence_logging()
     parser = _parser()
-    asked = parser.parse_args(arguments)
-    _refuse_idle(asked, parser)
-    _refuse_impossible(asked, parser)
-    if asked.faults is None:
-        asked.faults = _WHOLE_FAULTS if asked.whole else _FAULTS
-    if asked.total_faults:
-        return _many(asked)
-    asked.voters = asked.voters or _VOTERS
-    return _one(asked)
+    options = parser.parse_args(arguments)
+    _reject_unused_options(options, parser)
+    _reject_invalid_values(options, parser)
+    if options.faults is None:
+        options.faults = _WHOLE_FAULTS if options.whole else _FAULTS
+    if options.total_faults:
+        return _run_series(options)
+    options.voters = options.voters or _VOTERS
+    return _run_one(options)
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -85,7 +85,7 @@ def _parser() -> argparse.ArgumentParser:
     )
     parser.add_argument(
         "--guards-off",
-        type=_rows,
+        type=_parse_findings,
         default=(),
         help=(
             "mutation test: disable the Raft safety checks for these findings of "
@@ -95,7 +95,7 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--aim",
         type=int,
-        choices=ROWS,
+        choices=FINDINGS,
         help="favour the faults that this finding is about, with all safety checks enabled",
     )
     parser.add_argument("--changes", action="store_true", help="add, remove and replace members")
@@ -112,7 +112,7 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--guard-off",
         default="",
-        choices=GUARDS,
+        choices=MUTATIONS,
         help="mutation test: disable this safety check (requires --whole)",
     )
     parser.add_argument(
@@ -146,98 +146,112 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _refuse_idle(asked: argparse.Namespace, parser: argparse.ArgumentParser) -> None:
+def _reject_unused_options(options: argparse.Namespace, parser: argparse.ArgumentParser) -> None:
     """Reject options that would have no effect, because the run would prove less than intended."""
     rules = (
-        (asked.total_faults, _OF_ONE_RUN, "applies to a single run: remove --total-faults"),
-        (not asked.total_faults, _OF_MANY_RUNS, "applies to a series of runs: add --total-faults"),
-        (asked.whole, _OF_CONSENSUS, "applies only when simulating Raft alone: remove --whole"),
-        (not asked.guard_off, ("control",), "applies to a mutation test: add --guard-off"),
-        (not asked.whole, _OF_WHOLE_NODES, "applies only when simulating whole nodes: add --whole"),
+        (
+            options.total_faults,
+            _SINGLE_RUN_OPTIONS,
+            "applies to a single run: remove --total-faults",
+        ),
+        (
+            not options.total_faults,
+            _SERIES_OPTIONS,
+            "applies to a series of runs: add --total-faults",
+        ),
+        (options.whole, _RAFT_OPTIONS, "applies only when simulating Raft alone: remove --whole"),
+        (not options.guard_off, ("control",), "applies to a mutation test: add --guard-off"),
+        (
+            not options.whole,
+            _WHOLE_NODE_OPTIONS,
+            "applies only when simulating whole nodes: add --whole",
+        ),
     )
     for applies, names, remedy in rules:
         for name in names:
-            if applies and getattr(asked, name) != parser.get_default(name):
+            if applies and getattr(options, name) != parser.get_default(name):
                 parser.error(f"--{name.replace('_', '-')} {remedy}")
-    if asked.total_faults and asked.faults is not None and asked.faults < 1:
+    if options.total_faults and options.faults is not None and options.faults < 1:
         parser.error("--faults must be at least 1: runs without faults never reach --total-faults")
 
 
-def _refuse_impossible(asked: argparse.Namespace, parser: argparse.ArgumentParser) -> None:
+def _reject_invalid_values(options: argparse.Namespace, parser: argparse.ArgumentParser) -> None:
     """Reject invalid values before any run starts."""
     for name, least in (("faults", 0), ("total_faults", 1), ("processes", 1)):
-        if (given := getattr(asked, name)) is not None and given < least:
+        if (value := getattr(options, name)) is not None and value < least:
             parser.error(f"--{name.replace('_', '-')} must be at least {least}")
-    if asked.json is not None and (asked.json.is_dir() or not asked.json.parent.is_dir()):
-        parser.error(f"--json must name a file in an existing folder, not {asked.json}")
+    if options.json is not None and (options.json.is_dir() or not options.json.parent.is_dir()):
+        parser.error(f"--json must name a file in an existing folder, not {options.json}")
 
 
-def _rows(text: str) -> tuple[int, ...]:
-    words = text.split(",")
-    if unknown := [word for word in words if word not in map(str, ROWS)]:
-        raise argparse.ArgumentTypeError(f"unknown finding {unknown[0]}; valid findings: {ROWS}")
-    return tuple(map(int, words))
-
-
-def _one(asked: argparse.Namespace) -> int:
-    setup: AnySetup = Setup(
-        voters=asked.voters,
-        faults=asked.faults,
-        member=asked.member,
-        guards_off=asked.guards_off,
-        aim=asked.aim,
-        changes=asked.changes,
-        disks_forget=asked.disks_forget,
-    )
-    if asked.whole:
-        setup = WholeSetup(
-            voters=asked.voters,
-            faults=asked.faults,
-            guard_off=asked.guard_off,
-            toward=asked.toward,
-            is_control=asked.control,
+def _parse_findings(text: str) -> tuple[int, ...]:
+    parts = text.split(",")
+    if unknown := [word for word in parts if word not in map(str, FINDINGS)]:
+        raise argparse.ArgumentTypeError(
+            f"unknown finding {unknown[0]}; valid findings: {FINDINGS}"
         )
-    seed = secrets.randbits(32) if asked.seed is None else asked.seed
+    return tuple(map(int, parts))
+
+
+def _run_one(options: argparse.Namespace) -> int:
+    setup: AnySetup = Setup(
+        voters=options.voters,
+        faults=options.faults,
+        member=options.member,
+        guards_off=options.guards_off,
+        aim=options.aim,
+        changes=options.changes,
+        disks_forget=options.disks_forget,
+    )
+    if options.whole:
+        setup = WholeSetup(
+            voters=options.voters,
+            faults=options.faults,
+            guard_off=options.guard_off,
+            toward=options.toward,
+            is_control=options.control,
+        )
+    seed = secrets.randbits(32) if options.seed is None else options.seed
     report = setup.run(seed)
-    if asked.trace:
-        _say(*report.trace)
-    _say(
-        f"seed {seed}: {report.struck} faults, {report.virtual_s:.1f} s simulated, "
+    if options.trace:
+        _print(*report.trace)
+    _print(
+        f"seed {seed}: {report.injected} faults, {report.virtual_s:.1f} s simulated, "
         f"{report.rounds} rounds, {report.leader_changes} leader changes, "
         f"{report.member_changes} membership changes, trace {report.trace_hash:08x}, "
         f"{report.tally}",
     )
     if report.violation is None:
-        _say("no invariant was violated")
+        _print("no invariant was violated")
         return 0
-    _say(explain(report, setup, minimises=not asked.no_minimise))
+    _print(explain(report, setup, minimises=not options.no_minimise))
     return 1
 
 
-def _many(asked: argparse.Namespace) -> int:
-    first_seed = secrets.randbits(32) if asked.seed is None else asked.seed
-    _say(f"first seed {first_seed}")
+def _run_series(options: argparse.Namespace) -> int:
+    first_seed = secrets.randbits(32) if options.seed is None else options.seed
+    _print(f"first seed {first_seed}")
     total = None
-    told = 0
-    setups = whole_setups if asked.whole else all_setups
-    seeds = setups(first_seed, asked.faults)
-    minimises = not asked.no_minimise
+    reported = 0
+    setups = whole_setups if options.whole else all_setups
+    seeds = setups(first_seed, options.faults)
+    minimises = not options.no_minimise
     for total in run_many(
-        seeds, asked.total_faults, processes=asked.processes, minimises=minimises
+        seeds, options.total_faults, processes=options.processes, minimises=minimises
     ):
-        for failure in total.failures[told:]:
-            _say("", failure.text)
-        told = len(total.failures)
-        sys.stderr.write(f"\r{total.faults} of {asked.total_faults} faults")
+        for failure in total.failures[reported:]:
+            _print("", failure.text)
+        reported = len(total.failures)
+        sys.stderr.write(f"\r{total.faults} of {options.total_faults} faults")
         sys.stderr.flush()
-        if asked.json is not None:
+        if options.json is not None:
             # Write after each batch, so that an interrupted series keeps its results.
-            _write(asked.json, total, first_seed=first_seed, whole_nodes=asked.whole)
-    _say("", str(total))
-    return 1 if told else 0
+            _write(options.json, total, first_seed=first_seed, whole_nodes=options.whole)
+    _print("", str(total))
+    return 1 if reported else 0
 
 
-def _write(path: Path, total: Sum, *, first_seed: int, whole_nodes: bool) -> None:
+def _write(path: Path, total: Totals, *, first_seed: int, whole_nodes: bool) -> None:
     figures = {
         "commit": current_commit(),
         "whole_nodes": whole_nodes,
@@ -253,7 +267,7 @@ def _write(path: Path, total: Sum, *, first_seed: int, whole_nodes: bool) -> Non
     path.write_text(json.dumps(figures, indent=1) + "\n", encoding="utf-8")
 
 
-def _say(*lines: str) -> None:
+def _print(*lines: str) -> None:
     sys.stdout.write("\n".join(lines) + "\n")
     sys.stdout.flush()
 

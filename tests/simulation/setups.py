@@ -8,13 +8,13 @@ from dataclasses import dataclass, replace
 from typing import Literal
 
 from molecule.raft.model.settings import Guards
-from tests.simulation.collecting import uncollected
 from tests.simulation.faults import Fault
+from tests.simulation.gc_control import gc_paused
 from tests.simulation.library_member import make_library_factory
 from tests.simulation.options import (
     Options,
-    directed,
-    draw,
+    biased_towards,
+    random_options,
     with_changes,
     with_disks_that_forget,
 )
@@ -40,8 +40,8 @@ GUARDS = {
 }
 # The epoch check belongs to the state machine, not to the replica.
 EPOCH_CHECK = 15
-ROWS = (*GUARDS, EPOCH_CHECK)
-MISSED_BY = {5: (5,), 9: (3,)}
+FINDINGS = (*GUARDS, EPOCH_CHECK)
+VOTERS_BY_FINDING = {5: (5,), 9: (3,)}
 """The cluster sizes that expose a finding quickly. The other findings use 3 and 5 voters."""
 
 
@@ -61,26 +61,26 @@ class Setup:
 
     def command(self, seed: int) -> str:
         """Return the command that replays a seed of this setup."""
-        words = ["./dev simulate", f"--seed {seed}", f"--voters {self.voters}"]
-        words.append(f"--faults {self.faults}")
+        parts = ["./dev simulate", f"--seed {seed}", f"--voters {self.voters}"]
+        parts.append(f"--faults {self.faults}")
         if self.member != "replica":
-            words.append(f"--member {self.member}")
+            parts.append(f"--member {self.member}")
         if self.guards_off:
-            words.append(f"--guards-off {','.join(map(str, self.guards_off))}")
+            parts.append(f"--guards-off {','.join(map(str, self.guards_off))}")
         if self.aim is not None:
-            words.append(f"--aim {self.aim}")
+            parts.append(f"--aim {self.aim}")
         if self.changes:
-            words.append("--changes")
+            parts.append("--changes")
         if self.disks_forget:
-            words.append("--disks-forget")
-        return " ".join(words)
+            parts.append("--disks-forget")
+        return " ".join(parts)
 
     def options(self, seed: int) -> Options:
         """Return the options of a seed in this setup."""
-        options = draw(seed, self.voters, self.faults)
-        row = self.aim or next(iter(self.guards_off), None)
-        if row is not None:
-            options = directed(options, row, seed)
+        options = random_options(seed, self.voters, self.faults)
+        finding = self.aim or next(iter(self.guards_off), None)
+        if finding is not None:
+            options = biased_towards(options, finding, seed)
         if self.changes:
             options = with_changes(options, seed)
         if self.disks_forget:
@@ -93,7 +93,7 @@ class Setup:
 
     def run(self, seed: int, faults: tuple[Fault, ...] | None = None) -> Report:
         """Run a seed, optionally with a subset of its faults."""
-        with uncollected():
+        with gc_paused():
             return self._run(seed, faults)
 
     def _run(self, seed: int, faults: tuple[Fault, ...] | None) -> Report:
@@ -109,7 +109,7 @@ class Setup:
                 election_s=_LIBRARY_ELECTION_S,
                 faults=faults,
             ).run()
-        off = {GUARDS[row]: False for row in self.guards_off if row in GUARDS}
+        off = {GUARDS[finding]: False for finding in self.guards_off if finding in GUARDS}
         return World(
             seed,
             self.options(seed),

@@ -14,37 +14,37 @@ from tests.simulation.member import Port
 _CHUNK_BYTES = 2_000
 # The simulated size of a snapshot on the wire. The real register is tiny.
 _SNAPSHOT_BYTES = 12_000
-_WORD_BYTES = 60
+_MESSAGE_BYTES = 60
 
 
 @dataclass(frozen=True, slots=True)
-class Word:
+class TransferMessage:
     """A message that belongs to one transfer."""
 
     transfer: int
 
 
 @dataclass(frozen=True, slots=True)
-class Offer(Word):
+class Offer(TransferMessage):
     mark: SnapshotMark
 
 
 @dataclass(frozen=True, slots=True)
-class Next(Word):
+class Next(TransferMessage):
     """The receiver has all earlier chunks and requests this one."""
 
     chunk: int
 
 
 @dataclass(frozen=True, slots=True)
-class Chunk(Word):
+class Chunk(TransferMessage):
     number: int
     is_last: bool
     content: bytes
 
 
 @dataclass(frozen=True, slots=True)
-class Arrived(Word):
+class Arrived(TransferMessage):
     """The receiver durably has the snapshot's state, from this transfer or another source."""
 
 
@@ -99,21 +99,21 @@ class Transfers:
         self._sending[peer] = _Sending(self._last, connection, content)
         self._say(peer, Offer(self._last, mark))
 
-    def hear(self, peer: str, connection: int, word: Word) -> None:
+    def receive(self, peer: str, connection: int, message: TransferMessage) -> None:
         """Handle a transfer message, ignoring it unless it came on the current connection."""
         if self._connections.get(peer) != connection:
             return
-        match word:
+        match message:
             case Offer():
-                self._offered[peer] = word
-                self._answer(peer, word, 0)
+                self._offered[peer] = message
+                self._answer(peer, message, 0)
             case Chunk():
-                self._take(peer, word)
+                self._take(peer, message)
             case Next():
-                self._send_chunk(peer, word)
+                self._send_chunk(peer, message)
             case Arrived():
                 sending = self._sending.get(peer)
-                if sending is not None and sending.transfer == word.transfer:
+                if sending is not None and sending.transfer == message.transfer:
                     self._ended(peer, arrived=True)
             case _:
                 pass
@@ -144,7 +144,7 @@ class Transfers:
         del self._sending[peer]
         self._owner.snapshot_ended(peer, arrived=arrived)
 
-    def _say(self, peer: str, word: Word, size_bytes: int = 0) -> None:
+    def _say(self, peer: str, message: TransferMessage, size_bytes: int = 0) -> None:
         connection = self._connections.get(peer)
         if connection is not None:
-            self._port.send(peer, connection, word, size_bytes + _WORD_BYTES)
+            self._port.send(peer, connection, message, size_bytes + _MESSAGE_BYTES)

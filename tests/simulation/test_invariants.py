@@ -32,7 +32,7 @@ def _good(checker: Checker) -> None:
         checker.acknowledged(ONE, index, b"a")
         apply(checker, TWO, index)
     checker.promised(TWO, 3)
-    checker.active_configuration(ONE, TWO, 3, own=1, theirs=1)
+    checker.counted_as_replicated(ONE, TWO, 3, own=1, theirs=1)
     checker.cut(THREE, 3, 2, in_term=2)
     # It still hears the leader before the one that committed this entry.
     checker.cut(THREE, 3, 1, in_term=1)
@@ -60,7 +60,7 @@ def _older_term(checker: Checker) -> None:
 
 
 def _older_term_after_restart(checker: Checker) -> None:
-    checker.spoke(TWO, 3)
+    checker.sent_message(TWO, 3)
     checker.starting(TWO)
     checker.seen(TWO, a_view(term=2))
 
@@ -84,7 +84,7 @@ def _garbage_loaded(checker: Checker) -> None:
 
 
 def _miscounted(checker: Checker) -> None:
-    checker.active_configuration(ONE, TWO, 3, own=1, theirs=None)
+    checker.counted_as_replicated(ONE, TWO, 3, own=1, theirs=None)
 
 
 def _changed_entry(checker: Checker) -> None:
@@ -135,7 +135,7 @@ def _ended_otherwise(checker: Checker) -> None:
 
 
 def _spoke_alone(checker: Checker) -> None:
-    checker.spoke_while_cut_off(ONE, "acknowledged entry 7", 1.0)
+    checker.answered_while_partitioned(ONE, "acknowledged entry 7", 1.0)
 
 
 def _epoch_skipped(checker: Checker) -> None:

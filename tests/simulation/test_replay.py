@@ -85,7 +85,9 @@ def test_failure_tells_how_to_replay_it_and_which_faults_are_enough() -> None:
 def test_a_run_that_held_says_so(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(run, "hush", lambda: None)  # it would be for all tests behind this one
+    monkeypatch.setattr(
+        run, "silence_logging", lambda: None
+    )  # it would be for all tests behind this one
 
     assert run.main(["--seed", "7", "--faults", "5"]) == 0
     assert capsys.readouterr().out.splitlines()[-1] == "no invariant was violated"
@@ -115,9 +117,9 @@ def test_an_option_that_would_do_nothing_is_refused(
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(run, "hush", lambda: None)
-    monkeypatch.setattr(run, "_one", lambda asked: 0)
-    monkeypatch.setattr(run, "_many", lambda asked: 0)
+    monkeypatch.setattr(run, "silence_logging", lambda: None)
+    monkeypatch.setattr(run, "_run_one", lambda asked: 0)
+    monkeypatch.setattr(run, "_run_series", lambda asked: 0)
 
     with pytest.raises(SystemExit) as refused:
         run.main(arguments.split())

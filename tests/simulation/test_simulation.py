@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.simulation.campaign import Sum, all_setups, run_some
+from tests.simulation.campaign import Totals, all_setups, run_batch
 from tests.simulation.faults import Fault, FaultKind
 from tests.simulation.host import Host
 from tests.simulation.setups import Setup
@@ -19,10 +19,10 @@ FAULTS_OF_A_RUN = 800
 ELECTION_TIMEOUT_S = 0.6
 
 
-def _run_until(seeds: random.Random, faults: int) -> Sum:
-    total = Sum()
+def _run_until(seeds: random.Random, faults: int) -> Totals:
+    total = Totals()
     for setup in all_setups(seeds.getrandbits(40), faults=FAULTS_OF_A_RUN):
-        total.merge(run_some((setup,)))
+        total.merge(run_batch((setup,)))
         if total.failures or total.faults >= faults:
             break
     return total
@@ -50,7 +50,7 @@ def test_replicas_survive_disks_that_forget_what_a_failed_sync_was_to_keep(
 ) -> None:
     setup = Setup(voters=voters, faults=60, disks_forget=True)
 
-    total = run_some((seeds.getrandbits(40), setup) for _ in range(3))
+    total = run_batch((seeds.getrandbits(40), setup) for _ in range(3))
 
     assert not total.failures, "\n\n".join(failure.text for failure in total.failures)
     assert total.faults > 0
@@ -64,7 +64,7 @@ def test_replicas_without_faults_elect_once_and_answer_everything(
     reports = [Setup(voters=voters, faults=0).run(seeds.getrandbits(32)) for _ in range(5)]
 
     assert [report.violation for report in reports] == [None] * 5
-    assert not any(report.struck for report in reports)
+    assert not any(report.injected for report in reports)
     assert sum(report.tally.written for report in reports) > 0
     assert sum(report.tally.read for report in reports) > 0
 
@@ -86,4 +86,4 @@ def test_a_fault_that_finds_nothing_to_break_does_not_count() -> None:
 
     report = Setup(faults=0).run(1, (cut, cut_again, over_at_once))
 
-    assert (report.struck, report.violation) == (1, None)
+    assert (report.injected, report.violation) == (1, None)

@@ -11,10 +11,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from tests.simulation.calm import CalmPhases
 from tests.simulation.clients import Tally, Traffic
 from tests.simulation.clock import EventQueue, MemberClock
 from tests.simulation.disk import Disk, Survival
+from tests.simulation.fault_injection import inject
 from tests.simulation.faults import Fault, plan
 from tests.simulation.host import Host, MemberFactory, ProcessState
 from tests.simulation.invariants import Checker, Violation
@@ -22,8 +22,8 @@ from tests.simulation.member import Role, View
 from tests.simulation.network import Network
 from tests.simulation.operator import Operator
 from tests.simulation.options import Options
+from tests.simulation.recovery_phases import RecoveryPhases
 from tests.simulation.register import Outcome, Register
-from tests.simulation.strikes import strike
 
 _OPERATOR_S = 0.7
 _TRACE_LINES = 400
@@ -36,7 +36,7 @@ class Report:
     seed: int
     options: Options
     plan: tuple[Fault, ...]
-    struck: int
+    injected: int
     violation: Violation | None
     trace_hash: int
     trace: tuple[str, ...]
@@ -78,7 +78,7 @@ class World:
         self.options = options
         self.queue = EventQueue()
         self.survivals = options.survivals
-        self.is_calm = False
+        self.is_recovering = False
         self.met = 0
         names = tuple(f"n{number + 1}" for number in range(options.voters + options.spares))
         founders = names[: options.voters]
@@ -94,7 +94,7 @@ class World:
             if faults is None
             else faults
         )
-        self._calm = CalmPhases(self, election_s, self._rng("calm"))
+        self._calm = RecoveryPhases(self, election_s, self._rng("calm"))
         self._chance = self._rng("world")
         self._undos: list[_Undo] = []
         # By member and direction: the time since which no message can pass to or from that peer.
@@ -105,7 +105,7 @@ class World:
         }
         self._damages: dict[str, dict[str, bytes] | None] = {}
         self._starts: dict[str, int] = {}
-        self._struck = 0
+        self._injected = 0
         self._rounds = 0
         self._leaders: list[tuple[int, str]] = []
         self._matched: dict[str, tuple[tuple[str, int], ...]] = {}
@@ -129,7 +129,7 @@ class World:
         if self.options.snapshot_every_s:
             self._snapshot_later()
         for fault in self.plan:
-            self.queue.at(fault.at_s, self._strike, fault)
+            self.queue.at(fault.at_s, self._inject, fault)
         survived = self.advance((self.plan[-1].at_s if self.plan else 1.0) + 1.0)
         if survived and self.options.checks_calm:
             self._calm.run()
@@ -141,7 +141,7 @@ class World:
 
     def heal_all(self) -> None:
         """Heal every active fault."""
-        self.is_calm = True
+        self.is_recovering = True
         undos, self._undos = self._undos, []
         for undo in undos:
             self._undo(undo)
@@ -325,13 +325,13 @@ class World:
             now = theirs.member.view()  # newer than `theirs.view`
             if index and now.term == view.term and index > now.log_first:
                 terms = member.log_term(index), theirs.member.log_term(index)
-                self.checker.active_configuration(
+                self.checker.counted_as_replicated(
                     host.name, peer, index, own=terms[0], theirs=terms[1]
                 )
 
-    def _strike(self, fault: Fault) -> None:
+    def _inject(self, fault: Fault) -> None:
         self.note("fault", fault)
-        self._struck += strike(self, fault)
+        self._injected += inject(self, fault)
 
     def _undo(self, undo: _Undo) -> None:
         if not undo.is_done:
@@ -389,7 +389,7 @@ class World:
             seed=self.seed,
             options=self.options,
             plan=self.plan,
-            struck=self._struck + self.met + sum(h.disk.deaths for h in self.hosts.values()),
+            injected=self._injected + self.met + sum(h.disk.deaths for h in self.hosts.values()),
             violation=self.checker.violation,
             trace_hash=self._hash,
             trace=tuple(self._trace),

@@ -13,7 +13,7 @@ from molecule.component.formats.writing import write
 from molecule.config import Limits
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import load
-from tests.components.calls import a_context, a_document, a_step
+from tests.components.builders import a_context, a_document, a_step
 from tests.tidy.source import ROOT
 
 PAGE = (ROOT / "docs/reference/formats.md").read_text(encoding="utf-8")
@@ -45,7 +45,7 @@ def binary_examples() -> list[tuple[str, str]]:
 def settings(text: str) -> dict[str, Any]:
     findings = Findings("formats.md", limit=9)
     root = load(text.encode(), findings, Limits())
-    assert root is not None, findings.all
+    assert root is not None, findings.errors
     plain: dict[str, Any] = root.plain()
     return plain
 

@@ -36,7 +36,7 @@ def test_the_pages_name_every_component_and_limit() -> None:
 
 
 def test_every_metric_appears_in_a_test() -> None:
-    """Tests name metrics without the prefix, as `tests/fakes/figures.py` expects."""
+    """Tests name metrics without the prefix, as `tests/fakes/metric_values.py` expects."""
     tests = [ROOT / path for path in tracked() if re.match(r"tests/(?!tidy).*\.py$", path)]
     written = "\n".join(path.read_text(encoding="utf-8") for path in tests)
     names = [metric.name.removeprefix("molecule_") for metric in metric_reference.all_metrics()]

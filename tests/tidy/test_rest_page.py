@@ -6,8 +6,8 @@ from typing import Final
 
 from molecule.api.application import build
 from molecule.config import Limits
-from tests.fakes.door import FakeDoor
-from tests.fakes.patience import VirtualTime
+from tests.fakes.gateway_service import FakeGatewayService
+from tests.fakes.virtual_time import VirtualTime
 from tests.tidy.source import ROOT, assert_none
 
 METHODS: Final = frozenset({"GET", "POST", "PUT", "DELETE"})
@@ -15,9 +15,9 @@ METHODS: Final = frozenset({"GET", "POST", "PUT", "DELETE"})
 
 def served() -> set[str]:
     """Return the method and path of every route, with `*` for path parameters."""
-    paths = build(FakeDoor(), Limits(), retry_timing=VirtualTime().retry_timing()).openapi()[
-        "paths"
-    ]
+    paths = build(
+        FakeGatewayService(), Limits(), retry_timing=VirtualTime().retry_timing()
+    ).openapi()["paths"]
     return {
         f"{method.upper()} {re.sub(r'{[^}]+}', '*', path.removeprefix('/api/v1'))}"
         for path, methods in paths.items()

@@ -144,7 +144,11 @@ def run(
     with ClusterClient(cluster_context) as client:
         status = _status(client)
         preflight.check_allowed(
-            cluster_context, status, environment=environment, production=production, named=cluster
+            cluster_context,
+            status,
+            environment=environment,
+            production=production,
+            confirmed_name=cluster,
         )
         members = Membership.from_status(status)
         kinds = preflight.select_faults(faults, capabilities, members)

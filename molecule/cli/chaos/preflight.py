@@ -30,7 +30,12 @@ def usage_failure(what: str, *, why: str = "", hint: str = "") -> Failure:
 
 
 def check_allowed(
-    context: Context, status: dict[str, Any], *, environment: str, production: bool, named: str
+    context: Context,
+    status: dict[str, Any],
+    *,
+    environment: str,
+    production: bool,
+    confirmed_name: str,
 ) -> None:
     """Reject a mismatched cluster name, and production unless it is confirmed twice.
 
@@ -38,13 +43,13 @@ def check_allowed(
     `production`.
     """
     cluster = str(status.get("cluster", ""))
-    if named and named != cluster:
+    if confirmed_name and confirmed_name != cluster:
         raise usage_failure(
-            f"connected to cluster {cluster}, not {named}",
+            f"connected to cluster {cluster}, not {confirmed_name}",
             why=f"{context.source} points to that cluster",
             hint="select the intended cluster with --context",
         )
-    if production and named:
+    if production and confirmed_name:
         return
     confirmation_hint = f"to inject faults anyway, pass both --production and --cluster {cluster}"
     if context.is_production:

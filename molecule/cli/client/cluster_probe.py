@@ -72,13 +72,13 @@ class NodeSnapshot:
 
     url: str
     id: str
-    fault: str = ""
-    answers: Mapping[str, View] = field(default_factory=dict)
+    error: str = ""
+    responses: Mapping[str, View] = field(default_factory=dict)
     metrics: Metrics = field(default_factory=lambda: Metrics(""))
 
     def response(self, path: str) -> View:
         """Return the response for a probe or a path under `/api/v1`, or an empty mapping."""
-        return self.answers.get(path, {})
+        return self.responses.get(path, {})
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,12 +112,12 @@ def probe(
             return list(pool.map(lambda url: _probe_node(cluster, url, node_paths), urls))
 
         nodes = probe_all(cluster.context.urls)
-        alive = [node.url for node in nodes if not node.fault]
+        alive = [node.url for node in nodes if not node.error]
         cluster_view = _first_response(cluster, alive, "cluster")
         unprobed = _unprobed_nodes(cluster_view, nodes)
         names = {url: name for name, url in unprobed.items()}
         for node in probe_all(list(names)):
-            nodes.append(node if node.id else NodeSnapshot(node.url, names[node.url], node.fault))
+            nodes.append(node if node.id else NodeSnapshot(node.url, names[node.url], node.error))
         answers = pool.map(lambda path: _first_response(cluster, alive, path), paths)
         responses = {path: view for path, view in zip(paths, answers, strict=True) if view}
     named = [_with_node_id(node, cluster_view) for node in nodes]
@@ -131,7 +131,7 @@ def fetch_more(
     cluster: ClusterClient, snapshot: ClusterSnapshot, paths: Sequence[str]
 ) -> dict[str, View]:
     """Fetch more paths under `/api/v1` from any node that was reachable in the snapshot."""
-    alive = [node.url for node in snapshot.nodes if not node.fault]
+    alive = [node.url for node in snapshot.nodes if not node.error]
     return {path: view for path in paths if (view := _first_response(cluster, alive, path))}
 
 
@@ -157,7 +157,7 @@ def _with_node_id(node: NodeSnapshot, cluster_view: View) -> NodeSnapshot:
     names = [
         member["id"] for member in cluster_view.get("nodes", ()) if member["http_address"] == at
     ]
-    return NodeSnapshot(node.url, names[0] if names else "", node.fault)
+    return NodeSnapshot(node.url, names[0] if names else "", node.error)
 
 
 def _probe_node(cluster: ClusterClient, url: str, paths: Sequence[str]) -> NodeSnapshot:

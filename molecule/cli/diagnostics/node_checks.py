@@ -37,15 +37,15 @@ def _reachability(snapshot: ClusterSnapshot) -> Iterator[Finding]:
     for node in snapshot.nodes:
         ready = node.response("/readyz")
         name = node.id or node.url
-        if "certificate has expired" in node.fault:
+        if "certificate has expired" in node.error:
             hint = "molecule ca status --expired-certificate-ok"
             yield Finding("fault", name, f"certificate has expired ({node.url})", hint)
-        elif node.fault:
+        elif node.error:
             hint = (
                 "on that machine, check that `molecule serve` is running and the port is "
                 "open, then read the node's log"
             )
-            yield Finding("fault", name, f"unreachable at {node.url}: {node.fault}", hint)
+            yield Finding("fault", name, f"unreachable at {node.url}: {node.error}", hint)
         elif not ready.get("ready"):
             why = "; ".join(ready.get("reasons", ())) or "no response from /readyz yet"
             is_draining = ready.get("draining", False)
@@ -78,7 +78,7 @@ def _leadership(snapshot: ClusterSnapshot) -> Iterator[Finding]:
     voters = cluster.get("voters", [])
     following = [node for node in snapshot.nodes if node.metrics.sum("raft_has_leader")]
     if not following:
-        alive = [node.id for node in snapshot.nodes if node.id in voters and not node.fault]
+        alive = [node.id for node in snapshot.nodes if node.id in voters and not node.error]
         needed = len(voters) // 2 + 1
         message = (
             f"no leader, so no work is accepted; {len(alive)} of {len(voters)} voters are reachable"
@@ -124,7 +124,7 @@ def _links(snapshot: ClusterSnapshot) -> Iterator[Finding]:
     members = {node["id"]: node for node in snapshot.cluster["cluster"].get("nodes", ())}
     reporting = [node for node in snapshot.nodes if "links" in node.response("checkup")]
     # Unreachable nodes already have a finding of their own.
-    unreachable = {node.id for node in snapshot.nodes if node.fault}
+    unreachable = {node.id for node in snapshot.nodes if node.error}
     broken = 0
     for node in reporting:
         for peer, is_up in node.response("checkup")["links"].items():

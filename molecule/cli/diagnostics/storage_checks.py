@@ -43,7 +43,7 @@ def findings(snapshot: ClusterSnapshot) -> Iterator[Finding]:
     for node in snapshot.nodes:
         free = node.metrics.sum("storage_free_bytes")
         disk = disks.pop(node.id, None)
-        if disk is None and node.fault:
+        if disk is None and node.error:
             continue
         total = disk["total_bytes"] if disk is not None else 0
         available_bytes = max(
@@ -61,7 +61,7 @@ def findings(snapshot: ClusterSnapshot) -> Iterator[Finding]:
 
 def backup_findings(snapshot: ClusterSnapshot) -> Iterator[Finding]:
     """Check that a recent, verified backup exists and that log archiving keeps up."""
-    if all(node.fault for node in snapshot.nodes):
+    if all(node.error for node in snapshot.nodes):
         return
     taken, verified, archived = (
         max(node.metrics.sum(f"backup_{what}_timestamp_seconds") for node in snapshot.nodes)

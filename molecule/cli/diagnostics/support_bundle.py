@@ -103,8 +103,8 @@ def _cluster_files(cluster: ClusterClient, snapshot: ClusterSnapshot) -> Iterato
 def _node_files(snapshot: ClusterSnapshot) -> Iterator[tuple[str, str]]:
     for number, node in enumerate(snapshot.nodes):
         folder = f"nodes/{node.id or number}"
-        responses = {path.strip("/"): view for path, view in node.answers.items()}
-        yield f"{folder}/told.json", _json({"url": node.url, "fault": node.fault, **responses})
+        responses = {path.strip("/"): view for path, view in node.responses.items()}
+        yield f"{folder}/told.json", _json({"url": node.url, "fault": node.error, **responses})
         yield f"{folder}/metrics.txt", node.metrics.text
 
 

@@ -73,7 +73,7 @@ def _nodes(current: ClusterSnapshot) -> Any:
     lags = current.leader.metrics.all("raft_replica_lag_entries") if current.leader else ()
     behind = {sample.labels["peer"]: f"{sample.value:.0f}" for sample in lags}
     for node in current.nodes:
-        if node.fault:
+        if node.error:
             table.add_row(node.id or node.url, "unreachable", *[""] * 5)
             continue
         metrics = node.metrics
@@ -128,7 +128,7 @@ def connection_latencies(
     interval, they cover the time since the nodes started.
     """
     previous_counters = {
-        node.id: _connection_counters(node) for node in previous.nodes if not node.fault
+        node.id: _connection_counters(node) for node in previous.nodes if not node.error
     }
     totals: dict[str, list[float]] = defaultdict(lambda: [0.0] * 3)
     deltas: dict[str, list[float]] = defaultdict(lambda: [0.0] * 3)

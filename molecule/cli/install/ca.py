@@ -268,7 +268,7 @@ def status(
         if not reports.views:
             raise Failure(
                 "ca status: no node is reachable",
-                why="\n".join(reports.silent.values()),
+                why="\n".join(reports.unreachable.values()),
                 hint=(
                     "if certificates have expired: molecule ca status "
                     "--expired-certificate-ok\nto read the files on a node's machine: "

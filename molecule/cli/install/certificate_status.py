@@ -31,7 +31,7 @@ class CertificateReports:
     """The certificate status of each reachable node, and the error for each unreachable one."""
 
     views: tuple[View, ...]
-    silent: Mapping[str, str] = field(default_factory=dict)
+    unreachable: Mapping[str, str] = field(default_factory=dict)
     workers: tuple[str, ...] = ()
     """IDs of worker nodes. They have no API, so voters report the certificates they have seen."""
     is_whole_cluster: bool = True
@@ -101,7 +101,8 @@ def advice(reports: CertificateReports) -> list[str]:
         if view["problem"]:
             lines.append(f"{view['node']}: {view['problem']}")
     lines += [
-        f"{name} did not respond: {why.splitlines()[0]}" for name, why in reports.silent.items()
+        f"{name} did not respond: {why.splitlines()[0]}"
+        for name, why in reports.unreachable.items()
     ]
     if any(len(view["authorities"]) > 1 for view in reports.views):
         lines.append(_rotation_advice(reports))
@@ -120,7 +121,7 @@ def advice(reports: CertificateReports) -> list[str]:
 
 def no_node_has_ca_key(reports: CertificateReports) -> bool:
     """Return True only if all nodes responded and none of them has the CA key."""
-    is_sure = bool(reports.views) and reports.is_whole_cluster and not reports.silent
+    is_sure = bool(reports.views) and reports.is_whole_cluster and not reports.unreachable
     return is_sure and not any(view["has_authority_key"] for view in reports.views)
 
 
@@ -132,7 +133,7 @@ def rotation_blockers(
     `authorities` are CA fingerprints. The new CA may sign only once every node trusts it. The old
     CA may be removed only once no node presents a certificate that it signed.
     """
-    blockers = [f"{name} did not respond" for name in reports.silent]
+    blockers = [f"{name} did not respond" for name in reports.unreachable]
     can_propagate = True
     for view in reports.views:
         trusted = [entry["fingerprint"] for entry in view["authorities"]]

@@ -116,7 +116,7 @@ class LocalCluster:
             _pid_file(node).unlink(missing_ok=True)
         return True
 
-    async def ready(self, node: LocalNode, *, within_s: float = READY_WITHIN_S) -> None:
+    async def wait_until_ready(self, node: LocalNode, *, within_s: float = READY_WITHIN_S) -> None:
         """Wait until a node accepts work, or raise `LocalClusterError` with a log excerpt."""
         if node.role == "worker":
             await self._wait_until_registered(node, within_s=within_s)
@@ -260,7 +260,7 @@ async def up(
     try:
         async with asyncio.TaskGroup() as group:
             for node in to_start:
-                group.create_task(cluster.ready(node))
+                group.create_task(cluster.wait_until_ready(node))
     except* LocalClusterError as errors:
         # Raise it below, because an exception raised here would be wrapped in a group.
         startup_error = str(errors.exceptions[0])
@@ -282,7 +282,7 @@ async def start_joined_node(
     cluster = LocalCluster.at(folder)
     node = cluster.node(node_id)
     cluster.start(node)
-    await cluster.ready(node)
+    await cluster.wait_until_ready(node)
     report(f"{node_id} is receiving the log and the documents")
     async with cluster.client() as client:
 

@@ -67,7 +67,7 @@ def record_alerts(state: ClusterState, command: wire.RecordAlerts, changes: Chan
             and alert.since_ms == notified.since_ms
             and notified.state in _NOTIFIABLE_STATES
         ):
-            _store(state, replace(alert, told=notified.state), changes)
+            _store(state, replace(alert, notified_state=notified.state), changes)
             changed += 1
     _prune(state, changes)
     return Applied(changed)

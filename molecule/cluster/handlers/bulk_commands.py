@@ -67,7 +67,7 @@ def begin_bulk(state: ClusterState, command: wire.BeginBulk, changes: Changes) -
         actor_kind=command.actor.kind,
         actor_name=command.actor.name,
         reason=step_records.truncate(state, command.reason),
-        begun_at_ms=state.time_ms,
+        started_at_ms=state.time_ms,
         index=state.index,
         items=names,
         outcomes=[""] * len(names),

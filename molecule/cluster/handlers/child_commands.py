@@ -59,11 +59,11 @@ def begin_part(state: ClusterState, command: wire.BeginPart, changes: Changes) -
         return Rejected("overloaded", {"limit": limit})
 
     progress = ensure_progress(execution)
-    part = _new_part(state, execution, command, changes, number=progress.parts_begun + 1)
-    progress.parts_begun += 1
-    progress.parts_open += (progress.parts_begun,)
+    part = _new_part(state, execution, command, changes, number=progress.parts_started + 1)
+    progress.parts_started += 1
+    progress.parts_open += (progress.parts_started,)
     # Prevent a restart, after which the parent would not know its parts or what they did.
-    progress.once_begun = True
+    progress.once_started = True
     if progress.assume:
         # Before a restore, parts that are now unknown may have done this work.
         ensure_progress(part).assume = progress.assume

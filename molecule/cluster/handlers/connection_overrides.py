@@ -31,7 +31,7 @@ def steer_connection(
         return Rejected("unknown_connection", {"connection": command.connection})
     match command.lever:
         case "pause" | "trip":
-            if command.lever in connection.levers:
+            if command.lever in connection.overrides:
                 return Applied(0, {"repeated": True})
             _set_override(state, connection, command, changes)
             connection_gates.revoke_all_passes(state, connection, changes)
@@ -50,14 +50,14 @@ def _set_override(
     connection_gates.mark_dirty(changes, connection.key)
     reason = step_records.truncate(state, command.reason)
     override = Override(state.time_ms, actor_text(command.actor), reason, state.index)
-    connection.levers[command.lever] = override
+    connection.overrides[command.lever] = override
 
 
 def _lift_override(
     state: ClusterState, connection: Connection, verb: str, changes: Changes
 ) -> None:
     """Lift an override. `reset` also closes a breaker that failures opened; `resume` does not."""
-    was_set = connection.levers.pop(_LIFTS[verb], None) is not None
+    was_set = connection.overrides.pop(_LIFTS[verb], None) is not None
     if not was_set and not (verb == "reset" and connection.open_until_ms):
         return
     connection_gates.mark_dirty(changes, connection.key)
@@ -74,7 +74,7 @@ def _override_rate(
         if connection.written is not None:
             connection_gates.mark_dirty(changes, connection.key)
             connection.policy, connection.written = connection.written, None
-            del connection.levers["limit"]
+            del connection.overrides["limit"]
             changes.gate_opened = True
         return Applied()
     if not 0 < command.rate_limit <= RATE_LIMIT_MAX:

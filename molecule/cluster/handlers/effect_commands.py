@@ -100,7 +100,7 @@ def _record_intent(
     changes: Changes,
 ) -> None:
     progress = ensure_progress(execution)
-    progress.once_begun = progress.once_begun or _EFFECTS[requested.effect] is Effect.ONCE
+    progress.once_started = progress.once_started or _EFFECTS[requested.effect] is Effect.ONCE
     intents = progress.intents
     former = intents.pop(key, None)
     if former is not None and former.request_digest:

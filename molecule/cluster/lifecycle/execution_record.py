@@ -48,7 +48,7 @@ def execution_view(state: ClusterState, execution: Execution) -> dict[str, Any]:
         "traceparent": trace_parent.header if trace_parent is not None else "",
         "assume": progress.assume if progress else "",
         "part_of": part_ids.parent_of(execution.id) or "",
-        "parts_begun": progress.parts_begun if progress else 0,
+        "parts_begun": progress.parts_started if progress else 0,
         "input_size_bytes": execution.input.size_bytes,
         "sequence": execution.sequence,
         "position_size_bytes": progress.position.size_bytes if progress else 0,

@@ -48,7 +48,7 @@ def fail_over(
         _fail_or_park(state, execution, changes, reason=reason)
         return
     # After a `once` effect, a restart would repeat that effect and forget what is in doubt.
-    if version.failover == "restart" and not progress.once_begun:
+    if version.failover == "restart" and not progress.once_started:
         transitions.drop_checkpoint(state, execution, changes)
     if version.failover == "hold":
         failover_hold.pin(state, progress, execution, for_ms=version.hold_for_ms)

@@ -57,7 +57,7 @@ def breaker_state(connection: Connection, *, time_ms: int) -> str:
 
     A connection that an operator has tripped is `open` even if it has no breaker.
     """
-    if "trip" in connection.levers:
+    if "trip" in connection.overrides:
         return "open"
     if not connection.policy.has_breaker:
         return "none"

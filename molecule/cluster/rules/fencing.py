@@ -121,9 +121,9 @@ def reject_stale(
         return Rejected("unknown_execution")
     state.totals["late_words"] += 1
     failover_tracking.record_stale_command(state, ended.id, token, changes)
-    if ended.late_words < state.bounds.late_words_told_max:
+    if ended.stale_commands < state.bounds.late_words_told_max:
         changes.dirty.mark("ended", ended.id)
-        state.ended[ended.id] = ended._replace(late_words=ended.late_words + 1)
+        state.ended[ended.id] = ended._replace(stale_commands=ended.stale_commands + 1)
         facts = {"word": command_name, "said_token": token, "reason": "stale_token"}
         changes.add_event_to_ended(state, ended, "refused", facts)
     return Rejected("stale_token", {"current": ended.token, "state": ended.state.value})

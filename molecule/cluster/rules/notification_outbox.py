@@ -57,8 +57,11 @@ def record_notices(state: ClusterState, command: wire.RecordNotices, changes: Ch
             if not pending.is_ongoing:
                 _put(state, replace(pending, since_ms=max(state.time_ms, 1)), changes)
             continue
-        by_route = {**pending.told, delivery.route: RouteDelivery(delivery.state, state.time_ms)}
-        _put(state, replace(pending, told=dict(sorted(by_route.items()))), changes)
+        by_route = {
+            **pending.deliveries,
+            delivery.route: RouteDelivery(delivery.state, state.time_ms),
+        }
+        _put(state, replace(pending, deliveries=dict(sorted(by_route.items()))), changes)
         changed += 1
     for id_ in command.over:
         pending = outbox.get(id_)
@@ -184,10 +187,10 @@ def enqueue(state: ClusterState, notice: Notification, changes: Changes, *, rout
         if (pending.notice.state, pending.notice.at_ms) == (notice.state, notice.at_ms):
             return False
         changed = replace(pending, notice=notice, route=route)
-        if pending.told and not pending.is_ongoing:
+        if pending.deliveries and not pending.is_ongoing:
             # A recurring one-off event is delivered again. An ongoing one keeps its delivery
             # history.
-            changed = replace(changed, told={}, since_ms=max(state.time_ms, 1))
+            changed = replace(changed, deliveries={}, since_ms=max(state.time_ms, 1))
         _put(state, changed, changes)
         return True
     if len(outbox) >= PENDING_MAX:
@@ -210,7 +213,12 @@ def clear(state: ClusterState, changes: Changes) -> None:
 
 def _eviction_rank(pending: PendingNotification) -> tuple[int, bool, int, str]:
     """Return the eviction order: lowest severity, then already delivered, then oldest."""
-    return (_WEIGHT[pending.notice.severity], not pending.told, pending.since_ms, pending.notice.id)
+    return (
+        _WEIGHT[pending.notice.severity],
+        not pending.deliveries,
+        pending.since_ms,
+        pending.notice.id,
+    )
 
 
 def _decode_truncated(state: ClusterState, message: wire.Notice) -> Notification:

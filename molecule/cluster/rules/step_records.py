@@ -68,7 +68,7 @@ def dead_letters_fit(
     combines their results, and they never block a command of the parent.
     """
     progress = execution.progress
-    existing = progress.dead_letters if progress is not None and not progress.parts_begun else 0
+    existing = progress.dead_letters if progress is not None and not progress.parts_started else 0
     return existing + len(dead_letters) <= state.bounds.dead_letters_per_execution_max
 
 

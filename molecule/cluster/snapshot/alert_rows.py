@@ -20,7 +20,7 @@ def _encode_alert(state: ClusterState, key: str) -> bytes | None:
         text=fired.text,
         since_ms=fired.since_ms,
         resolved_at_ms=fired.resolved_at_ms,
-        told=fired.told,
+        told=fired.notified_state,
         acknowledged=state_pb2.AlertRow.Acknowledged(**acknowledgement._asdict())
         if acknowledgement is not None
         else None,
@@ -52,7 +52,7 @@ def _restore_alert(state: ClusterState, key: str, value: bytes) -> None:
         text=row.text,
         since_ms=row.since_ms,
         resolved_at_ms=row.resolved_at_ms,
-        told=row.told,
+        notified_state=row.told,
         acknowledged=(
             Acknowledgement(acknowledgement.at_ms, acknowledgement.actor, acknowledgement.reason)
             if row.HasField("acknowledged")

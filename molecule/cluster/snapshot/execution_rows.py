@@ -84,7 +84,7 @@ def _progress_row(progress: Progress) -> state_pb2.ProgressRow:
         cancelled=progress.cancelled,
         cancelled_token=progress.cancelled_token,
         is_marked=progress.is_marked,
-        once_begun=progress.once_begun,
+        once_begun=progress.once_started,
         last_death=_crash_row(progress.last_death) if progress.last_death is not None else None,
         awaited=[
             commands_pb2.Awaited(name=entry.name, correlation=entry.correlation)
@@ -108,7 +108,7 @@ def _progress_row(progress: Progress) -> state_pb2.ProgressRow:
         compared=baseline_rows.encode_comparisons(progress.compared),
         assume=progress.assume,
         is_unheard=progress.is_unheard,
-        parts_begun=progress.parts_begun,
+        parts_begun=progress.parts_started,
         parts_open=progress.parts_open,
     )
 
@@ -197,7 +197,7 @@ def encode_ended(state: ClusterState, key: str) -> bytes | None:
         token_ended=ended.token_ended,
         ended_at_ms=ended.ended_at_ms,
         serial=ended.serial,
-        late_words=ended.late_words,
+        late_words=ended.stale_commands,
         signals=ended.signals,
     ).SerializeToString(deterministic=True)
 
@@ -240,7 +240,7 @@ def _decode_progress(row: state_pb2.ProgressRow) -> Progress:
         cancelled=row.cancelled,
         cancelled_token=Token(row.cancelled_token),
         is_marked=row.is_marked,
-        once_begun=row.once_begun,
+        once_started=row.once_begun,
         last_death=_decode_crash(row.last_death) if row.HasField("last_death") else None,
         awaited=tuple(AwaitedSignal(entry.name, entry.correlation) for entry in row.awaited),
         signals={SignalId(signal.id): _decode_signal(signal) for signal in row.signals},
@@ -253,7 +253,7 @@ def _decode_progress(row: state_pb2.ProgressRow) -> Progress:
         compared=baseline_rows.decode_comparisons(row.compared),
         assume=row.assume,
         is_unheard=row.is_unheard,
-        parts_begun=row.parts_begun,
+        parts_started=row.parts_begun,
         parts_open=tuple(row.parts_open),
     )
 
@@ -340,6 +340,6 @@ def restore_ended(state: ClusterState, key: str, value: bytes) -> None:
         token_ended=Token(row.token_ended),
         ended_at_ms=row.ended_at_ms,
         serial=row.serial,
-        late_words=row.late_words,
+        stale_commands=row.late_words,
         signals=tuple(row.signals),
     )

@@ -16,7 +16,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
         since_ms=pending.since_ms,
         told={
             route: state_pb2.NoticeRow.Told(state=delivery.state, at_ms=delivery.at_ms)
-            for route, delivery in pending.told.items()
+            for route, delivery in pending.deliveries.items()
         },
     ).SerializeToString(deterministic=True)
 

@@ -270,7 +270,7 @@ def _load_connection(state: ClusterState, _key: str, value: bytes) -> None:
         next_permit_us=row.next_permit_us,
         waited_ms=row.waited_ms,
         places={place.name: place.until_ms for place in row.places},
-        levers={
+        overrides={
             override.lever: Override(
                 override.at_ms, override.actor, override.reason, override.index
             )

@@ -320,7 +320,7 @@ def _encode_connection(state: ClusterState, key: str) -> bytes | None:
                 reason=override.reason,
                 index=override.index,
             )
-            for name, override in connection.levers.items()
+            for name, override in connection.overrides.items()
         ],
         written=row_codec.encode_gate(connection.written) if connection.written else None,
     ).SerializeToString(deterministic=True)

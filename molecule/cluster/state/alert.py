@@ -32,7 +32,7 @@ class AlertInstance:
     text: str
     since_ms: int
     resolved_at_ms: int = 0
-    told: str = ""
+    notified_state: str = ""
     """The last alert state for which a notification was sent; empty if none was sent."""
     acknowledged: Acknowledgement | None = None
 
@@ -52,7 +52,9 @@ class AlertInstance:
 
         An alert that resolved before its first notification is never notified.
         """
-        return self.told != self.state and (self.is_firing or self.told == FIRING)
+        return self.notified_state != self.state and (
+            self.is_firing or self.notified_state == FIRING
+        )
 
 
 @dataclass(frozen=True, slots=True)

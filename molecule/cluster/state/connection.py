@@ -42,7 +42,7 @@ class Connection:
     next_permit_us: int = 0
     places: dict[str, int] = field(default_factory=dict)
     """Occupied concurrency slots, each with the latest time its request can be in flight."""
-    levers: dict[str, Override] = field(default_factory=dict)
+    overrides: dict[str, Override] = field(default_factory=dict)
     """Active operator overrides by name: `pause`, `trip` or `limit`."""
     written: GatePolicy | None = None
     """The configured policy, saved while a `limit` override replaces `policy`."""
@@ -63,9 +63,9 @@ class Connection:
     @property
     def is_blocked(self) -> bool:
         """True while a `pause` or `trip` override blocks all calls."""
-        return "pause" in self.levers or "trip" in self.levers
+        return "pause" in self.overrides or "trip" in self.overrides
 
     @property
     def is_overridden_or_open(self) -> bool:
         """True while calls must check the gate even if the configuration sets no limits."""
-        return bool(self.levers) or self.open_until_ms > 0
+        return bool(self.overrides) or self.open_until_ms > 0

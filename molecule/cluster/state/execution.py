@@ -170,7 +170,7 @@ class Progress:
     is_marked: bool = False
     """True if a worker died during one of its steps; each attempt then gets a dedicated worker."""
     last_death: WorkerCrash | None = None
-    once_begun: bool = False
+    once_started: bool = False
     """True once a `once` effect has started; the execution is then never restarted from the top."""
     wait_number: int = 0
     wait_until_ms: int = 0
@@ -209,7 +209,7 @@ class Progress:
     """True if an owner may have sent requests after its last checkpoint; see
     `unrecorded_requests.py`.
     """
-    parts_begun: int = 0
+    parts_started: int = 0
     parts_open: tuple[int, ...] = ()
     """Numbers of the unfinished child executions; see `child_executions.py`."""
 
@@ -340,7 +340,7 @@ class EndedExecution(NamedTuple):
     ended_at_ms: int
     """When the execution finished, or when `dedup_window.renew` last extended its window."""
     serial: int
-    late_words: int = 0
+    stale_commands: int = 0
     """Number of stale commands recorded in the timeline; limited so that it cannot grow forever."""
     signals: tuple[bytes, ...] = ()
     """Fingerprints of the signals received, so that a repeated signal gets the same result."""

@@ -28,7 +28,7 @@ class PendingNotification:
     """Cluster time of creation. For a one-off event, the time since which delivery is pending."""
     route: str = ""
     """A route in the notification's environment; empty means every route that accepts alerts."""
-    told: Mapping[str, RouteDelivery] = field(default_factory=dict)
+    deliveries: Mapping[str, RouteDelivery] = field(default_factory=dict)
     """The last delivery per route, keyed by `ENVIRONMENT/NAME`."""
 
     @property

@@ -66,7 +66,7 @@ class BulkAction:
     actor_kind: str
     actor_name: str
     reason: str
-    begun_at_ms: int
+    started_at_ms: int
     index: int
     items: list[str]
     outcomes: list[str]

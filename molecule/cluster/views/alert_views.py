@@ -50,7 +50,7 @@ def alert_view(state: ClusterState, fired: AlertInstance) -> View:
         "owner": definition.owner if definition is not None else "",
         "began_at_ms": fired.since_ms,
         "resolved_at_ms": fired.resolved_at_ms,
-        "told": fired.told,
+        "told": fired.notified_state,
         "acknowledged": acknowledgement._asdict() if acknowledgement is not None else None,
         "silent_until_ms": max(covering, default=0),
     }

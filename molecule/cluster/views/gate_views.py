@@ -22,7 +22,7 @@ def connection_view(state: ClusterState, gate: Connection) -> dict[str, Any]:
         "environment": gate.environment,
         "connection": gate.policy.connection,
         "breaker_state": connection_gates.breaker_state(gate, time_ms=state.time_ms),
-        "steered": ", ".join(gate.levers),
+        "steered": ", ".join(gate.overrides),
         "levers": [
             {
                 "lever": name,
@@ -30,7 +30,7 @@ def connection_view(state: ClusterState, gate: Connection) -> dict[str, Any]:
                 "actor": override.actor,
                 "reason": override.reason,
             }
-            for name, override in gate.levers.items()
+            for name, override in gate.overrides.items()
         ],
         "breaker": _breaker_view(state, gate) if gate.policy.has_breaker else None,
         "rate": _rate_view(state, gate) if gate.policy.has_rate else None,

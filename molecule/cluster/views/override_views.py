@@ -96,7 +96,7 @@ def bulk_view(action: BulkAction) -> View:
         "refusals": dict(sorted(outcomes.items())),
         "actor": f"{action.actor_kind}:{action.actor_name}",
         "reason": action.reason,
-        "begun_at_ms": action.begun_at_ms,
+        "begun_at_ms": action.started_at_ms,
         "ended_at_ms": action.ended_at_ms,
         "stopped_by": action.stopped_by,
     }

@@ -84,7 +84,7 @@ class _Message(_Envelope):
     open: list[Segment] = field(default_factory=list)
     """The open parent segments that later segments can nest under, outermost first."""
     size_bytes: int = 0
-    fault: tuple[RawSegment, str] | None = None
+    first_error: tuple[RawSegment, str] | None = None
     """The first invalid segment and the reason."""
 
 
@@ -212,26 +212,26 @@ class _Reader:
         try:
             message.header = self._parse_segment(raw)
         except _InvalidSegment as error:
-            message.fault = (raw, str(error))
+            message.first_error = (raw, str(error))
         if standard.has_groups and self._group is None:
-            message.fault = (raw, f"the message is not inside a {standard.group.begin} group")
+            message.first_error = (raw, f"the message is not inside a {standard.group.begin} group")
         return message
 
     def _add_segment(self, message: _Message, raw: RawSegment) -> None:
         message.count += 1
         message.size_bytes += raw.size_bytes
-        if message.size_bytes > self._options.record_bytes_max and message.fault is None:
-            message.fault = (
+        if message.size_bytes > self._options.record_bytes_max and message.first_error is None:
+            message.first_error = (
                 raw,
                 (f"the message is longer than the limit of {self._options.record_bytes_max} bytes"),
             )
-        if message.fault is not None:
+        if message.first_error is not None:
             message.segments.clear()
             return
         try:
             self._nest_segment(message, self._parse_segment(raw))
         except _InvalidSegment as error:
-            message.fault = (raw, str(error))
+            message.first_error = (raw, str(error))
 
     def _nest_segment(self, message: _Message, segment: Segment) -> None:
         tag = segment["tag"]
@@ -253,10 +253,10 @@ class _Reader:
         message.count += 1
         message.size_bytes += raw.size_bytes
         mismatch = self._mismatch(message, raw)
-        if message.fault is None and mismatch:
-            message.fault = (raw, mismatch)
-        if message.fault is not None:
-            at, reason = message.fault
+        if message.first_error is None and mismatch:
+            message.first_error = (raw, mismatch)
+        if message.first_error is not None:
+            at, reason = message.first_error
             return self._bad_record(
                 at, f"{_describe_position(at, self._tag(at))}: {reason}", message.raw.content
             )

@@ -61,7 +61,7 @@ class ProducerIdentity:
 
     id: int
     epoch: int
-    numbers: dict["TopicPartition", int] = field(default_factory=dict)
+    sequence_numbers: dict["TopicPartition", int] = field(default_factory=dict)
     """The next sequence number of each partition."""
     is_stale: bool = False
 
@@ -97,13 +97,13 @@ class Delivery:
         The caller must apply a timeout.
         """
         topic_partition = await self._choose_partition(client)
-        number = identity.numbers.get(topic_partition, 0)
+        number = identity.sequence_numbers.get(topic_partition, 0)
         batch = self._build_batch(identity, number)
         while True:
             code, offset = await self._send_once(client, topic_partition, batch)
             if code in _STORED:
                 self.is_in_doubt = False
-                identity.numbers[topic_partition] = number + 1
+                identity.sequence_numbers[topic_partition] = number + 1
                 return topic_partition.partition, offset
             if not self.is_in_doubt:
                 identity.is_stale = code in _STALE_IDENTITY

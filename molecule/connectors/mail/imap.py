@@ -55,7 +55,7 @@ class Mailbox:
         self._password = password
         self._client: IMAPClient | None = None
         self._is_closed = False
-        self._one = threading.Lock()
+        self._lock = threading.Lock()
 
     async def __aenter__(self) -> Self:
         try:
@@ -75,7 +75,7 @@ class Mailbox:
 
     def _open(self) -> None:
         client = self._login()
-        with self._one:
+        with self._lock:
             # If the caller was cancelled during the login, it cannot close the connection.
             if self._is_closed:
                 _disconnect(client)
@@ -83,7 +83,7 @@ class Mailbox:
                 self._client = client
 
     def _close(self) -> None:
-        with self._one:
+        with self._lock:
             self._is_closed = True
             client, self._client = self._client, None
         if client is not None:

@@ -99,7 +99,7 @@ class OutgoingMail:
     reply_to: Sequence[Address] = ()
     text: str | None = None
     html: str | None = None
-    answers: str = ""
+    in_reply_to: str = ""
     """The message ID of the email that this one replies to."""
     attachments: Sequence[Attachment] = field(default=())
 
@@ -145,8 +145,8 @@ def compose(outgoing: OutgoingMail) -> bytes:
         "Cc": outgoing.cc,
         "Reply-To": outgoing.reply_to,
         "Subject": outgoing.subject,
-        "In-Reply-To": outgoing.answers,
-        "References": outgoing.answers,
+        "In-Reply-To": outgoing.in_reply_to,
+        "References": outgoing.in_reply_to,
     }
     for name, value in headers.items():
         if isinstance(value, str) and not is_one_line(value):

@@ -144,7 +144,7 @@ class MailSend:
             at_ms=names.now_ms,
             text=self._text.text(document, names) if self._text else None,
             html=self._html.text(document, names) if self._html else None,
-            answers=self._in_reply_to.text(document, names),
+            in_reply_to=self._in_reply_to.text(document, names),
             attachments=_collect_attachments(self._attachments.value(document, names), document),
         )
         recipients = dict.fromkeys(

@@ -98,7 +98,7 @@ class ObjectClient:
     """The client of an `object` connection."""
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
-        self.address = Address.read(settings.text("url"))
+        self.address = Address.parse(settings.text("url"))
         self.file_bytes_max = settings.integer("file_bytes_max")
         self.record_bytes_max = settings.integer("record_bytes_max")
         self.copy_bytes_max = settings.integer("copy_bytes_max")

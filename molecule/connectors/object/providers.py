@@ -47,7 +47,7 @@ class Address:
     account: str = ""
 
     @classmethod
-    def read(cls, url: str) -> "Address":
+    def parse(cls, url: str) -> "Address":
         """Parse an `s3://`, `gs://` or `az://` URL. Raises `InvalidConfig`."""
         kinds: tuple[Kind, ...] = ("s3", "gs", "az")
         for kind in kinds:

@@ -169,12 +169,12 @@ class Login:
 class Fence:
     """The fencing check of one call. A failure after it has passed has an unknown outcome."""
 
-    ask: Callable[[], None]
+    check: Callable[[], None]
     has_passed: bool = False
 
     def __call__(self) -> None:
         """Run the fencing check, which raises if the call may no longer send anything."""
-        self.ask()
+        self.check()
         self.has_passed = True
 
 

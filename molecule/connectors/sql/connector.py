@@ -296,7 +296,7 @@ def _create_dialect(settings: Config, credential: Callable[[str], str]) -> Diale
         default = "prefer" if server is Postgresql and ca is None else "verify"
         return server(
             ServerSettings(
-                Address.read(url),
+                Address.parse(url),
                 credential(reference) if reference else None,
                 pool=pool,
                 lock_ms=busy_ms,

@@ -53,7 +53,7 @@ class SqlDelete:
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the values of the `match` columns."""
-        key = self._row.name(document, context)
+        key = self._row.match_values(document, context)
         return Request(f"delete {self._row.describe(key)}", key)
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:

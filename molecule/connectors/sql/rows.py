@@ -40,9 +40,9 @@ class MatchedRow:
         self.match = tuple(
             check_identifier(match_values, "match") for match_values in config.texts("match")
         )
-        self._values, self._one = None, None
+        self._values, self._rows_expression = None, None
         if config.has("values") and config.is_one_expression("values"):
-            self._one = config.expression("values")
+            self._rows_expression = config.expression("values")
         elif config.has("values"):
             self._values = config.expressions("values")
         if not self.match:
@@ -66,7 +66,7 @@ class MatchedRow:
         self._check_match(row)
         return row
 
-    def name(self, document: Document, context: StepContext) -> dict[str, Any]:
+    def match_values(self, document: Document, context: StepContext) -> dict[str, Any]:
         """Return the values of the `match` columns; raise a data error if one is missing."""
         value = self._evaluate(document, context)
         row = value if isinstance(value, dict) else {}
@@ -78,8 +78,8 @@ class MatchedRow:
         return " ".join((self.table, *(f"{name}={row[name]}" for name in self.match)))
 
     def _evaluate(self, document: Document, context: StepContext) -> Any:
-        if self._one is not None:
-            value = self._one.value(document, context.names)
+        if self._rows_expression is not None:
+            value = self._rows_expression.value(document, context.names)
             return None if value is NOTHING else value
         return self._values.values(document, context.names) if self._values else document.value
 

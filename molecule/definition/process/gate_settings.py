@@ -33,8 +33,8 @@ def read_gate(
 
     `where` is the prefix for field paths, because a `guard` step has the same fields.
     """
-    breaker = _read_section(root, "breaker", _BREAKER, (), reader, before=where)
-    rate = _read_section(root, "rate", _RATE, ("burst",), reader, before=where)
+    breaker = _read_section(root, "breaker", _BREAKER, (), reader, prefix=where)
+    rate = _read_section(root, "rate", _RATE, ("burst",), reader, prefix=where)
     return GatePolicy(
         connection,
         failures=breaker.get("failures", 0),
@@ -43,16 +43,16 @@ def read_gate(
         rate_limit=rate.get("limit", 0),
         rate_per_ms=rate.get("per", 0),
         rate_burst=rate.get("burst", 0),
-        at_once=_read_concurrency_limit(root, reader, before=where),
+        at_once=_read_concurrency_limit(root, reader, prefix=where),
     )
 
 
-def _read_concurrency_limit(root: YamlNode, reader: ValueReader, *, before: str) -> int:
-    key = reader.key_of(root, CONCURRENCY, FORMER_CONCURRENCY, before.removesuffix("."))
+def _read_concurrency_limit(root: YamlNode, reader: ValueReader, *, prefix: str) -> int:
+    key = reader.key_of(root, CONCURRENCY, FORMER_CONCURRENCY, prefix.removesuffix("."))
     field_node = root.items.get(key)
     if field_node is None:
         return 0
-    return reader.integer(field_node, f"{before}{key}", minimum=1, maximum=AT_ONCE_MAX) or 0
+    return reader.integer(field_node, f"{prefix}{key}", minimum=1, maximum=AT_ONCE_MAX) or 0
 
 
 def _read_section(
@@ -62,9 +62,9 @@ def _read_section(
     optional: tuple[str, ...],
     reader: ValueReader,
     *,
-    before: str,
+    prefix: str,
 ) -> dict[str, int]:
-    node, field = root.items.get(section), f"{before}{section}"
+    node, field = root.items.get(section), f"{prefix}{section}"
     if node is None or not reader.is_map(node, field):
         return {}
     reader.reject_unknown_fields(node, (*required, *optional), field)

@@ -75,13 +75,13 @@ class NamedPathParser:
                     f"{name} is reserved for a built-in path of this step",
                     "choose another name",
                 )
-            config = self._one(item, here, name, scope, paths)
+            config = self._read_path(item, here, name, scope, paths)
             if config is not None:
                 named[name] = config
         paths.update(fixed)
         return named if len(named) == len(field_node.items) else None
 
-    def _one(
+    def _read_path(
         self,
         node: YamlNode,
         where: str,

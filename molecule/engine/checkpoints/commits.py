@@ -50,7 +50,7 @@ class Committer:
             self.is_finished = True
             run.instructions.append(self._finish(run))
 
-    def committed(self, run: Run, number: int) -> None:
+    def on_committed(self, run: Run, number: int) -> None:
         """Send the requests that waited for this commit, unless they were dropped meanwhile."""
         invariant(
             number == self._number,
@@ -74,7 +74,7 @@ class Committer:
         run.wants_commit = run.wants_commit or bool(run.waiting)
 
     def _commit(self, run: Run) -> None:
-        self._number = run.number()
+        self._number = run.next_number()
         run.progress.checkpointed = run.progress.results
         run.wants_commit, run.progress.spent_us = False, 0
         intents = tuple(

@@ -35,13 +35,13 @@ def encode(block: Streamed) -> dict[str, Any]:
         "cursor": _encode_cursor(block.cursor),
         "began": _encode_cursor(block.batch_start) if block.batch_start is not None else None,
         "last": block.is_last,
-        "told": block.told,
+        "told": block.emitted,
     }
 
 
 def restore(block: Streamed, tree: Mapping[str, Any]) -> None:
     """Load a tree into a newly created frame."""
-    block.next, block.is_last, block.told = tree["next"], tree["last"], tree["told"]
+    block.next, block.is_last, block.emitted = tree["next"], tree["last"], tree["told"]
     block.cursor = _decode_cursor(tree["cursor"])
     block.batch_start = _decode_cursor(tree["began"]) if tree["began"] is not None else None
 

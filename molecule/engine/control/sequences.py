@@ -141,7 +141,7 @@ def _run_step(run: Run, frame: Local) -> None:
         )
     else:
         contexts_of = step_contexts.for_documents(run, sequence, node, documents)
-    run.call(frame, RunStep(run.number(), node, documents, contexts_of))
+    run.call(frame, RunStep(run.next_number(), node, documents, contexts_of))
 
 
 def _apply_outcomes(run: Run, frame: Local, results: tuple[Outcome, ...]) -> None:

@@ -62,7 +62,7 @@ def read_next(run: Run, block: Streamed) -> None:
             return
         run.register_parent(block.sequence, document)
     size = child_executions.read_batch_size(run, _foreach(block))
-    run.call(block, ReadParts(run.number(), block.node, document, block.cursor, size))
+    run.call(block, ReadParts(run.next_number(), block.node, document, block.cursor, size))
 
 
 def on_batch_read(run: Run, block: Streamed, event: PartsRead) -> None:
@@ -126,7 +126,7 @@ def _pass_unsplit(run: Run, block: Streamed, continuing: list[Document] | None) 
 
 
 def _start_batch(run: Run, block: Streamed, documents: DocumentList) -> None:
-    block.told += len(documents)
+    block.emitted += len(documents)
     block.inner = Sequence((_foreach(block),), documents, block, "parts")
     run.ready.append(block.inner)
 
@@ -143,9 +143,9 @@ def _complete(run: Run, block: Streamed) -> None:
         block.started_at_ms,
         max(0, run.now_ms - block.started_at_ms) * 1_000,
         len(block.inputs),
-        block.told,
+        block.emitted,
     )
     run.record_in_timeline(sequence, block.node, note)
-    if block.told:
+    if block.emitted:
         sequence.index += 1  # skip the `foreach`, which has already processed the records
     run.complete(sequence, block.outputs)

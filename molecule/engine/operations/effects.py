@@ -119,7 +119,7 @@ def perform(run: Run, frame: Effects) -> None:
     run.call(
         frame,
         PerformRequest(
-            run.number(),
+            run.next_number(),
             frame.node,
             request,
             frame.key,
@@ -361,7 +361,7 @@ def _prepare(run: Run, frame: Effects) -> None:
     if chosen:
         frame.stage = Stage.PREPARING
         contexts_of = step_contexts.for_documents(run, sequence, node, chosen)
-        run.call(frame, PrepareRequests(run.number(), node, tuple(chosen), contexts_of))
+        run.call(frame, PrepareRequests(run.next_number(), node, tuple(chosen), contexts_of))
 
 
 _UNPREPARED = Request("", None)

@@ -211,7 +211,7 @@ class Run:
         if self.progress.spent_us > self.limits.work_per_checkpoint_ms_max * 1_000:
             self.wants_commit = True
 
-    def number(self) -> int:
+    def next_number(self) -> int:
         """Return a new number for a call, timer or commit."""
         self._number += 1
         return self._number
@@ -234,7 +234,7 @@ class Run:
         """Pause `frame` until `until_ms`; if that is 0, only a later owner resumes it."""
         self.paused[frame] = until_ms
         if until_ms:
-            timer = self.number()
+            timer = self.next_number()
             self.timers[timer] = frame
             self.instructions.append(StartTimer(timer, max(1, until_ms - self.now_ms)))
 

@@ -30,7 +30,7 @@ class Streamed:
     cursor: Cursor = START
     batch_start: Cursor | None = None
     is_last: bool = False
-    told: int = 0
+    emitted: int = 0
     outputs: DocumentList = field(default_factory=DocumentList)
     inner: "Sequence | None" = None
     parents: Parents = field(default_factory=Parents)

@@ -96,7 +96,7 @@ class AgentCore:
             case "stop":
                 self._handle_stop(message.stop, out, now_us=now_us)
             case "run_trigger":
-                self.triggers.take(message.run_trigger, out)
+                self.triggers.assign(message.run_trigger, out)
             case "stop_trigger":
                 self.triggers.unassign(message.stop_trigger, out)
         self._drain(out, now_us=now_us)
@@ -240,7 +240,7 @@ class AgentCore:
     def worker_ready(self, worker: str, *, now_us: int) -> AgentOutbox:
         """Handle a worker that has opened its stream."""
         out = AgentOutbox()
-        slot = self.pool.ready(worker, now_us=now_us)
+        slot = self.pool.mark_ready(worker, now_us=now_us)
         if slot is None:
             return out
         self.worker_wanted = self.worker_wanted and not slot.is_shared

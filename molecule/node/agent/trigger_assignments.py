@@ -39,7 +39,7 @@ class TriggerAssignments:
         held = self._held.get((environment, process))
         return held.run if held is not None else None
 
-    def take(self, run: w.RunTrigger, out: AgentOutbox) -> None:
+    def assign(self, run: w.RunTrigger, out: AgentOutbox) -> None:
         """Accept a trigger from the leader, first stopping one with an older fencing token."""
         held = self._held.get((run.environment, run.process))
         if held is not None:

@@ -89,7 +89,7 @@ class WorkerPool:
         slot = self.get(worker)
         return slot is not None and slot.is_shared
 
-    def ready(self, worker: str, *, now_us: int) -> WorkerSlot | None:
+    def mark_ready(self, worker: str, *, now_us: int) -> WorkerSlot | None:
         """Mark a worker as ready and return its slot, or None if it has already died.
 
         The death may be reported before the stream opens. A new slot for that worker would stay

@@ -120,7 +120,7 @@ class BucketDestination:
     """A backup destination under a prefix of an object store."""
 
     def __init__(self, settings: BackupSettings) -> None:
-        address = Address.read(settings.to)
+        address = Address.parse(settings.to)
         access = Access(
             settings.server,
             settings.region,

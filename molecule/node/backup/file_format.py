@@ -69,7 +69,7 @@ async def encode_backup(
     }
     sealer = FileEncryptor(header, master_key)
     yield sealer.head
-    yield sealer.close(MANIFEST + json.dumps(asdict(manifest)).encode())
+    yield sealer.encrypt(MANIFEST + json.dumps(asdict(manifest)).encode())
     digests: list[Digest] = []
     lost: list[Digest] = []
     count = 0
@@ -80,14 +80,14 @@ async def encode_backup(
             await keep(chunk_digests)
             digests += chunk_digests
         count += 1
-        yield await asyncio.to_thread(sealer.close, STATE + chunk)
+        yield await asyncio.to_thread(sealer.encrypt, STATE + chunk)
     for digest in digests:
         if (body := await read_document(digest)) is None:
             lost.append(digest)
             continue
-        yield await asyncio.to_thread(sealer.close, DOCUMENT + bytes.fromhex(digest) + body)
+        yield await asyncio.to_thread(sealer.encrypt, DOCUMENT + bytes.fromhex(digest) + body)
     end = {"chunks": count, "documents": len(digests) - len(lost), "lost": lost}
-    yield sealer.close(END + json.dumps(end).encode(), is_last=True)
+    yield sealer.encrypt(END + json.dumps(end).encode(), is_last=True)
 
 
 def referenced_digests(chunk: bytes) -> Iterator[Digest]:
@@ -148,7 +148,7 @@ def read_records(file: IO[bytes], keys: Sequence[MasterKey]) -> Iterator[tuple[b
         size = int.from_bytes(file.read(SIZE_BYTES), "big")
         if not 0 < size <= _RECORD_BYTES_MAX:
             raise DamagedData("the backup is truncated: use another backup")
-        record, is_last = opener.open(file.read(size))
+        record, is_last = opener.decrypt(file.read(size))
         yield record[:1], record[1:]
 
 

@@ -92,15 +92,15 @@ async def encode_segment(
     header = {"cluster": manifest.cluster, "above": manifest.above, "index": manifest.index}
     sealer = FileEncryptor(header, master_key)
     yield sealer.head
-    yield sealer.close(_MANIFEST + json.dumps(asdict(manifest)).encode())
+    yield sealer.encrypt(_MANIFEST + json.dumps(asdict(manifest)).encode())
     count = 0
     async for digest, body in documents:
         count += 1
-        yield await asyncio.to_thread(sealer.close, DOCUMENT + bytes.fromhex(digest) + body)
+        yield await asyncio.to_thread(sealer.encrypt, DOCUMENT + bytes.fromhex(digest) + body)
     for chunk in _encode_entries(entries):
-        yield await asyncio.to_thread(sealer.close, _ENTRIES + chunk)
+        yield await asyncio.to_thread(sealer.encrypt, _ENTRIES + chunk)
     end = {"documents": count, "entries": len(entries)}
-    yield sealer.close(END + json.dumps(end).encode(), is_last=True)
+    yield sealer.encrypt(END + json.dumps(end).encode(), is_last=True)
 
 
 def _encode_entries(entries: Sequence[Committed]) -> Iterator[bytes]:

@@ -197,7 +197,7 @@ class CertificateManager:
     def register(self, server: PeerServer, *, is_gone: Callable[[str], bool]) -> None:
         """Add the certificate service to `server`. Call this before the server starts."""
         CertificateService(
-            self.signer, is_gone=is_gone, held=lambda: expiry.to_wire(self._in_use)
+            self.signer, is_gone=is_gone, certificates_in_use=lambda: expiry.to_wire(self._in_use)
         ).register(server)
 
     async def expiries(self) -> ExpiryByNode:

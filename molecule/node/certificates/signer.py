@@ -72,11 +72,11 @@ class CertificateService(certificates_pb2_grpc.CertificatesServicer):
         signer: CertificateSigner,
         *,
         is_gone: Callable[[str], bool],
-        held: Callable[[], k.HeldReply],
+        certificates_in_use: Callable[[], k.HeldReply],
     ) -> None:
         self._signer = signer
         self._is_removed = is_gone
-        self._certificates_in_use = held
+        self._certificates_in_use = certificates_in_use
 
     def register(self, server: Any) -> None:
         """Add this service to `server`. Call this before the server starts."""

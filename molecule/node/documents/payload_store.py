@@ -52,7 +52,7 @@ class LocalDocumentStore(Protocol):
         """Return the verified content, or None if this node does not have it."""
         ...
 
-    async def collect(self, is_referenced: Callable[[str], bool]) -> int:
+    async def collect_garbage(self, is_referenced: Callable[[str], bool]) -> int:
         """Delete unreferenced documents that were not used for an hour, and return their number."""
         ...
 
@@ -264,7 +264,7 @@ class PayloadStore:
                 return content, unresponsive
         return None, unresponsive
 
-    async def collect(
+    async def collect_garbage(
         self, is_referenced: Callable[[str], bool], is_disk_low: Callable[[], bool] = lambda: False
     ) -> None:
         """Delete unreferenced local documents periodically, and more often when disk space is low.
@@ -281,7 +281,7 @@ class PayloadStore:
                 continue
             deleted, waited_s = 0, 0.0
             with contextlib.suppress(StorageFull):
-                deleted = await self._documents.collect(is_referenced)
+                deleted = await self._documents.collect_garbage(is_referenced)
             if deleted:
                 _log.info("documents_collected", count=deleted)
 

@@ -211,7 +211,7 @@ class LeaderCore:
         token, sent_us = sent
         return token == execution.token and at_us - sent_us <= self._redelivery_us
 
-    def applied(self, state: ClusterState, changes: Changes) -> EntryEffects:
+    def handle_entry(self, state: ClusterState, changes: Changes) -> EntryEffects:
         """Return the actions that follow from an entry. `state` is the state after that entry."""
         effects = EntryEffects(
             plan_now=bool(

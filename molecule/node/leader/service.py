@@ -347,7 +347,7 @@ class LeaderService:
     def _entry_applied(self, result: EntryResult) -> None:
         if self._core is None:
             return
-        effects = self._core.applied(self._replica.state, result.changes)
+        effects = self._core.handle_entry(self._replica.state, result.changes)
         if effects.plan_now:
             self._plan_now.set()
         self._queue_deliveries(effects.deliver)

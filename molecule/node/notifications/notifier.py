@@ -167,7 +167,7 @@ class Notifier:
                 self._metrics.delivery_finished("", "unheard")
                 _log.warning("notice_unheard", notice=notice.name, told=notice.title, id=notice.id)
         self._unrouted = {notice.id for notice in planned.unrouted}
-        silent = [_delivery_record(notice, route) for notice, route in planned.silent]
+        silent = [_delivery_record(notice, route) for notice, route in planned.covered]
         if silent or over or planned.done:
             done = [_delivery_record(notice) for notice in planned.done]
             await self._record(c.RecordNotices(epoch=epoch, told=silent, over=over, done=done))

@@ -82,7 +82,11 @@ class NotificationRoutes:
             dict(zip(("from", "to", "zone"), route.quiet, strict=True)) if (route.quiet) else None
         )
         last_ms = max(
-            (notice.told[route.key].at_ms for notice in notices if route.key in notice.told),
+            (
+                notice.deliveries[route.key].at_ms
+                for notice in notices
+                if route.key in notice.deliveries
+            ),
             default=0,
         )
         return {**view, "last_told_at_ms": last_ms}

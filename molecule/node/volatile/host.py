@@ -45,7 +45,7 @@ class Link(Protocol):
 class Links(Protocol):
     """The streams to this node's workers."""
 
-    def ready(self) -> Link | None:
+    def least_busy(self) -> Link | None:
         """Return the least busy worker that accepts requests now, or None."""
         ...
 
@@ -161,7 +161,7 @@ class VolatileHost:
         return (order.deadline_in_ms + self._limits.volatile_grace_ms) / 1_000
 
     async def _acquire_link(self, *, at_once: bool) -> Link:
-        link = self._links.ready()
+        link = self._links.least_busy()
         if link is not None:
             return link
         self._want_worker()

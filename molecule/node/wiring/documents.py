@@ -118,7 +118,7 @@ class DocumentComponents:
 
     async def run(self, retention: RetentionComponents) -> None:
         """Repair missing documents, delete unreferenced ones and run backups, until cancelled."""
-        collecting = self.payloads.collect(
+        collecting = self.payloads.collect_garbage(
             self._live.is_referenced, is_disk_low=lambda: retention.disk_monitor.is_disk_low
         )
         async with asyncio.TaskGroup() as group:

@@ -55,7 +55,7 @@ class _CallResults:
         """Return as many pending calls as fit into one command."""
         return dict(islice(self.pending.items(), connection_gates.FAILURES_REPORTED_MAX))
 
-    def committed(self, calls: dict[_Call, bool]) -> None:
+    def mark_committed(self, calls: dict[_Call, bool]) -> None:
         """Move `calls` from the pending calls to the recently committed ones."""
         for call in calls:
             self.pending.pop(call, None)
@@ -109,7 +109,7 @@ class GateReporter:
                     failed=failed,
                 )
                 await self._commit(c.Command(version=1, record_calls=command))
-                results.committed(batch)
+                results.mark_committed(batch)
 
     async def _commit(self, command: c.Command) -> Outcome:
         result = await self._forwarder.propose_with_retry([command], within_s=self._within_s)

@@ -193,7 +193,7 @@ class WorkerStream:
             if not future.done():
                 future.set_exception(Unavailable(f"worker {self.worker} exited before it replied"))
 
-    async def prepare(self) -> None:
+    async def send_instructions(self) -> None:
         """Send each instruction after the packages that the worker lacks, until cancelled."""
         while True:
             order = await self._orders.get()
@@ -257,7 +257,7 @@ class WorkerStreams:
 
     def send_to_any(self, message: w.ToWorker) -> None:
         """Send a message to the least busy shared worker, if there is one."""
-        stream = self.ready()
+        stream = self.least_busy()
         if stream is not None:
             stream.send(message)
 
@@ -272,12 +272,12 @@ class WorkerStreams:
 
     async def wait_for_worker(self) -> WorkerStream:
         """Wait for a worker that accepts requests, and return the least busy one."""
-        while (stream := self.ready()) is None:
+        while (stream := self.least_busy()) is None:
             self._opened.clear()
             await self._opened.wait()
         return stream
 
-    def ready(self) -> WorkerStream | None:
+    def least_busy(self) -> WorkerStream | None:
         """Return the least busy worker that accepts requests, or None."""
         streams = [
             stream
@@ -309,7 +309,7 @@ class WorkerStreams:
         try:
             async with asyncio.TaskGroup() as group:
                 tasks = [
-                    group.create_task(stream.prepare()),
+                    group.create_task(stream.send_instructions()),
                     group.create_task(self._write(stream, write)),
                     overflow := group.create_task(stream.overflowed.wait()),
                 ]

@@ -26,7 +26,7 @@ class ReplicaContext:
     links: Links
     timing: Timing
     guards: Guards
-    bounds: RaftLimits
+    limits: RaftLimits
     rng: random.Random
     active_configuration: Configuration | None = None
     """The configuration that the last `refresh_configuration` call gave to the core."""
@@ -142,7 +142,7 @@ def create_context(
         links=Links(me, guards.check_sender),
         timing=timing,
         guards=guards,
-        bounds=bounds,
+        limits=bounds,
         rng=random.Random(seed),  # noqa: S311  # timeout jitter, not security
         birth=birth,
     )

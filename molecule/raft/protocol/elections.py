@@ -171,7 +171,7 @@ class Elections:
     def _may_lead(self) -> bool:
         # A leader that has no space for its first entry could not commit anything.
         return self.context.is_voter and self.context.journal.has_space(
-            self.context.bounds.reserve_bytes, 1
+            self.context.limits.reserve_bytes, 1
         )
 
     def _new_ballot(self, term: int) -> Ballot:
@@ -230,7 +230,7 @@ class Elections:
 
     # --- votes --------------------------------------------------------------------------------
 
-    def request(self, peer: str, term: int, last_index: int, last_term: int) -> None:
+    def send_vote_request(self, peer: str, term: int, last_index: int, last_term: int) -> None:
         """Send the core's RequestVote message to `peer`."""
         if not self.context.guards.pre_vote and (self._vote is None or self._vote.term != term):
             self._vote = self._new_ballot(term)

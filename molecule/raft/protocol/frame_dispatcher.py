@@ -39,7 +39,7 @@ class FrameDispatcher:
 
     # --- frames -------------------------------------------------------------------------------
 
-    def read(self, peer: str, connection: int, data: bytes) -> RaftFrame | None:
+    def parse(self, peer: str, connection: int, data: bytes) -> RaftFrame | None:
         """Parse a frame, or return None if it is malformed, stale or a duplicate."""
         frame = RaftFrame()
         try:
@@ -160,7 +160,7 @@ class FrameDispatcher:
                 case "next_node_idx" if self._awaiting_response_to == peer:
                     self.replication.send_core_response(peer, message)
                 case "request_vote":
-                    self.elections.request(
+                    self.elections.send_vote_request(
                         peer, message["term"], message["last_log_index"], message["last_log_term"]
                     )
                 case "response_vote":

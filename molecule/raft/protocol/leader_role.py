@@ -108,7 +108,9 @@ class LeaderRole:
             # mark it as repaired.
             journal.mark_repaired()
         if behind:
-            out.snapshots_wanted += self.snapshots.wanted(now, behind, head=journal.head.index)
+            out.snapshots_wanted += self.snapshots.start_transfers(
+                now, behind, head=journal.head.index
+            )
         journal.needed_above = self.snapshots.needed_above(now, self._is_nearly_caught_up)
         self.keep_alives.tick(now, behind)
         self._advance_transfer(now)
@@ -120,7 +122,7 @@ class LeaderRole:
 
     def _is_nearly_caught_up(self, peer: str) -> bool:
         """Return whether normal log retention covers all entries that `peer` still needs."""
-        last, kept = self.context.journal.last_index, self.context.bounds.entries_kept
+        last, kept = self.context.journal.last_index, self.context.limits.entries_kept
         return peer not in self.context.others or self.context.core.match_index(peer) + kept >= last
 
     def _announce_commit(self, now: float) -> None:

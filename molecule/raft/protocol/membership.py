@@ -113,7 +113,7 @@ class Membership:
         LeadershipMoving. After LeadershipMoving, retry on the new leader.
         """
         context = self.context
-        configuration = apply_change(context.configuration, change, context.bounds)
+        configuration = apply_change(context.configuration, change, context.limits)
         if not context.guards.one_change_at_a_time:
             return None if configuration is context.configuration else configuration
         is_committed = context.committed_configuration is context.configuration

@@ -113,7 +113,7 @@ class Replica(ReplicaStatus):
         self._advance_clock(now)
         if self._frozen:
             return False
-        parsed = self._dispatcher.read(peer, connection, frame)
+        parsed = self._dispatcher.parse(peer, connection, frame)
         if parsed is None:
             return False
         if not self._is_formed():
@@ -187,7 +187,7 @@ class Replica(ReplicaStatus):
     def _add(self, entry: bytes, ticket: int, now: float) -> None:
         size = len(entry)
         invariant(
-            size <= self._context.bounds.entry_bytes_max,
+            size <= self._context.limits.entry_bytes_max,
             "the command exceeds the maximum entry size",
             size_bytes=size,
         )

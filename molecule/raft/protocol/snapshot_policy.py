@@ -27,7 +27,7 @@ class SnapshotTracker:
     """For each peer, an index that its snapshot includes. The peer needs all later entries."""
     _ended_at: dict[str, float] = field(default_factory=dict)
 
-    def wanted(self, now: float, behind: Iterable[str], *, head: int) -> list[str]:
+    def start_transfers(self, now: float, behind: Iterable[str], *, head: int) -> list[str]:
         """Return the peers to start a transfer to. The snapshot must be no older than `head`."""
         wanted = [
             peer

@@ -75,7 +75,7 @@ class RaftDriver(MembershipApi):
         self._configuration_callbacks: list[Callable[[Configuration], None]] = []
         self._waiters = Waiters()
         self._applier = Applier(
-            state_machine, self._waiters.applied, slice_seconds=apply_slice_seconds
+            state_machine, self._waiters.deliver_result, slice_seconds=apply_slice_seconds
         )
         self._is_started = self._is_running = False
         self._tick_is_due = self._slice_is_due = False

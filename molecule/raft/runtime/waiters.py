@@ -62,7 +62,7 @@ class Waiters:
         _fail(proposal.future, error)
         return None
 
-    def applied(self, index: int, result: object) -> None:
+    def deliver_result(self, index: int, result: object) -> None:
         """Give `result` to the caller, if any, that proposed the entry at `index`."""
         proposal = self._results.pop(index, None)
         if proposal is not None and not proposal.future.done():

@@ -139,7 +139,7 @@ class Aggregate:
                     contributions = expressions.values(document, context.names_of(index))
                     group.add(function, contributions)
         return [
-            Emit(None, self._one(documents[group.first], group, context))
+            Emit(None, self._summarize(documents[group.first], group, context))
             for group in groups.values()
         ]
 
@@ -156,14 +156,14 @@ class Aggregate:
                 )
         return key
 
-    def _one(self, document: Document, group: "_Group", context: StepContext) -> Document:
+    def _summarize(self, document: Document, group: "_Group", context: StepContext) -> Document:
         value = dict(group.key)
         if self._count:
             value[self._count] = len(group.values)
         for function, expressions in self._functions.items():
             for name, expression in expressions.items.items():
                 result = _apply_function(
-                    function, group.found.get((function, name), []), expression.field
+                    function, group.operands.get((function, name), []), expression.field
                 )
                 if result is not NOTHING:
                     value[name] = result
@@ -180,13 +180,13 @@ class _Group:
     key: dict[str, Any]
     first: int
     values: list[Any] = field(default_factory=list)
-    found: dict[tuple[str, str], list[Any]] = field(default_factory=dict)
+    operands: dict[tuple[str, str], list[Any]] = field(default_factory=dict)
 
     def add(self, function: str, contributions: Mapping[str, Any]) -> None:
         """Record the values that one document contributes to an aggregate function."""
         for name, value in contributions.items():
             if value is not None or function in _WITH_NULL:
-                self.found.setdefault((function, name), []).append(value)
+                self.operands.setdefault((function, name), []).append(value)
 
 
 def _apply_function(function: str, values: list[Any], where: str) -> Any:

@@ -70,13 +70,13 @@ class Combine:
         batches = [batch for group in groups.values() for batch in self._batches(group)]
         positions = {document.id: index for index, document in enumerate(documents)}
         batches.sort(key=lambda batch: positions[batch[0].id])
-        return [Emit(None, self._one(batch)) for batch in batches]
+        return [Emit(None, self._merge(batch)) for batch in batches]
 
     def _batches(self, group: list[Document]) -> Iterator[list[Document]]:
         size = self._size or len(group)
         return (group[start : start + size] for start in range(0, len(group), size))
 
-    def _one(self, batch: list[Document]) -> Document:
+    def _merge(self, batch: list[Document]) -> Document:
         first = batch[0]
         value: Any = [document.value for document in batch]
         if self._format is None:

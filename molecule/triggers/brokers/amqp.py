@@ -133,7 +133,8 @@ class AmqpMessages:
         deliveries: Sequence["AbstractIncomingMessage"],
     ) -> None:
         taken = [
-            to_message(delivery, queue=self._queue, line=consumer.name) for delivery in deliveries
+            to_message(delivery, queue=self._queue, consumer_id=consumer.name)
+            for delivery in deliveries
         ]
         await self._intake.take(context, taken)
         await consumer.acknowledge(deliveries)
@@ -185,7 +186,7 @@ async def _queue_status(queue: "AbstractQueue") -> Any:
     return declared.declaration_result
 
 
-def to_message(delivery: "AbstractIncomingMessage", *, queue: str, line: str) -> Message:
+def to_message(delivery: "AbstractIncomingMessage", *, queue: str, consumer_id: str) -> Message:
     """Convert an AMQP delivery to a `Message`. `consumer_id` identifies the receiving consumer."""
     properties = {name: getattr(delivery, name) for name in _PROPERTIES}
     facts = {
@@ -197,7 +198,7 @@ def to_message(delivery: "AbstractIncomingMessage", *, queue: str, line: str) ->
         **{name: value for name, value in properties.items() if value is not None},
     }
     # Without a message id, two identical messages must be treated as distinct.
-    name = delivery.message_id or f"{line}.{delivery.delivery_tag}"
+    name = delivery.message_id or f"{consumer_id}.{delivery.delivery_tag}"
     # The send time is known only if the publisher set it.
     came_at_ms = int(delivery.timestamp.timestamp() * 1000) if delivery.timestamp is not None else 0
     return Message(

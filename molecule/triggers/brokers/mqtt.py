@@ -158,7 +158,7 @@ def _message(client_id: str, eras: EraTracker, packet: "MQTTMessage") -> Message
         if hasattr(properties, name):
             facts[fact_name] = getattr(properties, name)
     # A QoS 0 message has no packet id and is never redelivered.
-    number = eras.name(packet) if packet.qos else None
+    number = eras.message_id(packet) if packet.qos else None
     name = headers.get(MESSAGE_ID) or f"{client_id}/{number or uuid4()}"
     return Message(name, bytes(packet.payload), header_to_json(facts), has_place=False)
 

@@ -60,7 +60,7 @@ class EraTracker:
         self.current = era
         self._seen.clear()
 
-    def name(self, packet: Packet) -> str | None:
+    def message_id(self, packet: Packet) -> str | None:
         """Return the message id of a covered packet, or None for an unidentifiable redelivery."""
         if not packet.dup:
             self._seen.add(packet.mid)

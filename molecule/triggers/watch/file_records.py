@@ -84,7 +84,7 @@ class FileProgress:
         """Build the document for a record, with its file and line in `$trigger`."""
         facts = {
             "name": self.trigger,
-            "file": self.content.found.display_name,
+            "file": self.content.source.display_name,
             "record": record.number,
             "line": record.line,
         }
@@ -95,7 +95,7 @@ class FileProgress:
 
     def add_bad_record(self, record: records.BadRecord) -> None:
         """Add a record that could not be parsed to the pending dead letters."""
-        location = f"{self.content.found.display_name}:{record.place}"
+        location = f"{self.content.source.display_name}:{record.place}"
         self.add_dead_letter(record.number, location, record.reason, record.content)
 
     def add_dead_letter(self, number: int, location: str, reason: str, content: Any) -> None:
@@ -107,7 +107,7 @@ class FileProgress:
         """Return the progress record for the next submission, and clear the dead letters."""
         bad, self.bad = tuple(self.bad), []
         return GroupRecord(
-            self.group, self.content.found.display_name, self.through, closed, self.rejected, bad
+            self.group, self.content.source.display_name, self.through, closed, self.rejected, bad
         )
 
 

@@ -205,7 +205,7 @@ class FileTrigger(ABC):
         if content is None:
             return
         with content:
-            identified = content.found
+            identified = content.source
             existing = in_progress.get(identified.digest)
             if existing is not None:
                 if existing.name == identified.name:
@@ -226,7 +226,7 @@ class FileTrigger(ABC):
         # Known limit: a delayed duplicate of `record_group` can recreate a settled group as closed.
         # If the trigger then dies while reading a later file with the same content, its successor
         # skips the rest of that file.
-        file = content.found
+        file = content.source
         group = self._group(context, file.digest)
         progress = await context.group(group)
         if progress.closed and progress.accepted:
@@ -338,7 +338,7 @@ class FileTrigger(ABC):
             stamp = self._stamp(context, reading, documents, 0)
             if stamp is not None:
                 key = f"{reading.group}/event"
-                came_at_ms = reading.content.found.version.came_at_ms
+                came_at_ms = reading.content.source.version.came_at_ms
                 submission = TriggerSubmission(
                     tuple(documents), key, stamp, content=key, came_at_ms=came_at_ms
                 )
@@ -358,7 +358,7 @@ class FileTrigger(ABC):
         # The key is based on the content, so a renamed copy of the file is the same submission.
         key = f"{reading.group}/{record.number}"
         through = record.number + 1
-        came_at_ms = reading.content.found.version.came_at_ms
+        came_at_ms = reading.content.source.version.came_at_ms
         return TriggerSubmission(
             tuple(documents), key, stamp, content=key, through=through, came_at_ms=came_at_ms
         )
@@ -370,7 +370,7 @@ class FileTrigger(ABC):
             return context.stamper.stamp(documents, now_ms=context.now_ms())
         except StepError as error:
             trigger_facts = documents[0].properties[TRIGGER_PROPERTY]
-            place = f"{reading.content.found.display_name}:{trigger_facts['line']}"
+            place = f"{reading.content.source.display_name}:{trigger_facts['line']}"
             content = encode_value(documents[0].value)[: records.EXCERPT_BYTES]
             reading.add_dead_letter(number, place, error.message, content)
             return None

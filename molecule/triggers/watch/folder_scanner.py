@@ -109,7 +109,7 @@ class OpenFile:
     """A file that is open for reading. Its methods block, and are for one thread at a time."""
 
     file: BinaryIO
-    found: StableFile
+    source: StableFile
     state: tuple[int, int]
 
     @classmethod
@@ -141,7 +141,7 @@ class OpenFile:
 
     def has_same_content(self) -> bool:
         """Return whether the content is unchanged, as when only the timestamp was updated."""
-        return _digest(self.file) == self.found.digest
+        return _digest(self.file) == self.source.digest
 
 
 @dataclass(slots=True)
@@ -195,7 +195,7 @@ class FolderScanner:
         if await self.folder.stat(file.name) != file.version:
             opened.close()
             return None
-        self.digests[file.name] = content.found
+        self.digests[file.name] = content.source
         return content
 
     def identify_unread(self, file: StableFile) -> StableFile:

@@ -138,7 +138,7 @@ class RequestSender:
         with self._metrics.in_flight(item):
             event = await self._call_component(item, opened, permit)
         if not isinstance(event, RequestDelayed):
-            self._metrics.request(item, event)
+            self._metrics.record_request(item, event)
         return event
 
     async def _call_component(

@@ -209,9 +209,9 @@ class AttemptMetrics:
         """Return a context manager that counts the request as in flight."""
         return self._metrics.in_flight(self._order.environment, item.step.connection or "")
 
-    def request(self, item: PerformRequest, event: RequestPerformed | RequestFailed) -> None:
+    def record_request(self, item: PerformRequest, event: RequestPerformed | RequestFailed) -> None:
         """Record the outcome of a request."""
-        self.trace.request(item, event)
+        self.trace.record_request(item, event)
         connection, order, tally = item.step.connection, self._order, self._metrics.tally
         if not connection:
             return  # the target is the cluster itself

@@ -124,7 +124,7 @@ class AttemptTrace:
                 error=note.error_code,
             )
 
-    def request(self, item: PerformRequest, event: RequestPerformed | RequestFailed) -> None:
+    def record_request(self, item: PerformRequest, event: RequestPerformed | RequestFailed) -> None:
         """Record the span of a request that succeeded or failed."""
         if self._spans is None:
             return

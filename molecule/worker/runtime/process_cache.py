@@ -48,7 +48,7 @@ class OpenedProcess:
 
     process: RunnableProcess
     credentials: Credentials = field(default_factory=Credentials)
-    named: tuple[str, ...] = ()
+    credential_names: tuple[str, ...] = ()
     """The names of the cluster credentials that its connections need."""
     versions: tuple[int, ...] = ()
     """The versions of those credentials when the process was opened."""
@@ -157,11 +157,13 @@ class ProcessCache:
             opened = self._opened[key] = OpenedProcess(process, self.credentials, names, versions)
             while len(self._opened) > _OPENED_MAX:
                 self._evict(self._opened.popitem(last=False)[1])
-        elif opened.named:
-            versions = self.credentials.versions(environment, opened.named)
+        elif opened.credential_names:
+            versions = self.credentials.versions(environment, opened.credential_names)
             if versions != opened.versions:
                 self._evict(opened)
-                opened = OpenedProcess(opened.process, self.credentials, opened.named, versions)
+                opened = OpenedProcess(
+                    opened.process, self.credentials, opened.credential_names, versions
+                )
                 self._opened[key] = opened
         self._opened.move_to_end(key)
         return opened

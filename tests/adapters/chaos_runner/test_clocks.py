@@ -73,7 +73,7 @@ def victim(tmp_path: Path) -> Iterator[Victim]:
 @pytest.mark.parametrize("offset_ns", [-HOUR_NS, 24 * HOUR_NS])
 def test_a_clock_jumps_and_jumps_back(victim: Victim, offset_ns: int) -> None:
     clock = victim.clocks["n1"]
-    clock.move(offset_ns=offset_ns)
+    clock.skew(offset_ns=offset_ns)
 
     wall, monotonic = victim.passed_ns()
 
@@ -90,7 +90,7 @@ def test_a_clock_jumps_and_jumps_back(victim: Victim, offset_ns: int) -> None:
 def test_a_clock_drifts_away_from_the_monotonic_one(victim: Victim) -> None:
     clock = victim.clocks["n1"]
     # As much as nobody waits for: a thousand seconds in each.
-    clock.move(drift_ppm=1_000_000_000)
+    clock.skew(drift_ppm=1_000_000_000)
     victim.passed_ns()
 
     first = clock.last_offset_ns()

@@ -34,12 +34,14 @@ async def add(broker: Server, name: str) -> None:
     """As a node does: over the wire."""
     from redis.asyncio import Redis
 
-    async with Redis(port=broker.line.port, password=PASSWORD) as client:
+    async with Redis(port=broker.proxy.port, password=PASSWORD) as client:
         await client.xadd("names", {"name": name})
 
 
 async def names(broker: Server) -> list[str]:
-    return [fields[b"name"].decode() for _, fields in await broker.ask("XRANGE", "names", "-", "+")]
+    return [
+        fields[b"name"].decode() for _, fields in await broker.query("XRANGE", "names", "-", "+")
+    ]
 
 
 async def made(fault: Any, broker: Server, *, meanwhile: Any = None) -> dict[str, Any]:
@@ -64,7 +66,7 @@ async def test_a_server_that_was_killed_comes_back_with_what_it_had(broker: Serv
 
 
 async def test_an_answer_is_lost_after_its_effect_was_applied(broker: Server) -> None:
-    reader, writer = await asyncio.open_connection("127.0.0.1", broker.line.port)
+    reader, writer = await asyncio.open_connection("127.0.0.1", broker.proxy.port)
     writer.write(f"AUTH {PASSWORD}\r\n".encode())
     assert await reader.readline() == b"+OK\r\n"
 

@@ -14,7 +14,7 @@ from molecule.api.application import build
 from molecule.cli.local import cluster_folder
 from molecule.config import Limits, TlsFiles
 from molecule.rpc import certificates
-from tests.fakes.door import TOKEN, FakeDoor
+from tests.fakes.gateway_service import TOKEN, FakeGatewayService
 
 
 @dataclass(frozen=True)
@@ -48,8 +48,8 @@ def authority(tmp_path_factory: pytest.TempPathFactory) -> Authority:
 
 
 @pytest.fixture
-def node_client() -> FakeDoor:
-    return FakeDoor()
+def node_client() -> FakeGatewayService:
+    return FakeGatewayService()
 
 
 @pytest.fixture
@@ -58,7 +58,9 @@ def limits() -> Limits:
 
 
 @pytest.fixture
-async def port(node_client: FakeDoor, limits: Limits, authority: Authority) -> AsyncIterator[int]:
+async def port(
+    node_client: FakeGatewayService, limits: Limits, authority: Authority
+) -> AsyncIterator[int]:
     context = api_server.tls_context(authority.files, setting="http_tls")
     listening = api_server.bind("127.0.0.1:0", setting="http")
     server = api_server.create_server(build(node_client, limits), context, limits=limits)

@@ -15,7 +15,7 @@ from molecule.api.certificate_reloader import CertificateReloader
 from molecule.config import Limits, TlsFiles
 from molecule.rpc import certificates
 from molecule.rpc.certificates import KeyPair
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 
 CA = certificates.create_authority("test")
 
@@ -45,7 +45,9 @@ async def test_a_new_certificate_is_shown_without_a_restart_and_open_connections
     certificate, context = live(files)
     listening = api_server.bind("127.0.0.1:0", setting="http")
     port = listening.getsockname()[1]
-    server = api_server.create_server(build(FakeDoor(), Limits()), context, limits=Limits())
+    server = api_server.create_server(
+        build(FakeGatewayService(), Limits()), context, limits=Limits()
+    )
     trust = ssl.create_default_context(cadata=CA.certificate_pem.decode())
 
     async def shown() -> tuple[asyncio.StreamReader, asyncio.StreamWriter, str]:

@@ -11,7 +11,7 @@ from molecule.cli.client.api_client import ApiRequest, ClusterClient
 from molecule.cli.client.failures import Failure
 from molecule.rpc import certificates
 from tests.adapters.gateway.conftest import Authority
-from tests.fakes.door import TOKEN, FakeDoor
+from tests.fakes.gateway_service import TOKEN, FakeGatewayService
 
 CALL = ApiRequest("show the cluster", "GET", "/api/v1/cluster")
 
@@ -32,7 +32,7 @@ def _context(folder: Path, *ports: int, ca: str) -> None:
 
 
 async def test_cli_trusts_the_authority_and_passes_over_a_silent_node(
-    port: int, free_port: int, authority: Authority, node_client: FakeDoor, tmp_path: Path
+    port: int, free_port: int, authority: Authority, node_client: FakeGatewayService, tmp_path: Path
 ) -> None:
     node_client.resources["cluster"] = {"leader": "n1"}
     _context(tmp_path, free_port, port, ca=authority.files.ca)

@@ -21,7 +21,7 @@ from molecule.wire.v1.door_pb2_grpc import DoorServicer, add_DoorServicer_to_ser
 from molecule.wire.v1.submissions_pb2 import SubmitAnswerBatch
 from molecule.wire.v1.submissions_pb2_grpc import add_SubmissionsServicer_to_server
 from tests.adapters.gateway.conftest import Authority
-from tests.fakes.door import TOKEN, FakeDoor
+from tests.fakes.gateway_service import TOKEN, FakeGatewayService
 
 SECRET = "between gateway and node process"
 
@@ -40,7 +40,7 @@ sys.exit(child.wait())
 class DoorService(DoorServicer):
     """Serves the fake node client over gRPC."""
 
-    def __init__(self, node_client: FakeDoor) -> None:
+    def __init__(self, node_client: FakeGatewayService) -> None:
         self._door = node_client
 
     async def Await(self, request: Any, context: Any) -> Any:
@@ -56,7 +56,7 @@ class DoorService(DoorServicer):
 class SubmissionsService:
     """The same for what comes over a stream."""
 
-    def __init__(self, node_client: FakeDoor) -> None:
+    def __init__(self, node_client: FakeGatewayService) -> None:
         self._door = node_client
 
     async def Carry(self, request_iterator: Any, context: Any) -> None:
@@ -85,7 +85,7 @@ class Node:
     folder: Path
     authority: Authority
     port: int
-    node_client: FakeDoor = field(default_factory=FakeDoor)
+    node_client: FakeGatewayService = field(default_factory=FakeGatewayService)
     started: list[asyncio.subprocess.Process] = field(default_factory=list)
 
     @property

@@ -14,7 +14,7 @@ from molecule.api.application import build
 from molecule.config import Limits, TlsFiles
 from molecule.model.errors import InvalidConfig, NoLeader
 from tests.adapters.gateway.conftest import Authority
-from tests.fakes.door import TOKEN, FakeDoor
+from tests.fakes.gateway_service import TOKEN, FakeGatewayService
 
 HEAD = (
     "POST /api/v1/executions HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n"
@@ -80,7 +80,7 @@ async def test_a_stranger_with_a_large_body_is_told_so_and_not_by_a_broken_conne
 
 @pytest.mark.parametrize("length", ["Content-Length: 28", "Transfer-Encoding: chunked"])
 async def test_a_body_behind_an_offer_of_http_2_is_refused_and_never_lost(
-    port: int, authority: Authority, node_client: FakeDoor, length: str
+    port: int, authority: Authority, node_client: FakeGatewayService, length: str
 ) -> None:
     """The parser takes such a body for the next request: one of a stranger, behind a proxy."""
     head = f"{HEAD}Connection: Upgrade, close\r\nUpgrade: h2c\r\n{length}\r\n\r\n"
@@ -208,7 +208,7 @@ class TestBounds:
         writer.close()
 
     async def test_caller_that_never_reads_is_given_up(
-        self, node_client: FakeDoor, limits: Limits, authority: Authority
+        self, node_client: FakeGatewayService, limits: Limits, authority: Authority
     ) -> None:
         context = api_server.tls_context(authority.files, setting="http_tls")
         listening = api_server.bind("127.0.0.1:0", setting="http")
@@ -229,7 +229,7 @@ class TestBounds:
 
 
 async def test_caller_that_goes_away_is_waited_for_by_nobody(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     node_client.stuck = True
     async with asyncio.TaskGroup() as group:
@@ -247,7 +247,7 @@ class TestHolding:
         return Limits(gateway_retry_ms=10)
 
     async def test_waiting_caller_is_held_over_a_restart_of_the_node_process(
-        self, http: httpx2.AsyncClient, node_client: FakeDoor
+        self, http: httpx2.AsyncClient, node_client: FakeGatewayService
     ) -> None:
         node_client.down = NoLeader("the node process is away")
 
@@ -265,7 +265,7 @@ class TestHolding:
         assert len({call.submissions[0].idempotency_key for call in node_client.calls}) == 1
 
     async def test_caller_gets_its_key_at_its_deadline(
-        self, http: httpx2.AsyncClient, node_client: FakeDoor
+        self, http: httpx2.AsyncClient, node_client: FakeGatewayService
     ) -> None:
         node_client.down = NoLeader("the node process is away")
         answer = await http.post("/api/v1/executions?wait=100ms", json={"process": "echo"})

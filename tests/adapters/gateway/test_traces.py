@@ -25,9 +25,9 @@ from molecule.wire.v1.door_pb2 import SubmitRequest
 from molecule.worker.monitoring.metrics import WorkerMetrics
 from tests.adapters.gateway.collector import Collector
 from tests.adapters.gateway.conftest import Authority
-from tests.components.calls import a_client
-from tests.fakes.door import TOKEN, FakeDoor
+from tests.components.builders import a_client
 from tests.fakes.executions import documents
+from tests.fakes.gateway_service import TOKEN, FakeGatewayService
 from tests.fakes.node_side import NodeSide, OwnerDied, Owners
 from tests.fakes.telemetry import a_config
 from tests.unit.api.ingress.test_handler import a_listener
@@ -74,7 +74,7 @@ def spans_of(node: str, role: str, collector: Collector, **settings: Any) -> Ite
 
 @asynccontextmanager
 async def a_gateway(
-    node_client: FakeDoor, authority: Authority, spans: SpanRecorder
+    node_client: FakeGatewayService, authority: Authority, spans: SpanRecorder
 ) -> AsyncIterator[str]:
     context = api_server.tls_context(authority.files, setting="http_tls")
     listening = api_server.bind("127.0.0.1:0", setting="http")
@@ -104,7 +104,7 @@ async def scraped(url: str, authority: Authority) -> str:
 
 
 async def test_one_trace_has_the_spans_of_both_owners_and_of_what_they_called(
-    node_client: FakeDoor, authority: Authority, collector: Collector
+    node_client: FakeGatewayService, authority: Authority, collector: Collector
 ) -> None:
     listeners = [a_listener(method=method, reply="accepted") for method in ("POST", "GET")]
     node_client.resources["listeners"] = {"items": listeners}

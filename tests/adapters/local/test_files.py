@@ -245,7 +245,7 @@ async def test_a_node_that_ends_again_and_again_is_told_at_once_with_its_last_re
     )
     monkeypatch.setattr(node_log, "size", lambda _log: 0)
     with pytest.raises(LocalClusterError, match="n1 keeps crashing") as refused:
-        await cluster.ready(node, within_s=60)
+        await cluster.wait_until_ready(node, within_s=60)
     assert "storage_failed: the disk is full" in str(refused.value)
 
 

@@ -42,15 +42,15 @@ from molecule.vault.vault import Vault
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
+from tests.adapters.node.deployment_site import Site
 from tests.adapters.node.one_node import OneNode
-from tests.adapters.node.site import Site
-from tests.fakes.triggers import untold
+from tests.fakes.triggers import empty_trigger_health
 
 TOKEN = "mol_test"
 ADMIN = d.Credentials(bearer=TOKEN)
 
 
-class Call:
+class CallContext:
     """A gRPC call context without a deadline."""
 
     def time_remaining(self) -> float | None:
@@ -84,7 +84,7 @@ def query_dispatcher(node: OneNode) -> QueryRouter:
         payloads=node.payloads,
         leader=lambda: "n1",
         members=lambda: {"voters": ["n1"], "learners": []},
-        triggers=untold(),
+        triggers=empty_trigger_health(),
     )
 
 
@@ -104,7 +104,7 @@ class GatewayFixture:
         self.caught_up = 0
         self.changes: list[p.ChangeRequest] = []
         self.tested: list[w.TestConnection] = []
-        self.cut_off = False
+        self.is_partitioned = False
         self.change_fails: list[MoleculeError] = []
         """Errors that successive membership changes raise. The last one repeats forever."""
         limits = node.limits
@@ -242,7 +242,7 @@ class GatewayFixture:
         """Return upgrade actions whose process check raises the first of `recheck_errors`."""
         self.recheck_errors: list[MoleculeError] = []
         self.level = DiskPressure.ROOMY
-        self.ends: dict[str, CertificateExpiry | None] = {}
+        self.expiries: dict[str, CertificateExpiry | None] = {}
 
         async def recheck(_actor: Actor, _environment: str) -> list[str]:
             if self.recheck_errors:
@@ -250,7 +250,7 @@ class GatewayFixture:
             return []
 
         async def certificates() -> ExpiryByNode:
-            return self.ends
+            return self.expiries
 
         return UpgradeActions(
             config=node.config,
@@ -278,18 +278,18 @@ class GatewayFixture:
 
     async def act(self, action: str, name: str, /, **fields: object) -> Any:
         request = d.ActRequest(credentials=ADMIN, action=action, id=name, json=orjson.dumps(fields))
-        return orjson.loads((await self.service.Act(request, Call())).json)
+        return orjson.loads((await self.service.Act(request, CallContext())).json)
 
     async def retry(self, execution: str) -> str:
         """Resubmit the input of an execution and return the ID of the new execution."""
-        again = d.Submission(idempotency_key=f"again {execution}")
-        asked = d.SubmitRequest(credentials=ADMIN, retry_of=execution, submissions=[again])
-        (told,) = (await self.service.submit(asked, 5.0)).results
-        assert not told.refused_code, told.refused_message
-        return told.execution
+        submission = d.Submission(idempotency_key=f"again {execution}")
+        request = d.SubmitRequest(credentials=ADMIN, retry_of=execution, submissions=[submission])
+        (result,) = (await self.service.submit(request, 5.0)).results
+        assert not result.refused_code, result.refused_message
+        return result.execution
 
     async def _catch_up(self) -> None:
-        if self.cut_off:
+        if self.is_partitioned:
             raise NoLeader("no majority confirmed the read in time")
         self.caught_up += 1
         behind, self.behind = self.behind, []
@@ -313,4 +313,4 @@ class GatewayFixture:
         request = d.ReadRequest(
             credentials=d.Credentials(bearer=bearer), resource=resource, id=name, query=query
         )
-        return orjson.loads((await self.service.Read(request, Call())).json)
+        return orjson.loads((await self.service.Read(request, CallContext())).json)

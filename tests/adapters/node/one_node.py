@@ -47,7 +47,7 @@ class OneNode:
     config: NodeConfig
     replies: list[w.WorkerReply] = field(default_factory=list)
     """The replies that the fake worker returns next."""
-    asked: list[w.WorkerRequest] = field(default_factory=list)
+    worker_requests: list[w.WorkerRequest] = field(default_factory=list)
     at_ms: int = NOW_MS
 
     def now_ms(self) -> int:
@@ -70,7 +70,7 @@ class OneNode:
             me="n1",
             leader=lambda: "n1",
             proposer=self.proposer,
-            send=self._nobody,
+            send=self._send_nowhere,
             limits=self.limits,
         )
         self.payloads = PayloadStore(
@@ -87,10 +87,10 @@ class OneNode:
         return self.replica.state
 
     async def ask_worker(self, request: w.WorkerRequest) -> w.WorkerReply:
-        self.asked.append(request)
+        self.worker_requests.append(request)
         return self.replies.pop(0)
 
-    async def say(self, **kind: object) -> Outcome:
+    async def commit_command(self, **kind: object) -> Outcome:
         """Commit one command."""
         command = c.Command(version=1, **kind)  # type: ignore[arg-type]  # one kind, by its name
         return (await self.forwarder.propose_with_retry([command], within_s=WITHIN_S)).outcomes[0]
@@ -106,13 +106,13 @@ class OneNode:
             input=c.Payload(inline=b"[]"),
         )
         submission.MergeFrom(c.SubmitExecution(**fields))  # type: ignore[arg-type]  # its fields
-        await self.say(submit_execution=submission)
+        await self.commit_command(submit_execution=submission)
 
     async def start(self, name: str, **fields: object) -> int:
         """Submit an execution, assign it to this node and return its fencing token."""
         await self.submit(name, **fields)
         node = self.state.nodes[self.state.leader]
-        outcome = await self.say(
+        outcome = await self.commit_command(
             assign_execution=c.AssignExecution(
                 epoch=self.state.epoch,
                 execution=name,
@@ -124,7 +124,7 @@ class OneNode:
 
     async def deploy(self, process: str, **options: object) -> None:
         """Make version v1 of the process active."""
-        await self.say(
+        await self.commit_command(
             put_version=c.PutVersion(
                 process=process,
                 version="v1",
@@ -132,7 +132,7 @@ class OneNode:
                 package=c.Payload(inline=PACKAGE),
             )
         )
-        await self.say(
+        await self.commit_command(
             activate_version=c.ActivateVersion(
                 environment=ENVIRONMENT, process=process, version="v1"
             )
@@ -141,7 +141,7 @@ class OneNode:
     async def _commit(self, entry: bytes) -> tuple[int, tuple[Outcome, ...]]:
         return self.replica.apply(self.state.index + 1, 1, entry)
 
-    async def _nobody(self, _node: str, _groups: object) -> list[GroupResult]:
+    async def _send_nowhere(self, _node: str, _groups: object) -> list[GroupResult]:
         raise NoLeader("there is no other node")
 
     async def _put_nowhere(self, _voter: str, _content: bytes, _execution: str, _t: int) -> None:
@@ -155,7 +155,7 @@ async def _nothing_is_behind() -> None:
     return
 
 
-def dispatching(
+def make_dispatcher(
     node: OneNode,
     read_behind: Callable[[], Awaitable[None]] = _nothing_is_behind,
     *,
@@ -197,9 +197,11 @@ async def one_node(folder: Path, limits: Limits | None = None) -> AsyncIterator[
     try:
         bounds = decisions.shared_bounds(Timing(), limits)
         claim = c.ClaimLeadership(node="n1", bounds=bounds, rules_version=RULES_VERSION)
-        await node.say(claim_leadership=claim)
-        await node.say(register_node=c.RegisterNode(node="n1", life="1", slots=4, voter=True))
-        await node.say(
+        await node.commit_command(claim_leadership=claim)
+        await node.commit_command(
+            register_node=c.RegisterNode(node="n1", life="1", slots=4, voter=True)
+        )
+        await node.commit_command(
             put_environment=c.PutEnvironment(
                 environment=ENVIRONMENT, digest=SETTINGS_DIGEST, settings=c.Payload(inline=SETTINGS)
             )

@@ -13,7 +13,7 @@ from molecule.rpc.server import PeerServer
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1.peer_pb2_grpc import add_PeerServicer_to_server
-from tests.adapters.rpc.cluster_of_two import CLUSTER, live, node_pair, written
+from tests.adapters.rpc.cluster_of_two import CLUSTER, live, node_pair, write_files
 
 
 class Voter:
@@ -43,7 +43,7 @@ class Voter:
 
 
 def settings_of(folder: Path, node: str, peers: dict[str, int]) -> dict[str, Any]:
-    files = written(folder, node_pair(node))
+    files = write_files(folder, node_pair(node))
     return {
         "cluster": CLUSTER,
         "id": node,

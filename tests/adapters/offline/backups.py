@@ -23,7 +23,7 @@ from molecule.storage.snapshot_stream import SnapshotReader
 from molecule.storage.state_store import StateStore
 from molecule.vault.master_keys import MasterKey
 from tests.unit.cluster.builders import NOW_MS, Replica
-from tests.unit.raft.disk import MemoryFiles
+from tests.unit.raft.memory_files import MemoryFiles
 
 KEY = MasterKey(bytes(range(32)))
 KEY_TEXT = base64.b64encode(KEY.secret).decode()
@@ -43,7 +43,7 @@ def config(data: Path, *, cluster: str = "test", node: str = "n1") -> NodeConfig
     )
 
 
-class Journaled(StateMachine):
+class JournaledStateMachine(StateMachine):
     """A state machine that adds each entry to a journal before applying it."""
 
     def __init__(self) -> None:
@@ -55,15 +55,15 @@ class Journaled(StateMachine):
         return super().apply_entry(index, term, entry)
 
 
-class Logged(Replica):
+class LoggedReplica(Replica):
     """A replica that keeps its log."""
 
     def create_machine(self) -> StateMachine:
-        return Journaled()
+        return JournaledStateMachine()
 
     @property
     def archive_buffer(self) -> ArchiveBuffer:
-        assert isinstance(self.machine, Journaled)
+        assert isinstance(self.machine, JournaledStateMachine)
         return self.machine.journal.archive_buffer
 
     @property
@@ -80,13 +80,13 @@ class Logged(Replica):
 
 
 async def archive(
-    replica: Logged,
+    replica: LoggedReplica,
     folder: Path,
     above: int,
     documents: Sequence[bytes] = (),
     *,
     members: tuple[tuple[str, str], ...] = MEMBERS,
-    **told: Any,
+    **overrides: Any,
 ) -> Path:
     """Write a log segment with the entries after `above` and these documents.
 
@@ -110,14 +110,20 @@ async def archive(
 
     entries = replica.archive_buffer.read_after(above, until=index)
     at = log_segment.format_timestamp(replica.at_ms)
-    names = {"cluster": "test", "generation": generation, "above": above, "index": index, **told}
+    names = {
+        "cluster": "test",
+        "generation": generation,
+        "above": above,
+        "index": index,
+        **overrides,
+    }
     path = folder / str(SegmentName(at=at, **names))
     sealed = log_segment.encode_segment(manifest, entries, brought(), master_key=KEY)
     path.write_bytes(b"".join([piece async for piece in sealed]))
     return path
 
 
-async def make(replica: Replica, folder: Path, documents: Sequence[bytes] = ()) -> Path:
+async def write_backup(replica: Replica, folder: Path, documents: Sequence[bytes] = ()) -> Path:
     """Write a backup of this replica and these documents, and return its path."""
     folder.mkdir(exist_ok=True)
     store = await StateStore.create(folder / "state.db", limits=LIMITS)

@@ -11,7 +11,15 @@ from molecule.model.settings.backup_settings import BackupSettings
 from molecule.node.documents.payload_store import digest_of
 from molecule.offline import replica_reader, restore
 from molecule.offline.restore import ReplayTarget
-from tests.adapters.offline.backups import KEY, KEY_TEXT, LIMITS, Logged, archive, config, make
+from tests.adapters.offline.backups import (
+    KEY,
+    KEY_TEXT,
+    LIMITS,
+    LoggedReplica,
+    archive,
+    config,
+    write_backup,
+)
 from tests.unit.cluster.builders import NOW_MS, stored
 
 LARGE = b"a large document"
@@ -23,14 +31,14 @@ class Story:
     """A backup, then an hour in which all that was active ends, and more comes."""
 
     def __init__(self, folder: Path) -> None:
-        self.replica = Logged()
+        self.replica = LoggedReplica()
         self.folder = folder
 
     async def tell(self) -> Path:
         replica = self.replica
         runs, asks = replica.start("runs"), replica.start("asks")
         replica.intend("asks", asks, "asks/tell/0")
-        backup = await make(replica, self.folder)
+        backup = await write_backup(replica, self.folder)
         self.backed_up = replica.applied_index
         replica.at_ms += HOUR_MS // 2
         replica.end("runs", runs)
@@ -143,8 +151,8 @@ async def test_it_ends_before_a_piece_that_is_missing_or_damaged(tmp_path: Path)
 
 
 async def test_the_log_of_others_is_not_followed(tmp_path: Path) -> None:
-    replica = Logged()
-    file = await make(replica, tmp_path / "backups")
+    replica = LoggedReplica()
+    file = await write_backup(replica, tmp_path / "backups")
     index = replica.applied_index
     replica.submit("new")
     for other in ({"generation": 7}, {"cluster": "test-two"}):
@@ -165,8 +173,8 @@ async def test_the_log_of_others_is_not_followed(tmp_path: Path) -> None:
 
 async def test_a_log_that_leads_to_another_state_is_refused(tmp_path: Path) -> None:
     """Two clusters of one name, whose entries have the same numbers."""
-    file = await make(Logged(), tmp_path / "backups")
-    other = Logged(nodes=3)
+    file = await write_backup(LoggedReplica(), tmp_path / "backups")
+    other = LoggedReplica(nodes=3)
     other.submit("theirs")
     await archive(other, file.parent, 3)
     with pytest.raises(DamagedData, match="a state that differs"):

@@ -15,7 +15,7 @@ from molecule.node.documents.payload_store import digest_of
 from molecule.offline import liveness_check, replica_reader, restore
 from molecule.raft.runtime.data_directory import DataDirectory, open_data_directory
 from molecule.vault.master_keys import MasterKey
-from tests.adapters.offline.backups import KEY, LIMITS, config, make
+from tests.adapters.offline.backups import KEY, LIMITS, config, write_backup
 from tests.unit.cluster.builders import NOW_MS, Replica, stored
 
 LARGE = b"a large document"
@@ -30,7 +30,7 @@ def a_replica() -> Replica:
 
 
 async def test_a_backup_is_proved_and_told(tmp_path: Path) -> None:
-    file = await make(a_replica(), tmp_path / "made", [LARGE])
+    file = await write_backup(a_replica(), tmp_path / "made", [LARGE])
     told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS + HOUR_MS)
     assert told["executions"] == {"ASSIGNED": 1}
     assert (told["documents"], told["documents_bytes"], told["age_ms"]) == (1, len(LARGE), HOUR_MS)
@@ -43,13 +43,13 @@ async def test_a_backup_of_a_later_version_may_tell_more_of_itself(
         return {**asdict(manifest), "zones": ["eu"]}
 
     monkeypatch.setattr(file_format, "asdict", with_more)
-    file = await make(a_replica(), tmp_path / "made", [LARGE])
+    file = await write_backup(a_replica(), tmp_path / "made", [LARGE])
     told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
     assert told["cluster"] == "test"
 
 
 async def test_nothing_in_it_can_be_read_without_the_key(tmp_path: Path) -> None:
-    file = await make(a_replica(), tmp_path / "made", [LARGE])
+    file = await write_backup(a_replica(), tmp_path / "made", [LARGE])
     content = file.read_bytes()
     assert LARGE not in content
     assert KEY.secret not in content
@@ -69,7 +69,7 @@ async def test_nothing_in_it_can_be_read_without_the_key(tmp_path: Path) -> None
     ids=["cut short", "half", "a bit flipped", "another head", "no backup"],
 )
 async def test_damage_is_found(tmp_path: Path, change: object) -> None:
-    file = await make(a_replica(), tmp_path / "made", [LARGE])
+    file = await write_backup(a_replica(), tmp_path / "made", [LARGE])
     assert callable(change)
     file.write_bytes(change(file.read_bytes()))
     with pytest.raises(DamagedData):
@@ -77,7 +77,7 @@ async def test_damage_is_found(tmp_path: Path, change: object) -> None:
 
 
 async def test_a_restored_folder_begins_a_generation_with_all_held(tmp_path: Path) -> None:
-    file = await make(a_replica(), tmp_path / "made", [LARGE])
+    file = await write_backup(a_replica(), tmp_path / "made", [LARGE])
     data = tmp_path / "n1"
     told = await restore.restore(file, [KEY], config(data), sandbox=False, now_ms=NOW_MS)
     copy = await replica_reader.read(data)
@@ -94,7 +94,7 @@ async def test_a_restored_folder_begins_a_generation_with_all_held(tmp_path: Pat
 
 
 async def test_a_restore_overwrites_nothing(tmp_path: Path) -> None:
-    file = await make(a_replica(), tmp_path / "made", [LARGE])
+    file = await write_backup(a_replica(), tmp_path / "made", [LARGE])
     data = tmp_path / "n1"
     data.mkdir()
     (data / "identity.json").write_text("{}")
@@ -106,7 +106,7 @@ async def test_a_node_that_begins_in_the_folder_meanwhile_keeps_its_data(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Whoever starts services starts it again and again, and to bring a backup takes long."""
-    file = await make(a_replica(), tmp_path / "made", [LARGE])
+    file = await write_backup(a_replica(), tmp_path / "made", [LARGE])
     data = tmp_path / "n1"
     begun: list[DataDirectory] = []
 
@@ -126,7 +126,7 @@ async def test_a_node_that_begins_in_the_folder_meanwhile_keeps_its_data(
 
 async def test_a_cluster_that_lives_is_not_overruled_by_its_backup(tmp_path: Path) -> None:
     """One voter with a new disk: the others hold more than any backup, and would stop for it."""
-    file = await make(a_replica(), tmp_path / "made", [LARGE])
+    file = await write_backup(a_replica(), tmp_path / "made", [LARGE])
     server = await asyncio.start_server(lambda _reader, writer: writer.close(), "127.0.0.1", 0)
     async with server:
         port = server.sockets[0].getsockname()[1]
@@ -141,7 +141,7 @@ async def test_a_cluster_that_lives_is_not_overruled_by_its_backup(tmp_path: Pat
 async def test_the_name_of_the_cluster_is_said_on_purpose(
     tmp_path: Path, cluster: str, sandbox: bool
 ) -> None:
-    file = await make(a_replica(), tmp_path / "made", [LARGE])
+    file = await write_backup(a_replica(), tmp_path / "made", [LARGE])
     given = config(tmp_path / "n1", cluster=cluster)
     with pytest.raises(Conflict, match="sandbox"):
         await restore.restore(file, [KEY], given, sandbox=sandbox, now_ms=NOW_MS)

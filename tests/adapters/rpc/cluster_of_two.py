@@ -33,10 +33,10 @@ def node_pair(node: str, cluster: str = CLUSTER) -> KeyPair:
 
 
 def credentials(node: str) -> Credentials:
-    return material(node_pair(node), node)
+    return unchecked_credentials(node_pair(node), node)
 
 
-def material(pair: KeyPair, node: str, cluster: str = CLUSTER) -> Credentials:
+def unchecked_credentials(pair: KeyPair, node: str, cluster: str = CLUSTER) -> Credentials:
     """Return TLS credentials for this key pair without validating them."""
     return Credentials(
         ca_pem=authority().certificate_pem,
@@ -59,7 +59,7 @@ class Files:
     key: Path
 
 
-def written(folder: Path, pair: KeyPair, ca: KeyPair | None = None) -> Files:
+def write_files(folder: Path, pair: KeyPair, ca: KeyPair | None = None) -> Files:
     files = Files(folder / "ca.pem", folder / "node.pem", folder / "node.key")
     files.ca.write_bytes((ca or authority()).certificate_pem)
     certificates.write(pair, files.certificate, files.key)
@@ -107,6 +107,6 @@ async def serving(
         await server.stop()
 
 
-async def say(channel: Any, text: bytes = b"word") -> bytes:
+async def call_echo(channel: Any, text: bytes = b"word") -> bytes:
     answer: bytes = await channel.unary_unary("/echo/Single")(text, timeout=60)
     return answer

@@ -26,7 +26,7 @@ class Mark:
 
 
 @dataclass
-class Told:
+class LinkEvents:
     """Records the link events of one voter and lets tests wait for them."""
 
     events: list[tuple[Any, ...]] = field(default_factory=list)
@@ -74,7 +74,7 @@ class Told:
 @dataclass
 class Voter:
     links: RaftLinks
-    told: Told
+    events: LinkEvents
     server: PeerServer
     run: asyncio.Task[None] | None = None
 
@@ -93,7 +93,7 @@ class World:
         self.voters: dict[str, Voter] = {}
 
     async def start(self, name: str, *, peers: tuple[str, ...] = ("n1", "n2", "n3")) -> Voter:
-        told = Told()
+        events = LinkEvents()
         channels = PeerChannels(live(name), limits=self.limits)
         links = RaftLinks(
             me=name,
@@ -102,11 +102,11 @@ class World:
             timing=self.timing,
             limits=self.limits,
         )
-        links.attach(told)
+        links.attach(events)
         server = PeerServer(self.addresses[name], live(name), limits=self.limits)
         links.register(server)
         await server.start()
-        voter = Voter(links, told, server, asyncio.create_task(links.run()))
+        voter = Voter(links, events, server, asyncio.create_task(links.run()))
         self.voters[name] = voter
         return voter
 
@@ -135,6 +135,6 @@ async def a_pair(**limits: int) -> AsyncIterator[tuple[World, Voter, Voter]]:
     async with world(**limits) as made:
         answering = await made.start("n2")
         dialling = await made.start("n1")
-        await dialling.told.until_event("up", "n2", 1)
-        await answering.told.until_event("up", "n1", 1)
+        await dialling.events.until_event("up", "n2", 1)
+        await answering.events.until_event("up", "n1", 1)
         yield made, dialling, answering

@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from molecule.model.errors import InvalidConfig
 from molecule.rpc import certificates
 from molecule.rpc.certificates import Credentials, KeyPair
-from tests.adapters.rpc.cluster_of_two import CLUSTER, Files, authority, node_pair, written
+from tests.adapters.rpc.cluster_of_two import CLUSTER, Files, authority, node_pair, write_files
 
 NOW = datetime(2030, 1, 1, tzinfo=UTC)
 
@@ -62,21 +62,21 @@ def test_node_certificate_names_cluster_node_and_addresses_for_ninety_days() -> 
 
 
 def test_good_files_give_identity_expiry_and_fingerprint(tmp_path: Path) -> None:
-    loaded = load(written(tmp_path, node_pair("n1")))
+    loaded = load(write_files(tmp_path, node_pair("n1")))
     assert loaded.identity.uri == "spiffe://flights/node/n1"
     assert loaded.fingerprint == certificates.fingerprint(node_pair("n1").certificate_pem)
     assert loaded.expires_at == certificates.expires_at(node_pair("n1").certificate_pem)
 
 
 def test_private_key_is_readable_by_its_owner_alone(tmp_path: Path) -> None:
-    files = written(tmp_path, node_pair("n1"))
+    files = write_files(tmp_path, node_pair("n1"))
     assert stat.S_IMODE(files.key.stat().st_mode) == 0o600
     assert sorted(path.name for path in tmp_path.iterdir()) == ["ca.pem", "node.key", "node.pem"]
 
 
 @pytest.mark.parametrize("name", ["ca", "certificate", "key"])
 def test_missing_file_is_named(tmp_path: Path, name: str) -> None:
-    files = written(tmp_path, node_pair("n1"))
+    files = write_files(tmp_path, node_pair("n1"))
     path: Path = getattr(files, name)
     path.unlink()
     assert f"{path} cannot be used: it cannot be read: No such file" in refusal(files)
@@ -84,7 +84,7 @@ def test_missing_file_is_named(tmp_path: Path, name: str) -> None:
 
 @pytest.mark.parametrize("name", ["ca", "certificate", "key"])
 def test_file_without_pem_is_named(tmp_path: Path, name: str) -> None:
-    files = written(tmp_path, node_pair("n1"))
+    files = write_files(tmp_path, node_pair("n1"))
     path: Path = getattr(files, name)
     path.write_bytes(b"not a certificate")
     expected = "an unencrypted PEM private key" if name == "key" else "a PEM certificate"
@@ -93,42 +93,44 @@ def test_file_without_pem_is_named(tmp_path: Path, name: str) -> None:
 
 def test_key_of_another_certificate_is_refused(tmp_path: Path) -> None:
     swapped = KeyPair(node_pair("n1").certificate_pem, node_pair("n2").key_pem)
-    assert "does not match the certificate" in refusal(written(tmp_path, swapped))
+    assert "does not match the certificate" in refusal(write_files(tmp_path, swapped))
 
 
 def test_certificate_of_another_authority_is_refused(tmp_path: Path) -> None:
     other = certificates.create_authority(CLUSTER)
     pair = certificates.issue_node(other, cluster=CLUSTER, node="n1")
-    assert "not signed by the CA" in refusal(written(tmp_path, pair))
+    assert "not signed by the CA" in refusal(write_files(tmp_path, pair))
 
 
 def test_certificate_of_another_cluster_is_refused(tmp_path: Path) -> None:
     pair = certificates.issue_node(authority(), cluster="trains", node="n1")
     assert "issued for cluster 'trains', but this cluster is 'flights'" in refusal(
-        written(tmp_path, pair)
+        write_files(tmp_path, pair)
     )
 
 
 def test_certificate_of_another_node_is_refused(tmp_path: Path) -> None:
-    assert "but spiffe://flights/node/n1 is required" in refusal(written(tmp_path, node_pair("n2")))
+    assert "but spiffe://flights/node/n1 is required" in refusal(
+        write_files(tmp_path, node_pair("n2"))
+    )
 
 
 def test_certificate_of_a_gateway_is_no_nodes(tmp_path: Path) -> None:
     pair = certificates.issue_gateway(authority(), cluster=CLUSTER, name="n1", addresses=())
-    files = written(tmp_path, pair)
+    files = write_files(tmp_path, pair)
     assert "but spiffe://flights/node/n1 is required" in refusal(files)
     assert load(files, role="gateway").identity.role == "gateway"
 
 
 def test_authority_itself_is_no_node(tmp_path: Path) -> None:
     assert "exactly one URI that identifies its holder, but has 0" in refusal(
-        written(tmp_path, authority())
+        write_files(tmp_path, authority())
     )
 
 
 def test_expired_certificate_is_refused_with_the_time(tmp_path: Path) -> None:
     pair = certificates.issue_node(authority(), cluster=CLUSTER, node="n1", now=NOW, days=1)
-    files = written(tmp_path, pair)
+    files = write_files(tmp_path, pair)
     assert "it expired at 2030-01-02T" in refusal(files, now=NOW + timedelta(days=2))
     assert "not valid until 2029-12-31T" in refusal(files, now=NOW - timedelta(days=2))
 

@@ -22,7 +22,7 @@ from molecule.model.errors import (
 from molecule.rpc import errors
 from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.server import PeerServer
-from tests.adapters.rpc.cluster_of_two import LIMITS, Echo, live, say, serving
+from tests.adapters.rpc.cluster_of_two import LIMITS, Echo, call_echo, live, serving
 
 
 def an_error(found: type[MoleculeError]) -> MoleculeError:
@@ -71,7 +71,7 @@ async def test_error_arrives_as_it_left_by_call_and_by_stream(found: type[Molecu
         channels = PeerChannels(live("n2"), limits=LIMITS)
         channel = channels.channel_to("n1", f"127.0.0.1:{server.port}")
         with pytest.raises(MoleculeError) as single, errors.translate_errors():
-            await say(channel)
+            await call_echo(channel)
         received: list[bytes] = []
         with pytest.raises(MoleculeError) as stream:
             await collect(channel, received)
@@ -84,7 +84,7 @@ async def test_status_is_for_clients_that_do_not_know_the_tree() -> None:
     async with serving(Echo(LimitExceeded(limit="x", allowed=1, asked=2))) as server:
         channels = PeerChannels(live("n2"), limits=LIMITS)
         with pytest.raises(grpc.aio.AioRpcError) as raised:
-            await say(channels.channel_to("n1", f"127.0.0.1:{server.port}"))
+            await call_echo(channels.channel_to("n1", f"127.0.0.1:{server.port}"))
         await channels.close()
     assert raised.value.code() is grpc.StatusCode.RESOURCE_EXHAUSTED
     assert raised.value.details() == "2 exceeds the limit x (1)"
@@ -97,7 +97,7 @@ async def test_ordinary_exception_is_internal_and_says_nothing_of_itself(error: 
     async with serving(Echo(error)) as server:
         channels = PeerChannels(live("n2"), limits=LIMITS)
         with pytest.raises(MoleculeError) as raised, errors.translate_errors():
-            await say(channels.channel_to("n1", f"127.0.0.1:{server.port}"))
+            await call_echo(channels.channel_to("n1", f"127.0.0.1:{server.port}"))
         await channels.close()
     assert (raised.value.code, raised.value.facts) == ("internal", {})
     # Nobody foresaw it: the handler may have done its work before.
@@ -113,7 +113,7 @@ async def test_broken_invariant_is_told_to_the_node() -> None:
     await server.start()
     channels = PeerChannels(live("n2"), limits=LIMITS)
     with pytest.raises(MoleculeError), errors.translate_errors():
-        await say(channels.channel_to("n1", f"127.0.0.1:{server.port}"))
+        await call_echo(channels.channel_to("n1", f"127.0.0.1:{server.port}"))
     await channels.close()
     await server.stop()
     assert [str(error) for error in broken] == ["two leaders"]
@@ -124,7 +124,7 @@ async def test_node_that_is_not_there_is_definite() -> None:
         port = server.port
     channels = PeerChannels(live("n2"), limits=LIMITS)
     with pytest.raises(Unavailable) as raised, errors.translate_errors():
-        await say(channels.channel_to("n1", f"127.0.0.1:{port}"))
+        await call_echo(channels.channel_to("n1", f"127.0.0.1:{port}"))
     await channels.close()
     assert (type(raised.value), raised.value.definite) == (Unavailable, True)
 
@@ -140,7 +140,9 @@ async def test_link_that_breaks_during_a_call_leaves_the_outcome_unknown() -> No
 
     async with serving(Slow()) as server:
         channels = PeerChannels(live("n2"), limits=LIMITS)
-        call = asyncio.ensure_future(say(channels.channel_to("n1", f"127.0.0.1:{server.port}")))
+        call = asyncio.ensure_future(
+            call_echo(channels.channel_to("n1", f"127.0.0.1:{server.port}"))
+        )
         await entered.wait()
         await server.stop()
         with pytest.raises(OutcomeUnknown), errors.translate_errors():
@@ -195,6 +197,6 @@ async def test_facts_too_large_for_metadata_are_left_out_and_the_error_still_arr
     async with serving(Echo(sent)) as server:
         channels = PeerChannels(live("n2"), limits=LIMITS)
         with pytest.raises(MoleculeError) as raised, errors.translate_errors():
-            await say(channels.channel_to("n1", f"127.0.0.1:{server.port}"))
+            await call_echo(channels.channel_to("n1", f"127.0.0.1:{server.port}"))
         await channels.close()
     assert (raised.value.facts, raised.value.message) == ({}, "m" * 1024)

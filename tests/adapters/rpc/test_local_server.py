@@ -13,7 +13,7 @@ from molecule.model.errors import InvalidConfig, Unauthenticated
 from molecule.rpc import errors
 from molecule.rpc.local_channel import local_channel
 from molecule.rpc.server import LocalServer
-from tests.adapters.rpc.cluster_of_two import LIMITS, Echo, say
+from tests.adapters.rpc.cluster_of_two import LIMITS, Echo, call_echo
 
 SECRET = "s" * 43
 
@@ -34,7 +34,7 @@ async def said(path: Path, secret: str = SECRET) -> bytes:
     channel = local_channel(path, secret=secret, role="worker", name="w1", limits=LIMITS)
     async with channel:
         with errors.translate_errors():
-            return await say(channel)
+            return await call_echo(channel)
 
 
 async def test_process_with_the_secret_is_answered_by_its_name(tmp_path: Path) -> None:

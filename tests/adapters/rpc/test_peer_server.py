@@ -23,12 +23,12 @@ from tests.adapters.rpc.cluster_of_two import (
     LIMITS,
     Echo,
     authority,
+    call_echo,
     credentials,
     live,
-    material,
     node_pair,
-    say,
     serving,
+    unchecked_credentials,
 )
 
 
@@ -37,7 +37,7 @@ async def said_by(
 ) -> bytes:
     channels = PeerChannels(LiveCredentials(shown), limits=LIMITS)
     try:
-        return await say(channels.channel_to(expected, f"127.0.0.1:{server.port}"), text)
+        return await call_echo(channels.channel_to(expected, f"127.0.0.1:{server.port}"), text)
     finally:
         await channels.close()
 
@@ -68,29 +68,29 @@ async def test_client_without_certificate_is_refused() -> None:
         ) as channel,
     ):
         with pytest.raises(grpc.aio.AioRpcError) as told:
-            await say(channel)
+            await call_echo(channel)
     assert (told.value.code(), echo.calls) == (grpc.StatusCode.UNAVAILABLE, 0)
 
 
 def self_signed() -> Credentials:
     pair = certificates.create_authority(CLUSTER)
-    return material(pair, "n2")
+    return unchecked_credentials(pair, "n2")
 
 
 def of_another_authority() -> Credentials:
     other = certificates.create_authority(CLUSTER)
-    return material(certificates.issue_node(other, cluster=CLUSTER, node="n2"), "n2")
+    return unchecked_credentials(certificates.issue_node(other, cluster=CLUSTER, node="n2"), "n2")
 
 
 def expired() -> Credentials:
     past = datetime.now(UTC) - timedelta(days=200)
     pair = certificates.issue_node(authority(), cluster=CLUSTER, node="n2", now=past)
-    return material(pair, "n2")
+    return unchecked_credentials(pair, "n2")
 
 
 def for_serving_only() -> Credentials:
     pair = certificates.issue_gateway(authority(), cluster=CLUSTER, name="n2", addresses=())
-    return material(pair, "n2")
+    return unchecked_credentials(pair, "n2")
 
 
 @pytest.mark.parametrize("made", [self_signed, of_another_authority, expired, for_serving_only])
@@ -103,7 +103,7 @@ async def test_bad_certificate_ends_the_handshake(made: Any) -> None:
 
 async def test_member_of_another_cluster_of_the_same_authority_is_refused_with_the_reason() -> None:
     echo = Echo()
-    shown = material(node_pair("n2", "trains"), "n2")
+    shown = unchecked_credentials(node_pair("n2", "trains"), "n2")
     async with serving(echo) as server:
         error = await refused(shown, server)
     assert (error.code(), echo.calls) == (grpc.StatusCode.PERMISSION_DENIED, 0)
@@ -172,7 +172,7 @@ async def test_clear_text_is_refused() -> None:
         grpc.aio.insecure_channel(f"127.0.0.1:{server.port}") as channel,
     ):
         with pytest.raises(grpc.aio.AioRpcError) as told:
-            await say(channel)
+            await call_echo(channel)
     assert (told.value.code(), echo.calls) == (grpc.StatusCode.UNAVAILABLE, 0)
 
 
@@ -229,16 +229,16 @@ async def test_new_certificate_is_shown_without_a_restart_and_open_channels_live
     try:
         old = PeerChannels(live("n2"), limits=LIMITS)
         address = f"127.0.0.1:{server.port}"
-        await say(old.channel_to("n1", address))
+        await call_echo(old.channel_to("n1", address))
         other = certificates.create_authority(CLUSTER)
         pair = certificates.issue_node(other, cluster=CLUSTER, node="n1")
-        renewed = material(pair, "n1")
+        renewed = unchecked_credentials(pair, "n1")
         shown.replace(renewed)
         # The new certificate is of an authority that n2 does not know: only a new handshake fails.
-        await say(old.channel_to("n1", address))
+        await call_echo(old.channel_to("n1", address))
         new = PeerChannels(live("n2"), limits=LIMITS)
         with pytest.raises(grpc.aio.AioRpcError):
-            await say(new.channel_to("n1", address))
+            await call_echo(new.channel_to("n1", address))
         await old.close()
         await new.close()
     finally:

@@ -41,7 +41,7 @@ def a_payload(
     return PayloadRow(execution, slot, inline, None, len(inline or b""))
 
 
-def a_letter(
+def a_dead_letter(
     index: int = 1, *, process: str = "orders", execution: str = "e1", code: str = "http_503"
 ) -> DeadLetterRow:
     return DeadLetterRow(

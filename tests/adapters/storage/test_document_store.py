@@ -171,11 +171,11 @@ async def test_unreferenced_documents_go_an_hour_after_their_last_touch(
     for payload in (SMALL, LARGE, b"needed", b"again", b"pinned"):
         await store.put(payload)
     clock.now_ms += HOUR_MS - 1
-    assert await store.collect(nothing) == 0
+    assert await store.collect_garbage(nothing) == 0
     await store.put(b"again")
     assert await store.pin([digest_of(b"pinned"), "0" * 64]) == {digest_of(b"pinned")}
     clock.now_ms += 1
-    assert await store.collect(lambda digest: digest == digest_of(b"needed")) == 2
+    assert await store.collect_garbage(lambda digest: digest == digest_of(b"needed")) == 2
     left = (b"needed", b"again", b"pinned")
     assert await store.missing([digest_of(p) for p in (SMALL, LARGE, *left)]) == (
         digest_of(SMALL),
@@ -183,7 +183,7 @@ async def test_unreferenced_documents_go_an_hour_after_their_last_touch(
     )
     assert not file_of(tmp_path, LARGE).exists()
     clock.now_ms += HOUR_MS
-    assert await store.collect(nothing) == 3
+    assert await store.collect_garbage(nothing) == 3
 
 
 async def test_touch_survives_reopening_and_closed_time_does_not_count(
@@ -192,13 +192,13 @@ async def test_touch_survives_reopening_and_closed_time_does_not_count(
     store = await DocumentStore.open(tmp_path / "documents", limits=LIMITS, clock_ms=clock)
     await store.put(SMALL)
     clock.now_ms += HOUR_MS - 1
-    await store.collect(nothing)
+    await store.collect_garbage(nothing)
     await store.close()
     clock.now_ms += 100 * HOUR_MS
     store = await DocumentStore.open(tmp_path / "documents", limits=LIMITS, clock_ms=clock)
-    assert await store.collect(nothing) == 0
+    assert await store.collect_garbage(nothing) == 0
     clock.now_ms += 1
-    assert await store.collect(nothing) == 1
+    assert await store.collect_garbage(nothing) == 1
     await store.close()
 
 
@@ -207,7 +207,7 @@ async def test_files_left_by_a_crash_are_swept(store: DocumentStore, tmp_path: P
     left_over.parent.mkdir()
     left_over.write_bytes(b"never acknowledged")
     await store.put(LARGE)
-    await store.collect(nothing)
+    await store.collect_garbage(nothing)
     assert not left_over.exists()
     assert await store.get(digest_of(LARGE)) == LARGE
 

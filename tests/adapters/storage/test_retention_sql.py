@@ -9,7 +9,7 @@ from molecule.config import Limits
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.storage.rows import DeadLetterQuery, HistoryQuery, HistoryRow
 from molecule.storage.state_store import StateStore
-from tests.adapters.storage.builders import a_letter, a_payload, an_end, an_event, marked
+from tests.adapters.storage.builders import a_dead_letter, a_payload, an_end, an_event, marked
 
 NONE = dict.fromkeys(RetentionClass, 0)
 
@@ -38,7 +38,7 @@ async def _fill(store: StateStore, count: int = 6) -> None:
             ),
             payloads=tuple(a_payload(name) for name in names),
             timeline=tuple(an_event(name) for name in names),
-            dead_letters=(a_letter(execution="e1"),),
+            dead_letters=(a_dead_letter(execution="e1"),),
         )
     )
     await store.flush()
@@ -85,7 +85,7 @@ async def test_with_history_everything_goes_but_dead_letters(store: StateStore) 
     found = await store.history(HistoryQuery(track=("order", "e1")), limit=10)
     assert found.rows == ()
     letters = await store.dead_letters(DeadLetterQuery(execution="e1"), limit=10)
-    assert letters.rows == (a_letter(execution="e1"),)
+    assert letters.rows == (a_dead_letter(execution="e1"),)
 
 
 async def test_executions_that_have_not_ended_are_never_swept(store: StateStore) -> None:

@@ -22,7 +22,7 @@ from molecule.storage.snapshot_stream import SnapshotSink
 from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import snapshot_pb2
 from tests.adapters.storage.builders import (
-    a_letter,
+    a_dead_letter,
     a_mark,
     a_payload,
     a_row,
@@ -45,7 +45,7 @@ async def store(tmp_path: Path) -> AsyncIterator[StateStore]:
             timeline=(an_event(),),
             history=(an_end(track=(("order", "7"),)),),
             payloads=(a_payload(), a_payload("e2")._replace(inline=None, digest="d" * 64)),
-            dead_letters=(a_letter(),),
+            dead_letters=(a_dead_letter(),),
         )
     )
     await made.flush()
@@ -132,7 +132,7 @@ async def test_snapshot_installed_elsewhere_is_the_same_store(
         named = await one.payload("e2", "input")
         assert named is not None
         assert (named.inline, named.digest) == (None, "d" * 64)
-        assert (await one.dead_letters(DeadLetterQuery(), limit=9)).rows == (a_letter(),)
+        assert (await one.dead_letters(DeadLetterQuery(), limit=9)).rows == (a_dead_letter(),)
     assert await chunks_of(copy) == await chunks_of(store)
     copy.stage(marked(10, rows=(a_row(),)))
     assert await copy.flush() == a_mark(10)

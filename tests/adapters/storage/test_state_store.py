@@ -16,7 +16,7 @@ from molecule.storage import schema, sql_queries
 from molecule.storage.rows import EMPTY_MARK, Batch, DeadLetterQuery, HistoryQuery, SnapshotRow
 from molecule.storage.state_store import StateStore
 from tests.adapters.storage.builders import (
-    a_letter,
+    a_dead_letter,
     a_mark,
     a_payload,
     a_row,
@@ -227,10 +227,10 @@ async def test_page_over_the_limit_is_refused(store: StateStore) -> None:
 
 async def test_dead_letters_are_found_by_cause_and_paged(store: StateStore) -> None:
     letters = (
-        a_letter(1),
-        a_letter(2),
-        a_letter(3, code="schema"),
-        a_letter(4, process="bills", execution="e2"),
+        a_dead_letter(1),
+        a_dead_letter(2),
+        a_dead_letter(3, code="schema"),
+        a_dead_letter(4, process="bills", execution="e2"),
     )
     store.stage(marked(4, dead_letters=letters))
     await store.flush()
@@ -244,7 +244,7 @@ async def test_dead_letters_are_found_by_cause_and_paged(store: StateStore) -> N
 async def test_dead_letters_are_listed_and_shown_before_they_are_on_disk(
     store: StateStore, on_disk: int
 ) -> None:
-    letters = (*(a_letter(index) for index in (1, 2, 3)), a_letter(4, process="bills"))
+    letters = (*(a_dead_letter(index) for index in (1, 2, 3)), a_dead_letter(4, process="bills"))
     store.stage(marked(1, dead_letters=letters[:on_disk]))
     await store.flush()
     store.stage(marked(4, dead_letters=letters[on_disk:]))
@@ -262,7 +262,7 @@ async def test_dead_letters_are_listed_and_shown_before_they_are_on_disk(
 async def test_purged_letters_are_gone_at_once_and_pages_go_on_behind_them(
     store: StateStore,
 ) -> None:
-    letters = tuple(a_letter(index) for index in (1, 2, 3, 4))
+    letters = tuple(a_dead_letter(index) for index in (1, 2, 3, 4))
     store.stage(marked(4, dead_letters=letters[:3]))
     await store.flush()
     store.stage(marked(5, dead_letters=letters[3:], letters_gone=((2, 0), (3, 0), (4, 0))))
@@ -279,7 +279,7 @@ async def test_purged_letters_are_gone_at_once_and_pages_go_on_behind_them(
 
 
 async def test_dead_letters_of_a_time_are_found_staged_or_not(store: StateStore) -> None:
-    letters = tuple(a_letter(index)._replace(at_ms=index * 10) for index in (1, 2, 3))
+    letters = tuple(a_dead_letter(index)._replace(at_ms=index * 10) for index in (1, 2, 3))
     store.stage(marked(3, dead_letters=letters))
     query = DeadLetterQuery(from_ms=20, to_ms=30)
     for _ in ("staged", "on disk"):
@@ -294,7 +294,7 @@ async def test_same_batch_flushed_twice_leaves_the_same_rows(tmp_path: Path) -> 
         rows=(a_row(),),
         history=(an_end(track=(("a", "b"),)),),
         timeline=(an_event(),),
-        dead_letters=(a_letter(),),
+        dead_letters=(a_dead_letter(),),
     )
     for _ in range(2):
         store.stage(batch)

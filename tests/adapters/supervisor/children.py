@@ -13,9 +13,9 @@ import sys
 from pathlib import Path
 
 
-def tell(folder: Path, line: str) -> None:
-    with (folder / "told.txt").open("a", encoding="utf-8") as told:
-        told.write(line + "\n")
+def record(folder: Path, line: str) -> None:
+    with (folder / "told.txt").open("a", encoding="utf-8") as file:
+        file.write(line + "\n")
 
 
 def is_alive(pid: int) -> bool:
@@ -26,19 +26,19 @@ def is_alive(pid: int) -> bool:
     return True
 
 
-class Line:
+class ControlSocket:
     """The node's end of the control socket to its supervisor."""
 
     def __init__(self) -> None:
         self._file = socket.socket(fileno=int(os.environ["MOLECULE_CONTROL_FD"])).makefile("rw")
 
-    def say(self, **message: str) -> None:
+    def send(self, **message: str) -> None:
         self._file.write(json.dumps(message) + "\n")
         self._file.flush()
 
-    def hear(self) -> dict[str, object]:
-        heard: dict[str, object] = json.loads(self._file.readline())
-        return heard
+    def receive(self) -> dict[str, object]:
+        message: dict[str, object] = json.loads(self._file.readline())
+        return message
 
 
 def node(folder: Path) -> int:
@@ -51,33 +51,33 @@ def node(folder: Path) -> int:
         case ["exit", code]:
             return int(code)
         case ["start", "worker", "and", "die"]:
-            line = Line()
-            line.say(start_worker="w1")
-            (folder / "worker.txt").write_text(str(line.hear()["pid"]), encoding="utf-8")
+            line = ControlSocket()
+            line.send(start_worker="w1")
+            (folder / "worker.txt").write_text(str(line.receive()["pid"]), encoding="utf-8")
             os.kill(os.getpid(), signal.SIGKILL)
         case ["kill", "worker", "and", "exit", code]:
-            line = Line()
-            line.say(start_worker="w1")
-            started = line.hear()
-            line.say(kill_worker="nobody")
-            line.say(kill_worker="w1")
-            died = line.hear()
+            line = ControlSocket()
+            line.send(start_worker="w1")
+            started = line.receive()
+            line.send(kill_worker="nobody")
+            line.send(kill_worker="w1")
+            died = line.receive()
             same = started["pid"] == died["pid"]
-            tell(folder, f"node heard {died['worker_died']} exit={died['exit']} same_pid={same}")
+            record(folder, f"node heard {died['worker_died']} exit={died['exit']} same_pid={same}")
             return int(code)
         case ["start", "worker", "with", memory, "and", "exit", code]:
-            line = Line()
-            line.say(start_worker="w1", memory_max=memory)
-            line.hear()
-            tell(folder, f"node heard exit={line.hear()['exit']}")
+            line = ControlSocket()
+            line.send(start_worker="w1", memory_max=memory)
+            line.receive()
+            record(folder, f"node heard exit={line.receive()['exit']}")
             return int(code)
         case ["want", "worker", "and", "exit", code]:
-            line = Line()
-            line.say(start_worker="w1")
-            tell(folder, f"node heard {line.hear()}")
+            line = ControlSocket()
+            line.send(start_worker="w1")
+            record(folder, f"node heard {line.receive()}")
             return int(code)
         case ["hear", "of", "gateways", "and", "exit", code]:
-            tell(folder, f"node heard {Line().hear()}")
+            record(folder, f"node heard {ControlSocket().receive()}")
             return int(code)
         case ["wait"]:
             # Block the signal, so that it stays pending if it arrives early.
@@ -95,7 +95,7 @@ def report(folder: Path) -> int:
     worker = folder / "worker.txt"
     lives_on = worker.exists() and is_alive(int(worker.read_text(encoding="utf-8")))
     evidence = os.environ["MOLECULE_EVIDENCE"]
-    tell(folder, f"reported life {life}: {evidence}; worker alive: {lives_on}")
+    record(folder, f"reported life {life}: {evidence}; worker alive: {lives_on}")
     return 0
 
 

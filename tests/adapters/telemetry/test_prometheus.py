@@ -16,7 +16,7 @@ from molecule.telemetry.exposition import MetricsFormat, negotiate_format
 from molecule.telemetry.os_metrics import RESTARTS
 from tests.connectors.programs import running
 from tests.fakes import busy_node
-from tests.fakes.figures import said_by_promtool
+from tests.fakes.metric_values import promtool_findings
 from tests.tidy.source import ROOT
 from tools.dashboards import grafana
 
@@ -124,4 +124,4 @@ async def test_every_expression_of_the_dashboards_gives_data(
 
 
 def test_promtool_has_nothing_to_say_of_the_metrics() -> None:
-    assert said_by_promtool(busy_node.scraped(MetricsFormat.TEXT)) == ""
+    assert promtool_findings(busy_node.scraped(MetricsFormat.TEXT)) == ""

@@ -27,7 +27,7 @@ _HEAD_BYTES = 60
 
 
 @dataclass(frozen=True, slots=True)
-class Spoken:
+class Frame:
     """One frame of a call or session. `about` gives the kind of content."""
 
     about: str
@@ -37,7 +37,7 @@ class Spoken:
 
 
 @dataclass(frozen=True, slots=True)
-class Mishap:
+class CallFault:
     """A fault that affects one call, which is its own stream, while the connection stays up."""
 
     held_s: float
@@ -60,7 +60,7 @@ class Calls:
         self._served: dict[tuple[str, int, int], tuple[asyncio.Queue[bytes | None], Any]] = {}
         self.answers: dict[str, Answer] = {}
         self.serve: Serve | None = None
-        self.mishaps: list[Mishap] = []
+        self.faults: list[CallFault] = []
         """Pending faults, each of which applies to one of the next calls."""
         self.is_gone: Callable[[str], bool] = lambda _: False
         """Returns whether a peer was removed from the cluster. Its calls are then rejected."""
@@ -94,25 +94,25 @@ class Calls:
             # gRPC cancels the handler of a broken stream.
             self._served.pop(key)[1].cancel()
 
-    def hear(self, peer: str, connection: int, spoken: Spoken) -> None:
+    def receive(self, peer: str, connection: int, frame: Frame) -> None:
         """Handle a received frame."""
-        key = (peer, connection, spoken.number)
-        match spoken.about:
+        key = (peer, connection, frame.number)
+        match frame.about:
             case "ask":
-                self._loop.create_task(self._answer(key, spoken))
+                self._loop.create_task(self._answer(key, frame))
             case "answer" | "refusal":
                 future = self._asked.pop(key, None)
                 if future is not None and not future.done():
-                    if spoken.about == "answer":
-                        future.set_result(spoken.content)
+                    if frame.about == "answer":
+                        future.set_result(frame.content)
                     else:
-                        future.set_exception(errors.decode_error(spoken.content))
+                        future.set_exception(errors.decode_error(frame.content))
             case "say":
-                self._heard(key, spoken.content)
+                self._heard(key, frame.content)
             case "tell":
                 own = self._own.get(key)
                 if own is not None:
-                    own.put_nowait(spoken.content)
+                    own.put_nowait(frame.content)
             case "end":
                 ended = self._own.pop(key, None)
                 if ended is not None:
@@ -122,9 +122,9 @@ class Calls:
                 if served is not None:
                     served[1].cancel()
 
-    def _say(self, peer: str, connection: int, spoken: Spoken) -> None:
-        size = len(spoken.content) + _HEAD_BYTES
-        self._port.send(peer, connection, spoken, size)
+    def _send(self, peer: str, connection: int, frame: Frame) -> None:
+        size = len(frame.content) + _HEAD_BYTES
+        self._port.send(peer, connection, frame, size)
 
     # Calls.
 
@@ -134,16 +134,16 @@ class Calls:
         if connection is None:
             raise Unavailable(f"the node {peer} cannot be reached")
         key = (peer, connection, next(self._numbers))
-        question = Spoken("ask", key[2], content, name)
-        if self.mishaps:
-            mishap = self.mishaps.pop(0)
+        question = Frame("ask", key[2], content, name)
+        if self.faults:
+            mishap = self.faults.pop(0)
             mishap.met()
-            self._loop.call_later(mishap.held_s, self._say, peer, connection, question)
+            self._loop.call_later(mishap.held_s, self._send, peer, connection, question)
             if mishap.breaks:
                 await asyncio.sleep(0)
                 raise OutcomeUnknown(f"the call to {peer} broke")
         else:
-            self._say(peer, connection, question)
+            self._send(peer, connection, question)
         future = self._asked[key] = self._loop.create_future()
         try:
             answered: bytes = await future
@@ -151,15 +151,15 @@ class Calls:
         finally:
             self._asked.pop(key, None)
 
-    async def _answer(self, key: tuple[str, int, int], spoken: Spoken) -> None:
+    async def _answer(self, key: tuple[str, int, int], frame: Frame) -> None:
         peer, connection, number = key
         try:
             self._check(peer)
-            content = await self.answers[spoken.name](peer, spoken.content)
+            content = await self.answers[frame.name](peer, frame.content)
         except MoleculeError as error:
-            self._say(peer, connection, Spoken("refusal", number, errors.encode_error(error)))
+            self._send(peer, connection, Frame("refusal", number, errors.encode_error(error)))
         else:
-            self._say(peer, connection, Spoken("answer", number, content))
+            self._send(peer, connection, Frame("answer", number, content))
 
     def _check(self, peer: str) -> None:
         if self.is_gone(peer):
@@ -176,16 +176,16 @@ class Calls:
         incoming = self._own[key] = asyncio.Queue()
         return Session(self, key, incoming)
 
-    def say_in(self, key: tuple[str, int, int], about: str, content: bytes) -> None:
+    def send_in_session(self, key: tuple[str, int, int], about: str, content: bytes) -> None:
         """Send a message in a session of this node. Raise `Unavailable` if it has ended."""
         if key not in self._own:
             raise Unavailable("the session has ended")
-        self._say(key[0], key[1], Spoken(about, key[2], content))
+        self._send(key[0], key[1], Frame(about, key[2], content))
 
     def close(self, key: tuple[str, int, int]) -> None:
         """Close a session that this node opened."""
         if self._own.pop(key, None) is not None:
-            self._say(key[0], key[1], Spoken("close", key[2], b""))
+            self._send(key[0], key[1], Frame("close", key[2], b""))
 
     def break_sessions(self) -> bool:
         """Break this node's sessions but not their connections. Return False if it has none."""
@@ -214,7 +214,7 @@ class Calls:
 
         async def write(messages: Sequence[p.ToAgent]) -> None:
             content = p.ToAgentBatch(messages=messages).SerializeToString()
-            self._say(peer, connection, Spoken("tell", number, content))
+            self._send(peer, connection, Frame("tell", number, content))
 
         try:
             if self.serve is None:
@@ -225,7 +225,7 @@ class Calls:
             pass
         finally:
             self._served.pop(key, None)
-        self._say(peer, connection, Spoken("end", number, b""))
+        self._send(peer, connection, Frame("end", number, b""))
 
 
 class Session:
@@ -240,7 +240,7 @@ class Session:
 
     async def send(self, message: p.FromAgent) -> None:
         """Send a message. Raise `Unavailable` if the session has ended."""
-        self._calls.say_in(self._key, "say", message.SerializeToString())
+        self._calls.send_in_session(self._key, "say", message.SerializeToString())
 
     async def incoming(self) -> AsyncIterator[p.ToAgent]:
         """Yield the leader's messages until the session ends."""

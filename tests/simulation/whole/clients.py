@@ -21,11 +21,11 @@ from tests.simulation.clients import Tally
 from tests.simulation.clock import EventQueue
 from tests.simulation.host import Host, ProcessState
 from tests.simulation.whole import processes
+from tests.simulation.whole.contract_checker import ContractChecker
 from tests.simulation.whole.drains import Drains
 from tests.simulation.whole.firings import Switch
 from tests.simulation.whole.member import NodeMember
 from tests.simulation.whole.node import Node
-from tests.simulation.whole.promises import Promises
 from tests.simulation.whole.target import Target
 
 _WITHIN_S = 4.0
@@ -36,7 +36,7 @@ _TRIES_MAX = 6
 _GIVES_UP = 0.4
 """The probability that the operator abandons an effect instead of checking the target."""
 
-Told = Callable[[Any, MoleculeError | None], None]
+OnResult = Callable[[Any, MoleculeError | None], None]
 
 
 @dataclass(slots=True)
@@ -59,7 +59,7 @@ class Users:
         rng: random.Random,
         hosts: dict[str, Host],
         *,
-        promises: Promises,
+        promises: ContractChecker,
         target: Target,
         kinds: tuple[str, ...],
         clients: int,
@@ -80,9 +80,9 @@ class Users:
         self._clients = [_Client(number) for number in range(clients)]
         self._deployed = False
         self._scheduled = scheduled
-        self._switch = Switch(promises.firings, self.say)
+        self._switch = Switch(promises.firings, self.propose)
         self._released: dict[str, int] = {}
-        self._drains = Drains(queue, drains, hosts, self.say) if drains is not None else None
+        self._drains = Drains(queue, drains, hosts, self.propose) if drains is not None else None
         self.tally = Tally()
         self.is_stopping = False
 
@@ -95,7 +95,9 @@ class Users:
 
     # Shared by clients and the operator.
 
-    def _ask(self, host: Host, ask: Callable[[Node], Coroutine[Any, Any, Any]], told: Told) -> bool:
+    def _ask(
+        self, host: Host, ask: Callable[[Node], Coroutine[Any, Any, Any]], on_result: OnResult
+    ) -> bool:
         """Send a request to a node. The callback gets the result if the node survives."""
         member = host.member
         if not isinstance(member, NodeMember) or member.node is None:
@@ -104,19 +106,21 @@ class Users:
 
         async def asked() -> None:
             try:
-                found, error = await ask(node), None
+                result, error = await ask(node), None
             except MoleculeError as raised:
-                found, error = None, raised
-            self._queue.after(self._rng.random() * _WAY_S, told, found, error)
+                result, error = None, raised
+            self._queue.after(self._rng.random() * _WAY_S, on_result, result, error)
 
         self._queue.after(self._rng.random() * _WAY_S, loop.post, lambda: loop.create_task(asked()))
         return True
 
-    def ask_some(self, ask: Callable[[Node], Coroutine[Any, Any, Any]], told: Told) -> None:
+    def ask_some(
+        self, ask: Callable[[Node], Coroutine[Any, Any, Any]], on_result: OnResult
+    ) -> None:
         """Send a request to a random running node."""
         host = self._choose()
         if host is not None:
-            self._ask(host, ask, told)
+            self._ask(host, ask, on_result)
 
     def _choose(self) -> Host | None:
         awake = [host for host in self._hosts.values() if host.state is not ProcessState.DOWN]
@@ -136,15 +140,15 @@ class Users:
         )
         commands = [c.Command.FromString(content) for content in deployed]
 
-        def told(found: Any, error: MoleculeError | None) -> None:
-            del found
+        def on_result(result: Any, error: MoleculeError | None) -> None:
+            del result
             if error is None and not self._deployed:
                 self._deployed = True
                 for client in self._clients:
                     self._queue.after(self._rng.random() * self._pause_s, self._next, client)
 
         if host is not None:
-            self._ask(host, lambda node: node.propose(commands, within_s=_WITHIN_S), told)
+            self._ask(host, lambda node: node.propose(commands, within_s=_WITHIN_S), on_result)
 
     # Clients.
 
@@ -188,17 +192,17 @@ class Users:
             else:
                 self._submit(client, key, request, tries + 1)
 
-        def told(found: SubmissionResult | None, error: MoleculeError | None) -> None:
-            refusal = error or (found.refusal if found is not None else None)
-            if found is not None and refusal is None:
+        def on_result(result: SubmissionResult | None, error: MoleculeError | None) -> None:
+            refusal = error or (result.refusal if result is not None else None)
+            if result is not None and refusal is None:
                 # A response counts as an acknowledgement even if the client has stopped waiting.
-                self._promises.acknowledged(key, found.execution)
+                self._promises.acknowledged(key, result.execution)
             if client.turn != turn:
                 return
-            if found is not None and refusal is None:
+            if result is not None and refusal is None:
                 self.tally.written += 1
                 if rng.random() < 0.12:
-                    self._queue.after(rng.random() * 3, self._cancel, found.execution)
+                    self._queue.after(rng.random() * 3, self._cancel, result.execution)
                 if rng.random() < 0.1:
                     self._submit(client, key, request, _TRIES_MAX)
                     return
@@ -212,19 +216,19 @@ class Users:
         asked.CopyFrom(request)
         host = self._choose()
         if host is not None:
-            self._ask(host, lambda node: node.submit(asked, within_s=_WITHIN_S), told)
+            self._ask(host, lambda node: node.submit(asked, within_s=_WITHIN_S), on_result)
         self._queue.after(rng.uniform(*_PATIENCE_S), again)
 
     def _cancel(self, execution: str) -> None:
         host = self._choose()
 
-        def told(found: Any, error: MoleculeError | None) -> None:
-            del found
+        def on_result(result: Any, error: MoleculeError | None) -> None:
+            del result
             if error is None:
                 self._promises.cancelled(execution)
 
         if host is not None:
-            self._ask(host, lambda node: node.cancel(execution, within_s=_WITHIN_S), told)
+            self._ask(host, lambda node: node.cancel(execution, within_s=_WITHIN_S), on_result)
 
     # The operator on call.
 
@@ -248,17 +252,17 @@ class Users:
             elif execution.state in PARKED:
                 self._decide(host, name)
 
-    def say(self, command: c.Command, done: Callable[[], None]) -> None:
+    def propose(self, command: c.Command, done: Callable[[], None]) -> None:
         """Propose a command on any node, and call `done` once it is known to be applied."""
         host = self._choose()
 
-        def told(found: Any, error: MoleculeError | None) -> None:
-            del found
+        def on_result(result: Any, error: MoleculeError | None) -> None:
+            del result
             if error is None:
                 done()
 
         if host is not None:
-            self._ask(host, lambda node: node.propose([command], within_s=_WITHIN_S), told)
+            self._ask(host, lambda node: node.propose([command], within_s=_WITHIN_S), on_result)
 
     def _answer(self, host: Host, name: str, answers: list[dict[str, str]]) -> None:
         self._ask(host, lambda node: node.resolve(name, answers, within_s=_WITHIN_S), _ignore)
@@ -305,5 +309,5 @@ class Users:
         """Do nothing, because all reads go through the nodes."""
 
 
-def _ignore(found: Any, error: MoleculeError | None) -> None:
-    del found, error
+def _ignore(result: Any, error: MoleculeError | None) -> None:
+    del result, error

@@ -25,7 +25,7 @@ LATE: Mapping[str, Any] = {
 }
 STEADY = NetworkProfile(latency_s=0.0005, jitter_s=0.0005, dead_after_s=30.0)
 """A network whose connections survive a partition and then deliver everything sent meanwhile."""
-WORDS: Mapping[str, Any] = {
+STALE_COMMANDS: Mapping[str, Any] = {
     **LATE,
     "kinds": (WholeKind.LATE_WORDS,),
     "fault_every_s": 5.0,
@@ -50,14 +50,14 @@ SLOW: Mapping[str, Any] = {
     "fault_every_s": 0.3,
     "faults": 80,
 }
-CUTS: Mapping[str, Any] = {
+PARTITIONS: Mapping[str, Any] = {
     "kinds": (FaultKind.ISOLATE, FaultKind.HALVES),
     "fault_every_s": 4.0,
     "faults": 12,
     "checks_calm": False,
 }
-CROOKED: Mapping[str, Any] = {
-    **WORDS,
+DRIFTING_CLOCKS: Mapping[str, Any] = {
+    **STALE_COMMANDS,
     "voters": 5,
     "kinds": (*[WholeKind.LATE_WORDS] * 3, FaultKind.KILL),
     "drift": 0.045,
@@ -84,12 +84,12 @@ WORKERS: Mapping[str, Any] = {
     "checks_calm": False,
 }
 FEW: Mapping[str, Any] = {"clients": 1, "pause_s": 1.0, "slow": 0.0}
-UNHURRIED: Mapping[str, Any] = {"clients": 2, "pause_s": 1.5}
+LIGHT_LOAD: Mapping[str, Any] = {"clients": 2, "pause_s": 1.5}
 """A load so light that most executions have started by the time they are cancelled."""
 LARGE: Mapping[str, Any] = {"input_bytes": 600, "inline_bytes_max": 300}
 BUSY: Mapping[str, Any] = {"clients": 6, "pause_s": 0.2, "slow": 1.0}
 
-CROWD: Mapping[str, Any] = {"clients": 3, "pause_s": 0.2}
+MEDIUM_LOAD: Mapping[str, Any] = {"clients": 3, "pause_s": 0.2}
 """Enough load that a moved execution is still running when the stale command arrives."""
 
 

@@ -84,7 +84,7 @@ class Documents:
         """Return the digests that are not stored here."""
         return [digest for digest in digests if not self._disk.exists(f"{FOLDER}/{digest}")]
 
-    async def collect(self, is_referenced: Callable[[str], bool]) -> int:
+    async def collect_garbage(self, is_referenced: Callable[[str], bool]) -> int:
         """Delete unreferenced documents that were not used recently, and return their number."""
         before_s = asyncio.get_running_loop().time() - self._kept_s
         unwanted = [

@@ -14,19 +14,19 @@ _WITHIN_MS = (0, 200, 1_000, 5_000)
 """Drain deadlines, from none at all to long enough for most executions."""
 _EMPTY_S = (0.1, 1.0, 6.0)
 
-Say = Callable[[c.Command, Callable[[], None]], None]
+Propose = Callable[[c.Command, Callable[[], None]], None]
 
 
 class Drains:
     """The node drains of one run."""
 
     def __init__(
-        self, queue: EventQueue, rng: random.Random, nodes: Iterable[str], say: Say
+        self, queue: EventQueue, rng: random.Random, nodes: Iterable[str], propose: Propose
     ) -> None:
         self._queue = queue
         self._rng = rng
         self._nodes = tuple(nodes)
-        self._say = say
+        self._say = propose
         self.count = 0
 
     def next(self) -> None:

@@ -9,14 +9,14 @@ from functools import partial
 from typing import Any, Protocol
 
 from molecule.config import Timing
+from tests.simulation.fault_injection import Scene, choose
 from tests.simulation.faults import Fault, FaultKind, plan
 from tests.simulation.host import Host, ProcessState
 from tests.simulation.options import Options
-from tests.simulation.strikes import Scene, choose
-from tests.simulation.whole.calls import Calls, Mishap
+from tests.simulation.whole.calls import CallFault, Calls
 from tests.simulation.whole.machine import Machine
 from tests.simulation.whole.member import NodeMember
-from tests.simulation.whole.target import Mood, Target
+from tests.simulation.whole.target import Behaviour, Target
 
 
 class WholeKind(enum.Enum):
@@ -79,7 +79,7 @@ SMALL: tuple[Any, ...] = (
     *BRIEF,
 )
 """Faults that need no recovery and can therefore follow each other closely."""
-_WAYLAID_S = 0.5
+_CALL_FAULT_WAIT_S = 0.5
 """How long a call fault waits for a call."""
 
 
@@ -110,14 +110,14 @@ class Whole(Scene, Protocol):
         """Kill the supervisor and all its children, and restart them later."""
 
 
-Strike = Callable[[Whole, Fault, random.Random], bool]
+Injector = Callable[[Whole, Fault, random.Random], bool]
 
 
-def strike(scene: Whole, fault: Fault) -> bool:
+def inject(scene: Whole, fault: Fault) -> bool:
     """Inject a fault and schedule its healing. Return False if it had no effect."""
-    did = _STRIKES[fault.kind](scene, fault, random.Random(fault.salt))  # type: ignore[index]
+    had_effect = _INJECTORS[fault.kind](scene, fault, random.Random(fault.salt))  # type: ignore[index]
     scene.reach_changed()
-    return did
+    return had_effect
 
 
 def _kill_tree(scene: Whole, fault: Fault, rng: random.Random) -> bool:
@@ -187,51 +187,51 @@ def _stuck(scene: Whole, fault: Fault, rng: random.Random) -> bool:
 
 def _target_slow(scene: Whole, fault: Fault, rng: random.Random) -> bool:
     share = rng.choice((0.3, 1.0))
-    return _mood(scene, fault, Mood(slow=share, late=rng.choice((0.0, share))))
+    return _mood(scene, fault, Behaviour(slow=share, late=rng.choice((0.0, share))))
 
 
 def _target_busy(scene: Whole, fault: Fault, rng: random.Random) -> bool:
-    return _mood(scene, fault, Mood(refuses=rng.choice((0.3, 1.0))))
+    return _mood(scene, fault, Behaviour(refuses=rng.choice((0.3, 1.0))))
 
 
 def _target_mute(scene: Whole, fault: Fault, rng: random.Random) -> bool:
     share = rng.choice((0.3, 1.0))
-    return _mood(scene, fault, rng.choice((Mood(mute=share), Mood(twice=share))))
+    return _mood(scene, fault, rng.choice((Behaviour(mute=share), Behaviour(twice=share))))
 
 
-def _mood(scene: Whole, fault: Fault, mood: Mood) -> bool:
-    scene.target.mood = mood
+def _mood(scene: Whole, fault: Fault, mood: Behaviour) -> bool:
+    scene.target.behaviour = mood
 
     def mend() -> None:
         scene.met += mood.was_felt
-        if scene.target.mood is mood:
-            scene.target.mood = Mood()
+        if scene.target.behaviour is mood:
+            scene.target.behaviour = Behaviour()
 
     scene.undo_after(fault.seconds, mend)
     return False
 
 
 def _call_overtaken(scene: Whole, fault: Fault, rng: random.Random) -> bool:
-    return _waylay(scene, fault, rng, breaks=False)
+    return _disturb_next_call(scene, fault, rng, breaks=False)
 
 
 def _call_breaks(scene: Whole, fault: Fault, rng: random.Random) -> bool:
-    return _waylay(scene, fault, rng, breaks=True)
+    return _disturb_next_call(scene, fault, rng, breaks=True)
 
 
-def _waylay(scene: Whole, fault: Fault, rng: random.Random, *, breaks: bool) -> bool:
+def _disturb_next_call(scene: Whole, fault: Fault, rng: random.Random, *, breaks: bool) -> bool:
     """Delay or break the next call of a node, if it makes one soon."""
     calls = _calls_of_a_follower(scene, fault, rng)
     if calls is None:
         return False
-    mishap = Mishap(fault.seconds, breaks, partial(_count, scene))
-    calls.mishaps.append(mishap)
+    mishap = CallFault(fault.seconds, breaks, partial(_count, scene))
+    calls.faults.append(mishap)
 
     def mend() -> None:
-        if mishap in calls.mishaps:
-            calls.mishaps.remove(mishap)
+        if mishap in calls.faults:
+            calls.faults.remove(mishap)
 
-    scene.undo_after(_WAYLAID_S, mend)
+    scene.undo_after(_CALL_FAULT_WAIT_S, mend)
     return False
 
 
@@ -269,12 +269,14 @@ def _clocks_set(scene: Whole, fault: Fault, rng: random.Random) -> bool:
     return True
 
 
-def _late_words(scene: Whole, fault: Fault, rng: random.Random) -> bool:
+def _delay_commands(scene: Whole, fault: Fault, rng: random.Random) -> bool:
     """Delay a node's commands until its executions have been reassigned."""
     name = _follower_at_work(scene, fault, rng)
     if name is None:
         return False
-    _hold(scene, [(name, peer) for peer in scene.hosts if peer != name], _verdict_s(scene, rng))
+    _hold(
+        scene, [(name, peer) for peer in scene.hosts if peer != name], _loss_timeout_s(scene, rng)
+    )
     return True
 
 
@@ -289,7 +291,7 @@ def _late_answers(scene: Whole, fault: Fault, rng: random.Random) -> bool:
     # One more heartbeat gets through and is answered.
     asks_s = 1.2 * scene.timing.heartbeat_ms / 1000
     ways = [(name, peer) for peer in peers]
-    scene.queue.after(asks_s, _hold, scene, ways, 2 * _verdict_s(scene, rng))
+    scene.queue.after(asks_s, _hold, scene, ways, 2 * _loss_timeout_s(scene, rng))
     return True
 
 
@@ -301,7 +303,7 @@ def _follower_at_work(scene: Whole, fault: Fault, rng: random.Random) -> str | N
     return host.name if host is not None and scene.machines[host.name].workers else None
 
 
-def _verdict_s(scene: Whole, rng: random.Random) -> float:
+def _loss_timeout_s(scene: Whole, rng: random.Random) -> float:
     """Return a little more than the time after which a silent node is declared lost."""
     timing = scene.timing
     later_s = rng.choice((0.5, 3.0)) * rng.random()
@@ -310,7 +312,7 @@ def _verdict_s(scene: Whole, rng: random.Random) -> float:
 
 def _hold(scene: Whole, ways: list[tuple[str, str]], seconds: float) -> None:
     """Block these directions. Messages sent in the meantime arrive afterwards."""
-    if scene.is_calm:
+    if scene.is_recovering:
         return
     for way in ways:
         scene.network.block(*way)
@@ -324,7 +326,7 @@ def _hold(scene: Whole, ways: list[tuple[str, str]], seconds: float) -> None:
     scene.undo_after(seconds, heal)
 
 
-_STRIKES: dict[WholeKind, Strike] = {
+_INJECTORS: dict[WholeKind, Injector] = {
     WholeKind.KILL_TREE: _kill_tree,
     WholeKind.KILL_WORKER: _kill_worker,
     WholeKind.FREEZE_NODE: _freeze_node,
@@ -333,7 +335,7 @@ _STRIKES: dict[WholeKind, Strike] = {
     WholeKind.TARGET_BUSY: _target_busy,
     WholeKind.TARGET_MUTE: _target_mute,
     WholeKind.CLOCKS_SET: _clocks_set,
-    WholeKind.LATE_WORDS: _late_words,
+    WholeKind.LATE_WORDS: _delay_commands,
     WholeKind.LATE_ANSWERS: _late_answers,
     WholeKind.STUCK: _stuck,
     WholeKind.CALL_OVERTAKEN: _call_overtaken,

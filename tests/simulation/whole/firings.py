@@ -67,10 +67,10 @@ class Firings:
         """Record an applied entry. Call this before reporting its commands."""
         self._lead.entry(self._latest_ms(), is_claim=is_claim)
 
-    def switched(self, word: c.ActivateVersion) -> None:
+    def switched(self, command: c.ActivateVersion) -> None:
         """Record the activation of a version, with its trigger enabled or disabled."""
-        if word.process == processes.TICKS:
-            self._is_on = word.trigger_on
+        if command.process == processes.TICKS:
+            self._is_on = command.trigger_on
 
     def fired(self, key: str) -> None:
         """Check an accepted firing with this idempotency key."""
@@ -101,7 +101,7 @@ class Switch:
         if self._before is None:
             self._before = self._firings.count
         elif self._firings.count > self._before and not self.is_off:
-            self._ask(processes.silence(), self._done)
+            self._ask(processes.disable_schedule(), self._done)
 
     def _done(self) -> None:
         self.is_off = True

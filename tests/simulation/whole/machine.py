@@ -56,7 +56,7 @@ class Control:
     loop: ProcessLoop
     pids: dict[str, int] = field(default_factory=dict)
     gateway_ends: dict[str, int] = field(default_factory=dict)
-    told: "asyncio.Queue[WorkerDied]" = field(default_factory=asyncio.Queue)
+    reported_deaths: "asyncio.Queue[WorkerDied]" = field(default_factory=asyncio.Queue)
 
     async def start_worker(self, worker: str, *, memory_bytes_max: int) -> None:
         """Request a new worker process."""
@@ -70,7 +70,7 @@ class Control:
     async def deaths(self) -> AsyncIterator[WorkerDied]:
         """Yield worker deaths as the supervisor reports them."""
         while True:
-            yield await self.told.get()
+            yield await self.reported_deaths.get()
 
     def close(self) -> None:
         """Do nothing, because the channel closes with the process."""
@@ -186,7 +186,7 @@ class Machine:
             if self.control is control:
                 control.pids.pop(name, None)
                 died = WorkerDied(name, running.pid, code)
-                control.loop.post(control.told.put_nowait, died)
+                control.loop.post(control.reported_deaths.put_nowait, died)
 
         self._do(_REAP_S * self.rng.random(), tell)
 

@@ -17,7 +17,7 @@ from molecule.raft.runtime.membership_api import MembershipApi
 from molecule.raft.runtime.waiters import Waiters
 from tests.simulation.member import Port, View
 from tests.simulation.replica_member import BOUNDS, ReplicaMember
-from tests.simulation.whole.calls import Calls, Spoken
+from tests.simulation.whole.calls import Calls, Frame
 from tests.simulation.whole.loop import ProcessLoop
 from tests.simulation.whole.node import Node
 from tests.simulation.whole.replicated import Replicated
@@ -58,7 +58,7 @@ class NodeMember(MembershipApi, ReplicaMember):
         with loop.entered():
             self.node = make_node(self)
             self.node.members.changed(self.configuration)
-            self._tell_role()
+            self._report_role()
 
     # Inputs.
 
@@ -73,9 +73,9 @@ class NodeMember(MembershipApi, ReplicaMember):
         super().link_down(peer, connection)
 
     def receive(self, peer: str, connection: int, frame: object) -> None:
-        if isinstance(frame, Spoken):
+        if isinstance(frame, Frame):
             with self.loop.entered():
-                self.calls.hear(peer, connection, frame)
+                self.calls.receive(peer, connection, frame)
         else:
             super().receive(peer, connection, frame)
 
@@ -87,7 +87,7 @@ class NodeMember(MembershipApi, ReplicaMember):
         """Return the view. For speed, it includes the configuration only if that can change."""
         return super().view() if self._changes else self._seen()
 
-    def _tell_role(self) -> None:
+    def _report_role(self) -> None:
         """Deliver the current role, which may have changed before the node existed."""
         if self._role is not None and self.node is not None:
             self.node.role_changed(self._role)
@@ -170,9 +170,9 @@ class NodeMember(MembershipApi, ReplicaMember):
             result: object = (entry.index, ())
             if entry.data:
                 port.applied(entry.index, entry.term, entry.data, in_term=self._replica.term)
-                result = (entry.index, self.copy.said)
+                result = (entry.index, self.copy.outcomes)
             self._handed = SnapshotMark(entry.index, entry.term)
             self._applied_last = entry.index
-            waiting.applied(entry.index, result)
+            waiting.deliver_result(entry.index, result)
         if out.committed:
             waiting.notify_applied(self.applied_index)

@@ -43,10 +43,10 @@ from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 from tests.simulation.whole.calls import Calls
 from tests.simulation.whole.documents import Documents
+from tests.simulation.whole.gray_failure import gray_watch
 from tests.simulation.whole.machine import Control
-from tests.simulation.whole.members import Members, Places
+from tests.simulation.whole.membership import Members, SimulatedAddresses
 from tests.simulation.whole.replicated import Replicated
-from tests.simulation.whole.watching import gray_watch
 
 _SLOTS = 6
 
@@ -69,7 +69,7 @@ class Consensus(RaftGroup, Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class Around:
+class NodeEnvironment:
     """The environment that the world provides to a node process."""
 
     name: str
@@ -98,55 +98,55 @@ class Around:
 class Node:
     """One incarnation of a node. It must be created inside its event loop."""
 
-    def __init__(self, around: Around) -> None:
-        self._around = around
-        limits, timing = around.limits, around.timing
-        self.replica = replica = around.copy.replica
-        rows: Any = around.copy.rows
-        places = Places(around.voters)
+    def __init__(self, environment: NodeEnvironment) -> None:
+        self._environment = environment
+        limits, timing = environment.limits, environment.timing
+        self.replica = replica = environment.copy.replica
+        rows: Any = environment.copy.rows
+        places = SimulatedAddresses(environment.voters)
         self._clock = ClusterClock(places.voters)
         self._proposer = Proposer(
             self._commit, self._clock, replica.has_time, limits, admit=replica.admit
         )
         self.forwarder = Forwarder(
-            me=around.name,
+            me=environment.name,
             leader=self._leader_id,
             proposer=self._proposer,
             send=self._propose_at,
             limits=limits,
         )
         self.leader = LeaderService(
-            node=around.name,
-            life=around.life,
+            node=environment.name,
+            life=environment.life,
             replica=replica,
             rows=rows,
             proposer=self._proposer,
             clock=self._clock,
-            barrier=around.consensus.fresh,
+            barrier=environment.consensus.fresh,
             timing=timing,
             limits=limits,
         )
         self._payloads = PayloadStore(
-            me=around.name,
+            me=environment.name,
             voters=lambda: places.voters,
             learners=lambda: places.learners,
-            documents=around.documents,
+            documents=environment.documents,
             put_at=self._put_at,
             get_from=self._get_from,
-            age_s=around.consensus.age_s,
+            age_s=environment.consensus.age_s,
             limits=limits,
         )
         self._live_documents = ReferencedDocuments(
             replica,
-            cast("Any", around.documents),
-            until_applied=around.consensus.until_applied,
+            cast("Any", environment.documents),
+            until_applied=environment.consensus.until_applied,
             on_missing=self._payloads.request_repair,
-            age_s=lambda: around.documents.to_scale(around.consensus.age_s(), limits),
+            age_s=lambda: environment.documents.to_scale(environment.consensus.age_s(), limits),
         )
         self._build_members(places)
         self._build_agent(rows)
-        self._door = Submitter(
-            node=around.name,
+        self._submitter = Submitter(
+            node=environment.name,
             state=lambda: self.replica.state,
             forwarder=self.forwarder,
             payloads=self._payloads,
@@ -156,7 +156,7 @@ class Node:
         self._actions = ExecutionActions(
             forwarder=self.forwarder, state=lambda: self.replica.state, limits=limits
         )
-        self._serve(around.calls)
+        self._serve(environment.calls)
 
     def _serve(self, calls: Calls) -> None:
         """Register the handlers for calls from other nodes."""
@@ -168,27 +168,31 @@ class Node:
             "get": self._answer_get,
         }
 
-    def _build_members(self, places: Places) -> None:
-        around = self._around
+    def _build_members(self, places: SimulatedAddresses) -> None:
+        environment = self._environment
         self.members = Members(
-            around.name,
-            birth=around.birth,
-            joins=around.joins,
-            places=places,
-            group=around.consensus,
+            environment.name,
+            birth=environment.birth,
+            joins=environment.joins,
+            member_addresses=places,
+            group=environment.consensus,
             replica=self.replica,
             clock=self._clock,
             forwarder=self.forwarder,
             leader=self._leader_id,
             live=self._live_documents,
-            calls=around.calls,
-            limits=around.limits,
+            calls=environment.calls,
+            limits=environment.limits,
             read_behind=self._read_behind,
         )
-        around.calls.is_gone = self.members.is_gone
+        environment.calls.is_gone = self.members.is_gone
 
     def _build_agent(self, rows: Any) -> None:
-        around, limits, timing = self._around, self._around.limits, self._around.timing
+        environment, limits, timing = (
+            self._environment,
+            self._environment.limits,
+            self._environment.timing,
+        )
         stored = StoredPackages(
             state=lambda: self.replica.state, store=rows, payloads=self._payloads
         )
@@ -197,18 +201,18 @@ class Node:
         lease_us = timing.lease_ms * 1000
         self.agent = Agent(
             rounds=AgentCore(
-                node=around.name,
-                life=around.life,
+                node=environment.name,
+                life=environment.life,
                 pool=WorkerPool(shared_max=1, starting_max=2, lease_us=lease_us, limits=limits),
                 lease_us=lease_us,
                 limits=limits,
             ),
             registration=c.RegisterNode(
-                node=around.name,
-                life=around.life,
+                node=environment.name,
+                life=environment.life,
                 slots=_SLOTS,
-                rpc_address=f"{around.name}:1",
-                http_address=f"{around.name}:2",
+                rpc_address=f"{environment.name}:1",
+                http_address=f"{environment.name}:2",
                 software=feature_gates.software_string("sim"),
                 voter=True,
             ),
@@ -216,14 +220,14 @@ class Node:
             report_s=limits.report_ms_max / 1000,
             # Do not sample memory, which would measure the simulator.
             memory_sample_s=1e9,
-            supervisor=around.control,  # type: ignore[arg-type]
+            supervisor=environment.control,  # type: ignore[arg-type]
             forwarder=self.forwarder,
             leader=self._leader_id,
             open_session=self._open_session,
             send_worker=self._to_worker,
             on_worker_death=lambda _: None,
-            on_fatal=around.on_fatal,
-            on_removed=around.on_refused,
+            on_fatal=environment.on_fatal,
+            on_removed=environment.on_refused,
             wall=wall_ms,
         )
         self.agent.attach_clock(self._clock)
@@ -246,22 +250,22 @@ class Node:
         async with asyncio.TaskGroup() as group:
             for part in (self._proposer, self.forwarder, self.leader, self.workers, self.agent):
                 group.create_task(part.run())
-            if self._around.changes:
+            if self._environment.changes:
                 group.create_task(self.members.run())
-            if self._around.watched:
+            if self._environment.watched:
                 group.create_task(self._gray_watch().run())
             group.create_task(self._payloads.repair(self._live_documents.missing))
-            group.create_task(self._payloads.collect(self._live_documents.is_referenced))
+            group.create_task(self._payloads.collect_garbage(self._live_documents.is_referenced))
 
     def _gray_watch(self) -> GrayFailureMonitor:
-        around = self._around
+        environment = self._environment
         return gray_watch(
-            around.name,
+            environment.name,
             replica=self.replica,
             leader=self.leader,
-            group=around.consensus,
+            group=environment.consensus,
             proposer=self._proposer,
-            limits=around.limits,
+            limits=environment.limits,
         )
 
     def role_changed(self, role: Role) -> None:
@@ -274,7 +278,7 @@ class Node:
 
     async def submit(self, request: d.SubmitRequest, *, within_s: float) -> SubmissionResult:
         """Submit one execution."""
-        answers, _ = await self._door.submit(ADMIN, request, within_s=within_s)
+        answers, _ = await self._submitter.submit(ADMIN, request, within_s=within_s)
         return answers[0]
 
     async def propose(self, commands: Commands, *, within_s: float) -> GroupResult:
@@ -302,35 +306,35 @@ class Node:
 
     async def report_death(self, node: str, life: str) -> bool:
         """Report the death of a node's incarnation. Raise `NoLeader` unless this node leads."""
-        said = c.ReportNodeDeath(node=node, life=life, evidence="reaped")
-        result = await self._proposer.propose([c.Command(version=1, report_node_death=said)])
+        command = c.ReportNodeDeath(node=node, life=life, evidence="reaped")
+        result = await self._proposer.propose([c.Command(version=1, report_node_death=command)])
         return wire_conversion.outcome_to_wire(result.outcomes[0]).applied
 
     # Calls between the components.
 
     def _leader_id(self) -> str | None:
-        return self._around.consensus.leader_id
+        return self._environment.consensus.leader_id
 
     async def _commit(self, entry: bytes) -> tuple[int, tuple[Outcome, ...]]:
-        result: Any = await self._around.consensus.commit(entry)
+        result: Any = await self._environment.consensus.commit(entry)
         return tuple(result)
 
     async def _open_session(self, leader: str) -> LeaderSession:
-        if leader == self._around.name:
+        if leader == self._environment.name:
             return LocalSession(leader, self.leader.serve)
-        return self._around.calls.session(leader)
+        return self._environment.calls.session(leader)
 
     async def _read_behind(self) -> None:
         leader = self._leader_id()
         if leader is None:
             raise NoLeader("no node leads at the moment")
-        consensus = self._around.consensus
-        if leader == self._around.name:
+        consensus = self._environment.consensus
+        if leader == self._environment.name:
             await consensus.fresh()
         else:
             try:
-                async with asyncio.timeout(self._around.limits.read_index_ms_max / 1000):
-                    index = await self._around.calls.ask(leader, "read_index", b"")
+                async with asyncio.timeout(self._environment.limits.read_index_ms_max / 1000):
+                    index = await self._environment.calls.ask(leader, "read_index", b"")
             except TimeoutError:
                 # The real client translates a timeout in the same way.
                 raise Unavailable("the leader does not answer") from None
@@ -342,10 +346,10 @@ class Node:
     async def _dispatch(self, asked: w.DispatchAsk) -> w.WordOutcome:
         # Created here to break a cycle: the submitter needs the agent, which needs this method.
         dispatching = Dispatcher(
-            submit=self._door,
+            submit=self._submitter,
             forwarder=self.forwarder,
             read_barrier=self._read_behind,
-            limits=self._around.limits,
+            limits=self._environment.limits,
         )
         return await dispatching.start(asked)
 
@@ -357,7 +361,7 @@ class Node:
 
     async def _propose_at(self, node: str, groups: Sequence[Commands]) -> list[GroupResult]:
         request = p.ProposeRequest(groups=[p.CommandGroup(commands=group) for group in groups])
-        content = await self._around.calls.ask(node, "propose", request.SerializeToString())
+        content = await self._environment.calls.ask(node, "propose", request.SerializeToString())
         reply = p.ProposeReply.FromString(content)
         return [wire_conversion.result_from_wire(group) for group in reply.groups]
 
@@ -374,11 +378,11 @@ class Node:
 
     async def _answer_read_index(self, peer: str, content: bytes) -> bytes:
         del peer, content
-        return str(await self._around.consensus.fresh()).encode()
+        return str(await self._environment.consensus.fresh()).encode()
 
     async def _put_at(self, voter: str, content: bytes, execution: str, token: int) -> None:
         put = w.DocumentPut(execution=execution, token=token, content=content)
-        await self._around.calls.ask(voter, "put", put.SerializeToString())
+        await self._environment.calls.ask(voter, "put", put.SerializeToString())
 
     async def _answer_put(self, peer: str, content: bytes) -> bytes:
         del peer
@@ -388,14 +392,14 @@ class Node:
         # Read the token at the time of the check, because it may change while the disk syncs.
         known = self.replica.state.executions.get(ExecutionId(put.execution))
         token = int(known.token) if known is not None else 0
-        await self._around.documents.put(put.content)
+        await self._environment.documents.put(put.content)
         if put.execution:
-            self._around.on_put(put.execution, put.token, token)
+            self._environment.on_put(put.execution, put.token, token)
         return b""
 
     async def _get_from(self, voter: str, digest: str) -> bytes | None:
-        return await self._around.calls.ask(voter, "get", digest.encode()) or None
+        return await self._environment.calls.ask(voter, "get", digest.encode()) or None
 
     async def _answer_get(self, peer: str, content: bytes) -> bytes:
         del peer
-        return await self._around.documents.get(content.decode()) or b""  # type: ignore[arg-type]
+        return await self._environment.documents.get(content.decode()) or b""  # type: ignore[arg-type]

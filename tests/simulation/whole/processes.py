@@ -19,14 +19,14 @@ def _put(step: str, timeout: str = "1s") -> str:
     return f"  - id: {step}\n    type: target.put\n    connection: desk\n    timeout: {timeout}\n"
 
 
-def _tell(step: str, *, verified: bool, timeout: str = "1s", below: str = "") -> str:
+def _once_step(step: str, *, verified: bool, timeout: str = "1s", below: str = "") -> str:
     """Return the YAML of a `once` step. `below` is its parent path with a trailing slash."""
-    told = f"  - id: {step}\n    type: target.tell\n    connection: desk\n    timeout: {timeout}\n"
+    text = f"  - id: {step}\n    type: target.tell\n    connection: desk\n    timeout: {timeout}\n"
     if not verified:
-        return told
+        return text
     asks = f"{{id: ask-{step}, type: target.ask, connection: desk, of: {below}{step}}}"
     return (
-        told
+        text
         + f"    verify:\n      steps: [{asks}]\n"
         + "      done_if: count > 0\n      not_done_if: count = 0\n"
     )
@@ -56,49 +56,55 @@ ORDERED = "{concurrency: {by: lane, limit: 1, on_park: block}}"
 REPLACED = "{concurrency: {by: lane, limit: 1, on_park: block}, overlap: replace}"
 _PATHS = (
     "  - id: both\n    type: parallel\n    paths:\n      out:\n"
-    + _inside(_tell("order", verified=True, timeout="2s", below="both/"), 6)
+    + _inside(_once_step("order", verified=True, timeout="2s", below="both/"), 6)
     + "      back:\n"
     + _inside(_put("stock", "8s"), 6)
 )
 """Steps that send a `once` request concurrently with a slow request."""
 PROCESSES = {
-    "orders": _process("orders", _put("reserve") + _tell("charge", verified=True) + _put("ship")),
-    "lanes": _process("lanes", _put("note") + _tell("call", verified=True), ORDERED),
-    "doubts": _process("doubts", _tell("pay", verified=False) + _put("book")),
+    "orders": _process(
+        "orders", _put("reserve") + _once_step("charge", verified=True) + _put("ship")
+    ),
+    "lanes": _process("lanes", _put("note") + _once_step("call", verified=True), ORDERED),
+    "doubts": _process("doubts", _once_step("pay", verified=False) + _put("book")),
     "waits": _process(
         "waits",
-        _put("begin") + "  - {id: rest, type: wait, for: 1500ms}\n" + _tell("end", verified=True),
+        _put("begin")
+        + "  - {id: rest, type: wait, for: 1500ms}\n"
+        + _once_step("end", verified=True),
     ),
     POISON: _process(POISON, _put("before") + "  - {id: fatal, type: target.crash}\n"),
     "journey": _process(
         "journey",
-        "".join(_put(f"leg{number}") + _tell(f"toll{number}", verified=True) for number in LEGS),
+        "".join(
+            _put(f"leg{number}") + _once_step(f"toll{number}", verified=True) for number in LEGS
+        ),
     ),
     "many": _process(
         "many",
         "  - id: each\n    type: foreach\n    at_once: 3\n    steps:\n"
-        + _inside(_tell("say", verified=False), 4)
+        + _inside(_once_step("say", verified=False), 4)
         + _put("close"),
     ),
     "batch": _process(
         "batch",
         "  - id: each\n    type: foreach\n    at_once: 2\n    steps:\n"
-        + _inside(_tell("post", verified=False, timeout="4s"), 4)
+        + _inside(_once_step("post", verified=False, timeout="4s"), 4)
         + _put("count"),
         ORDERED,
     ),
     "paths": _process("paths", _PATHS + _put("after")),
-    "patient": _process("patient", _tell("long", verified=True, timeout="12s") + _RETRY),
+    "patient": _process("patient", _once_step("long", verified=True, timeout="12s") + _RETRY),
     "newest": _process(
-        "newest", _tell("write", verified=True, timeout="3s") + _RETRY + _put("told"), REPLACED
+        "newest", _once_step("write", verified=True, timeout="3s") + _RETRY + _put("told"), REPLACED
     ),
     "lists": _process(
-        "lists", _put("sort") + _RETRY + _tell("send", verified=True) + _RETRY + _put("sum")
+        "lists", _put("sort") + _RETRY + _once_step("send", verified=True) + _RETRY + _put("sum")
     ),
 }
 _GATE = b"breaker: {failures: 3, within: 5s, open: 1s}\nrate: {limit: 20, per: 1s, burst: 5}\n"
 """The gate of the shared connection, in runs that deploy the optional processes."""
-_THREE = _put("one") + _tell("two", verified=True) + _put("three")
+_THREE = _put("one") + _once_step("two", verified=True) + _put("three")
 
 
 def _row(step: str) -> str:
@@ -121,7 +127,7 @@ _QUEUED = (
 _GUARDED = (
     "  - id: lot\n    type: guard\n    name: lot\n"
     "    breaker: {failures: 3, within: 5s, open: 1s}\n    body:\n"
-    + _inside(_put("one") + _tell("two", verified=True, below="lot/"), 6)
+    + _inside(_put("one") + _once_step("two", verified=True, below="lot/"), 6)
     + _put("three")
 )
 """Steps that pass two gates in sequence."""
@@ -129,7 +135,7 @@ _GUARDED = (
 SPREAD = "spread"
 _ROUNDS = (
     "  - id: each\n    type: foreach\n    at_once: 3\n    spread: true\n    steps:\n"
-    + _inside(_put("one") + _tell("two", verified=True, below="each/"), 4)
+    + _inside(_put("one") + _once_step("two", verified=True, below="each/"), 4)
 )
 """A distributed `foreach`, whose iterations run on any node."""
 
@@ -148,7 +154,7 @@ OPTIONAL = {
     "beside": _process(
         "beside",
         "  - id: both\n    type: parallel\n    paths:\n      out:\n"
-        + _inside(_tell("two", verified=True, timeout="2s", below="both/") + _row("out"), 6)
+        + _inside(_once_step("two", verified=True, timeout="2s", below="both/") + _row("out"), 6)
         + "      back:\n"
         + _inside(_row("back") + _put("one", "3s") + _claim("taken"), 6)
         + _put("three"),
@@ -159,14 +165,14 @@ LONG = {
     "treks": _process(
         "treks",
         "".join(
-            _put(f"leg{number}", "8s") + _tell(f"toll{number}", verified=True, timeout="8s")
+            _put(f"leg{number}", "8s") + _once_step(f"toll{number}", verified=True, timeout="8s")
             for number in LEGS
         ),
     ),
     "calls": _process(
         "calls",
         "  - id: each\n    type: foreach\n    at_once: 2\n    steps:\n"
-        + _inside(_tell("call", verified=True, timeout="8s", below="each/"), 4),
+        + _inside(_once_step("call", verified=True, timeout="8s", below="each/"), 4),
     ),
 }
 """Processes with slow steps, so that a stale command finds the new owner at the same step."""
@@ -242,7 +248,7 @@ def deployment(*, scheduled: bool, optional: bool = False, long: bool = False) -
     return tuple(command.SerializeToString() for command in commands)
 
 
-def silence() -> c.Command:
+def disable_schedule() -> c.Command:
     """Return the command that disables the schedule."""
     for content in deployment(scheduled=True):
         command = c.Command.FromString(content)

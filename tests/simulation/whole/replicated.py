@@ -61,7 +61,7 @@ class Replicated(StateCopy):
     def _take(self, machine: StateMachine) -> None:
         self._machine = machine
         self.last: EntryResult | None = None
-        self.said: tuple[Said, ...] = ()
+        self.outcomes: tuple[Said, ...] = ()
         # `Rows` is not a real state store, but the replica only needs its `stage`.
         self.replica = Replica(machine, self.rows, self._limits)
         self.replica.add_listener(self._keep_last)
@@ -72,7 +72,7 @@ class Replicated(StateCopy):
     def apply(self, index: int, term: int, data: bytes) -> Outcome:
         """Apply one committed entry."""
         before = self.epoch
-        _, self.said = self.replica.apply(index, term, data)
+        _, self.outcomes = self.replica.apply(index, term, data)
         if self.epoch == before:
             return NOTHING
         return Outcome(epoch=self.epoch, leader=self._machine.state.leader)

@@ -17,18 +17,18 @@ from typing import Any
 import structlog
 
 from molecule.raft.model.settings import Guards
-from tests.simulation.collecting import uncollected
-from tests.simulation.disk import DRAWN, Survival
+from tests.simulation.disk import RANDOM_SURVIVALS, Survival
 from tests.simulation.faults import Fault
+from tests.simulation.gc_control import gc_paused
 from tests.simulation.network import NetworkProfile
 from tests.simulation.options import Options
 from tests.simulation.whole import processes
-from tests.simulation.whole.aims import AIMS
 from tests.simulation.whole.conditions import LARGE
 from tests.simulation.whole.faults import KINDS, plans
-from tests.simulation.whole.moments import virtual
-from tests.simulation.whole.museum import GUARDS
+from tests.simulation.whole.mutations import MUTATIONS
 from tests.simulation.whole.options import WholeOptions
+from tests.simulation.whole.runtime_patches import simulated_runtime
+from tests.simulation.whole.scenarios import AIMS
 from tests.simulation.whole.world import WholeWorld
 from tests.simulation.world import Report
 
@@ -42,7 +42,7 @@ _CHANGED = 0.25
 """The share of runs that have membership changes."""
 
 
-def draw(seed: int, voters: int, faults: int) -> tuple[Options, WholeOptions]:
+def random_options(seed: int, voters: int, faults: int) -> tuple[Options, WholeOptions]:
     """Return the random options of a seed."""
     rng = random.Random(f"whole options {seed}")
     kinds: Any = tuple(kind for kind in KINDS if rng.random() < 0.4) or KINDS[:1]
@@ -64,7 +64,7 @@ def draw(seed: int, voters: int, faults: int) -> tuple[Options, WholeOptions]:
         sync_min_s=sync_max_s / 4,
         sync_max_s=sync_max_s,
         drift=rng.choice((0.0, 0.01, 0.03)),
-        survivals=tuple(s for s in DRAWN if rng.random() < 0.6) or (Survival.PREFIX,),
+        survivals=tuple(s for s in RANDOM_SURVIVALS if rng.random() < 0.6) or (Survival.PREFIX,),
         # A restarted process replays the log since the last snapshot. Real nodes flush as often.
         snapshot_every_s=rng.choice((0.3, 1.0, 3.0)),
         troubles_minority=rng.random() < 0.3,
@@ -119,15 +119,15 @@ class WholeSetup:
 
     def command(self, seed: int) -> str:
         """Return the command that replays a seed of this setup."""
-        words = ["./dev simulate --whole", f"--seed {seed}"]
-        words += [f"--voters {self.voters}", f"--faults {self.faults}"]
+        parts = ["./dev simulate --whole", f"--seed {seed}"]
+        parts += [f"--voters {self.voters}", f"--faults {self.faults}"]
         if self.guard_off:
-            words.append(f"--guard-off {self.guard_off}")
+            parts.append(f"--guard-off {self.guard_off}")
         if self.toward:
-            words.append(f"--toward {self.toward}")
+            parts.append(f"--toward {self.toward}")
         if self.is_control:
-            words.append("--control")
-        return " ".join(words)
+            parts.append("--control")
+        return " ".join(parts)
 
     def run(self, seed: int, faults: tuple[Fault, ...] | None = None) -> Report:
         """Run a seed, optionally with a subset of its faults."""
@@ -157,7 +157,7 @@ def run(
     look: Callable[[WholeWorld], Any] = lambda _: None,
 ) -> tuple[Report, Any]:
     """Run a seed. Return its report and the result of calling `look` on the final world."""
-    options, whole = draw(seed, setup.voters, setup.faults)
+    options, whole = random_options(seed, setup.voters, setup.faults)
     if setup.toward:
         aim = AIMS[setup.toward]
         options, whole = replace(options, **aim.options), replace(whole, **aim.whole)
@@ -167,15 +167,15 @@ def run(
     beside = off
     guards = Guards()
     if setup.guard_off:
-        guard = GUARDS[setup.guard_off]
+        guard = MUTATIONS[setup.guard_off]
         options = replace(options, **guard.options, forgives=True)
         whole = replace(whole, small_every_s=0.0, **guard.whole)
-        beside = guard.beside()
+        beside = guard.extra_condition()
         if not setup.is_control:
             whole = replace(whole, **guard.whole_off)
             guards = Guards(**guard.raft_guards)
             off = guard.off()
-    with _quiet(), uncollected(), virtual(), beside, off:
+    with _quiet(), gc_paused(), simulated_runtime(), beside, off:
         world = WholeWorld(
             seed,
             options,
@@ -185,7 +185,7 @@ def run(
             faults=plans(seed, options, whole.small_every_s) if faults is None else faults,
         )
         report = world.run()
-        found = look(world)
+        inspected = look(world)
         world.end()
         del world
-    return report, found
+    return report, inspected

@@ -43,7 +43,7 @@ class Sent:
 
 
 @dataclass(slots=True)
-class Mood:
+class Behaviour:
     """The current probabilities of misbehaviour. Only faults change them."""
 
     refuses: float = 0.0
@@ -67,59 +67,59 @@ class Target:
 
     queue: EventQueue
     rng: random.Random
-    told: Callable[[Sent], None]
+    on_arrival: Callable[[Sent], None]
     slow: float = 0.0
-    mood: Mood = field(default_factory=Mood)
+    behaviour: Behaviour = field(default_factory=Behaviour)
     arrived: dict[str, int] = field(default_factory=dict)
 
     def send(self, sent: Sent, answer: Callable[[str], None]) -> None:
         """Send a request. `answer` gets `taken` or `refused`, possibly after `lost`, or nothing."""
-        rng, mood = self.rng, self.mood
+        rng, behaviour = self.rng, self.behaviour
         left_s = max(0.0, sent.deadline_s - self.queue.now_s)
         way_s = min(rng.choice((0.001, 0.01, 0.05)) * (0.5 + rng.random()), left_s)
-        if rng.random() < max(mood.slow, self.slow, _SLOW if left_s > _PATIENT_S else 0.0):
+        if rng.random() < max(behaviour.slow, self.slow, _SLOW if left_s > _PATIENT_S else 0.0):
             # Favour long delays, because arrivals just before the deadline expose the most bugs.
             way_s = left_s * math.sqrt(rng.random())
-            mood.was_felt |= mood.slow > 0
-        if rng.random() < mood.refuses:
-            mood.was_felt = True
+            behaviour.was_felt |= behaviour.slow > 0
+        if rng.random() < behaviour.refuses:
+            behaviour.was_felt = True
             self.queue.after(way_s, answer, "refused")
             return
-        if self._meets(mood.twice):
+        if self._meets(behaviour.twice):
             way_s = left_s * rng.random()
             self.queue.after(way_s * rng.random(), answer, "lost")
         self.queue.after(way_s, self._arrive, sent, answer)
 
     def _arrive(self, sent: Sent, answer: Callable[[str], None]) -> None:
         self.arrived[sent.key] = self.arrived.get(sent.key, 0) + 1
-        self.told(sent)
-        if self.rng.random() >= self.mood.mute:
+        self.on_arrival(sent)
+        if self.rng.random() >= self.behaviour.mute:
             self.queue.after(
                 self._back_s(sent.deadline_s, self.rng.random() * 0.01), answer, "taken"
             )
         else:
-            self.mood.was_felt = True
+            self.behaviour.was_felt = True
 
     def ask(self, key: str, deadline_s: float, answer: Callable[[int | str], None]) -> None:
         """Ask how often an effect has arrived. `answer` gets the count, `refused` or nothing."""
         way_s = 0.001 + self.rng.random() * 0.02
 
         def look() -> None:
-            if self._meets(self.mood.refuses):
+            if self._meets(self.behaviour.refuses):
                 self.queue.after(way_s, answer, "refused")
-            elif not self._meets(self.mood.mute):
+            elif not self._meets(self.behaviour.mute):
                 self.queue.after(self._back_s(deadline_s, way_s), answer, self.arrived.get(key, 0))
 
         self.queue.after(way_s, look)
 
     def _back_s(self, deadline_s: float, usual_s: float) -> float:
-        if self._meets(self.mood.late):
+        if self._meets(self.behaviour.late):
             return max(usual_s, (deadline_s - self.queue.now_s) * _LATE * self.rng.random())
         return usual_s
 
     def _meets(self, share: float) -> bool:
         meets = share > 0 and self.rng.random() < share
-        self.mood.was_felt |= meets
+        self.behaviour.was_felt |= meets
         return meets
 
 
@@ -173,7 +173,7 @@ class Client:
         call.before_send()
         # The kernel may pause the process for any time between the check and the first byte.
         loop.call_later(loop.rng.random() * loop.leaving_s, loop.send, sent, answer)
-        await _heard(answered, call)
+        await _await_response(answered, call)
 
     async def count(self, key: str, call: CallContext) -> int:
         """Return how often an effect has arrived."""
@@ -182,33 +182,33 @@ class Client:
         answered, answer = _awaited(loop)
         call.before_send()
         loop.target.ask(key, loop.clock.true_s(call.deadline), answer)
-        return int(await _heard(answered, call))
+        return int(await _await_response(answered, call))
 
 
 def _awaited(loop: WorkerLoop) -> tuple[asyncio.Future[int | str], Callable[[int | str], None]]:
     """Return a future for the first response to a request, and the callback that sets it."""
     answered = loop.create_future()
 
-    def answer(said: int | str) -> None:
-        loop.post(lambda: None if answered.done() else answered.set_result(said))
+    def answer(response: int | str) -> None:
+        loop.post(lambda: None if answered.done() else answered.set_result(response))
 
     return answered, answer
 
 
-async def _heard(answered: asyncio.Future[int | str], call: CallContext) -> int | str:
+async def _await_response(answered: asyncio.Future[int | str], call: CallContext) -> int | str:
     try:
         async with asyncio.timeout(call.timeout_s):
-            said = await answered
+            response = await answered
     except TimeoutError:
-        said = "lost"
-    if said == "lost":
+        response = "lost"
+    if response == "lost":
         raise StepError("no answer", error_class=ErrorClass.TRANSIENT_UNKNOWN)
-    if said == "refused":
+    if response == "refused":
         raise StepError("it is busy", error_class=ErrorClass.TRANSIENT_DEFINITE)
-    return said
+    return response
 
 
-class _Sending(fakes.Sending):
+class _Sending(fakes.SendOperation):
     async def perform(self, client: Any, request: Request, call: CallContext) -> Reply:
         await client.send(self.effect, request, call)
         return Reply(({"stored": True},), "taken")

@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 
 from molecule.model.errors import OutcomeUnknown, Unavailable
-from tests.simulation.whole.calls import Calls, Mishap, Spoken
+from tests.simulation.whole.calls import CallFault, Calls, Frame
 
 
-def _linked() -> tuple[Calls, "asyncio.Queue[Spoken]"]:
+def _linked() -> tuple[Calls, "asyncio.Queue[Frame]"]:
     """The calls of a node with one peer, and what arrives there."""
-    sent: asyncio.Queue[Spoken] = asyncio.Queue()
+    sent: asyncio.Queue[Frame] = asyncio.Queue()
     port: Any = SimpleNamespace(send=lambda _peer, _link, frame, _size: sent.put_nowait(frame))
     loop: Any = asyncio.get_running_loop()
     calls = Calls(port, loop)
@@ -22,12 +22,12 @@ def _linked() -> tuple[Calls, "asyncio.Queue[Spoken]"]:
 
 async def test_a_call_that_is_held_is_overtaken_and_answered() -> None:
     calls, sent = _linked()
-    calls.mishaps.append(Mishap(held_s=0.0, breaks=False, met=lambda: None))
+    calls.faults.append(CallFault(held_s=0.0, breaks=False, met=lambda: None))
 
     asked = asyncio.gather(calls.ask("n2", "get", b"first"), calls.ask("n2", "get", b"second"))
     heard = [await sent.get(), await sent.get()]
     for question in heard:
-        calls.hear("n2", 1, Spoken("answer", question.number, question.content))
+        calls.receive("n2", 1, Frame("answer", question.number, question.content))
 
     assert [question.content for question in heard] == [b"second", b"first"]
     assert list(await asked) == [b"first", b"second"]
@@ -35,7 +35,7 @@ async def test_a_call_that_is_held_is_overtaken_and_answered() -> None:
 
 async def test_a_call_that_broke_arrives_all_the_same() -> None:
     calls, sent = _linked()
-    calls.mishaps.append(Mishap(held_s=0.0, breaks=True, met=lambda: None))
+    calls.faults.append(CallFault(held_s=0.0, breaks=True, met=lambda: None))
 
     with pytest.raises(OutcomeUnknown):
         await calls.ask("n2", "get", b"first")

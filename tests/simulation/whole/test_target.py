@@ -6,7 +6,7 @@ import pytest
 
 from molecule.model.effect import Effect
 from tests.simulation.clock import EventQueue
-from tests.simulation.whole.target import Mood, Sent, Target
+from tests.simulation.whole.target import Behaviour, Sent, Target
 
 DEADLINE_S = 2.0
 SEEDS = range(30)
@@ -14,7 +14,7 @@ SEEDS = range(30)
 Heard = list[tuple[float, int | str]]
 
 
-def _heard(mood: Mood, seed: int, *, asks: bool = False) -> Heard:
+def _heard(mood: Behaviour, seed: int, *, asks: bool = False) -> Heard:
     """What came of one request, and when: answers, and `arrived` for its effect."""
     queue = EventQueue()
     heard: Heard = []
@@ -22,7 +22,7 @@ def _heard(mood: Mood, seed: int, *, asks: bool = False) -> Heard:
     def hear(said: int | str) -> None:
         heard.append((queue.now_s, said))
 
-    target = Target(queue, random.Random(seed), lambda _: hear("arrived"), mood=mood)
+    target = Target(queue, random.Random(seed), lambda _: hear("arrived"), behaviour=mood)
     if asks:
         target.ask("key", DEADLINE_S, hear)
     else:
@@ -34,7 +34,7 @@ def _heard(mood: Mood, seed: int, *, asks: bool = False) -> Heard:
 
 def test_what_a_proxy_called_lost_arrives_in_time_and_is_answered_again() -> None:
     for seed in SEEDS:
-        heard = _heard(Mood(twice=1.0), seed)
+        heard = _heard(Behaviour(twice=1.0), seed)
 
         assert [said for _, said in heard] == ["lost", "arrived", "taken"]
         assert heard[1][0] <= DEADLINE_S
@@ -42,14 +42,15 @@ def test_what_a_proxy_called_lost_arrives_in_time_and_is_answered_again() -> Non
 
 @pytest.mark.parametrize("asks", [False, True])
 def test_late_answers_come_before_and_behind_the_deadline(asks: bool) -> None:
-    answered_s = [_heard(Mood(late=1.0), seed, asks=asks)[-1][0] for seed in SEEDS]
+    answered_s = [_heard(Behaviour(late=1.0), seed, asks=asks)[-1][0] for seed in SEEDS]
 
     assert min(answered_s) < DEADLINE_S < max(answered_s)
 
 
 @pytest.mark.parametrize(
-    ("mood", "answers"), [(Mood(), [0]), (Mood(refuses=1.0), ["refused"]), (Mood(mute=1.0), [])]
+    ("mood", "answers"),
+    [(Behaviour(), [0]), (Behaviour(refuses=1.0), ["refused"]), (Behaviour(mute=1.0), [])],
 )
-def test_a_question_meets_the_mood(mood: Mood, answers: list[int | str]) -> None:
+def test_a_question_meets_the_mood(mood: Behaviour, answers: list[int | str]) -> None:
     assert [said for _, said in _heard(mood, 1, asks=True)] == answers
     assert mood.was_felt == (answers != [0])

@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 
 from tests.simulation import limits
-from tests.simulation.calm import CalmPhases
 from tests.simulation.campaign import explain
 from tests.simulation.faults import Fault
+from tests.simulation.recovery_phases import RecoveryPhases
 from tests.simulation.whole.faults import BRIEF, WholeKind
 from tests.simulation.whole.setups import WholeSetup, run
 from tests.simulation.whole.world import WholeWorld
@@ -35,7 +35,7 @@ def test_whole_nodes_keep_the_contract_under_faults(seeds: random.Random, part: 
         report, seen = run(seeds.getrandbits(40), setup, look=_seen)
         assert report.violation is None, explain(report, setup)
         executions, moved, effects = executions + seen[0], moved + seen[1], effects + seen[2]
-        struck += report.struck
+        struck += report.injected
         if turn + 1 >= RUNS_OF_A_PART and moved and effects > executions > RUNS_OF_A_PART * 5:
             break
 
@@ -109,14 +109,14 @@ def test_a_node_that_is_alive_and_gets_nowhere_keeps_no_work(seeds: random.Rando
     report, emptied = run(seeds.getrandbits(40), setup, look=_emptied_by_watchdog)
 
     assert report.violation is None, explain(report, setup)
-    assert len(emptied) == report.struck == 1
+    assert len(emptied) == report.injected == 1
 
 
 @pytest.mark.slow
 def test_late_words_are_said_and_refused(seeds: random.Random) -> None:
     setup = WholeSetup(guard_off="checkpoint_token", is_control=True)
     for _ in range(limits.runs_max(setup.guard_off)):
-        report, late = run(seeds.getrandbits(40), setup, look=lambda w: w.promises.late_words)
+        report, late = run(seeds.getrandbits(40), setup, look=lambda w: w.promises.stale_commands)
         assert report.violation is None, explain(report, setup)
         if late:
             break
@@ -129,7 +129,7 @@ def test_whole_nodes_keep_the_contract_beside_slow_requests(seeds: random.Random
     report = setup.run(seeds.getrandbits(40))
 
     assert report.violation is None, explain(report, setup)
-    assert report.struck > 0
+    assert report.injected > 0
 
 
 def test_without_faults_everything_ends(seeds: random.Random) -> None:
@@ -147,7 +147,7 @@ def test_a_busy_target_that_nobody_asks_is_no_fault() -> None:
     busy: Any = WholeKind.TARGET_BUSY
     before_all = Fault(at_s=0.1, kind=busy, target="any", seconds=0.1, salt=1)
 
-    assert WholeSetup(faults=0).run(1, (before_all,)).struck == 0
+    assert WholeSetup(faults=0).run(1, (before_all,)).injected == 0
 
 
 @pytest.mark.slow
@@ -161,7 +161,7 @@ def test_a_brief_fault_counts_where_it_met_something(kind: Any) -> None:
     report = WholeSetup(faults=0).run(1, faults)
 
     assert report.violation is None, report.violation
-    assert 0 < report.struck <= len(faults)
+    assert 0 < report.injected <= len(faults)
 
 
 @pytest.mark.parametrize("kind", BRIEF)
@@ -169,7 +169,7 @@ def test_a_brief_fault_that_meets_nothing_is_none(kind: Any) -> None:
     # Alone, a node has nobody to call, and as yet no worker.
     before_all = Fault(at_s=0.01, kind=kind, target="any", seconds=0.1, salt=1)
 
-    assert WholeSetup(voters=1, faults=0).run(1, (before_all,)).struck == 0
+    assert WholeSetup(voters=1, faults=0).run(1, (before_all,)).injected == 0
 
 
 def test_a_seed_replays_event_for_event(seeds: random.Random) -> None:
@@ -188,7 +188,7 @@ def test_a_verdict_of_death_while_all_is_well_is_noticed(monkeypatch: pytest.Mon
         stage.hosts[next(name for name in members if name != leader)].stop()
         stage.advance(stage.now_s + 10)
 
-    monkeypatch.setattr(CalmPhases, "_drain", stop_a_follower)
+    monkeypatch.setattr(RecoveryPhases, "_drain", stop_a_follower)
 
     report = WholeSetup(faults=0).run(1, ())
 

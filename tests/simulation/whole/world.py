@@ -12,26 +12,26 @@ from molecule.model.errors import DiskFailed
 from molecule.raft.model.settings import Guards
 from molecule.wire.v1 import worker_pb2 as w
 from tests.simulation.clients import Traffic
+from tests.simulation.fault_injection import inject
 from tests.simulation.faults import Fault
 from tests.simulation.host import Host, MemberFactory, ProcessState
 from tests.simulation.member import Member, Port
 from tests.simulation.operator import Operator
 from tests.simulation.options import Options
-from tests.simulation.strikes import strike
+from tests.simulation.whole import death_reports, gray_failure
 from tests.simulation.whole import faults as whole_faults
-from tests.simulation.whole import reports, watching
-from tests.simulation.whole.changes import Changes
 from tests.simulation.whole.clients import Users
+from tests.simulation.whole.contract_checker import ContractChecker
 from tests.simulation.whole.documents import FOLDER, Documents
 from tests.simulation.whole.faults import WholeKind
 from tests.simulation.whole.loop import ProcessLoop
 from tests.simulation.whole.machine import Control, Machine
 from tests.simulation.whole.member import NodeMember
-from tests.simulation.whole.moments import WALL_EPOCH_S
-from tests.simulation.whole.node import Around, Node
+from tests.simulation.whole.membership_operator import MembershipOperator
+from tests.simulation.whole.node import Node, NodeEnvironment
 from tests.simulation.whole.options import WholeOptions
-from tests.simulation.whole.promises import Promises
 from tests.simulation.whole.replicated import Replicated
+from tests.simulation.whole.runtime_patches import WALL_EPOCH_S
 from tests.simulation.whole.target import Sent, Target
 from tests.simulation.whole.worker import SimWorker
 from tests.simulation.world import World
@@ -72,7 +72,7 @@ class WholeHost(Host):
         assert isinstance(copy, Replicated)
         if copy.last is not None:
             state = copy.replica.state
-            self.scene.promises.applied(index, data, copy.last, copy.said, state)
+            self.scene.promises.applied(index, data, copy.last, copy.outcomes, state)
 
     def round_soon(self) -> None:
         """Schedule a Raft round, because the node has made a request."""
@@ -103,7 +103,7 @@ class WholeWorld(World):
     # The faster Raft simulator checks that leaders stay stable under full load.
     steady_elections = 1
     stops_early = True
-    operator: Changes
+    operator: MembershipOperator
 
     def __init__(
         self,
@@ -121,7 +121,7 @@ class WholeWorld(World):
             entry_bytes_max=NodeMember.bounds.entry_bytes_max,
             document_repair_every_ms=1_000,
             document_collect_every_ms=2_000,
-            **(watching.LIMITS if whole.watched else {}),
+            **(gray_failure.LIMITS if whole.watched else {}),
         )
         self.timing = Timing()
         self.machines: dict[str, Machine] = {}
@@ -131,7 +131,7 @@ class WholeWorld(World):
         self.clocks_set_s = 0.0
         self.guards = guards
         self.seed = seed
-        self.promises = Promises(
+        self.promises = ContractChecker(
             self._missed, self._arrived, self._latest_ms, self, drift=options.drift
         )
         super().__init__(seed, options, self._make_member, election_s=election_s, faults=faults)
@@ -157,7 +157,7 @@ class WholeWorld(World):
         machine = Machine(name, self.queue, host.clock, self._rng(f"supervisor {name}"))
         machine.enforces_leases = self.whole.enforces_leases
         machine.make_worker = self._make_worker
-        machine.report_death = lambda life: reports.report(self, name, life)
+        machine.report_death = lambda life: death_reports.report(self, name, life)
         self.machines[name] = machine
         return host
 
@@ -187,7 +187,7 @@ class WholeWorld(World):
         def switch_off(host: Host) -> None:
             self.machines[host.name].power_lost()
 
-        return Changes(
+        return MembershipOperator(
             self,
             self._rng("operator"),
             founders,
@@ -259,7 +259,7 @@ class WholeWorld(World):
                 fatal(message)
 
         return Node(
-            Around(
+            NodeEnvironment(
                 name=host.name,
                 life=self.life_of(host),
                 voters=host.voters or self.operator.committed.voter_ids,
@@ -302,7 +302,7 @@ class WholeWorld(World):
             member.node.workers.serve,
             target=self.target,
             failed=failed,
-            sees=self._worker_told,
+            sees=self._worker_ordered,
             leaves=self._leaves,
             leaving_s=self.whole.leaving_s,
             limits=self.limits,
@@ -319,11 +319,11 @@ class WholeWorld(World):
 
     # Faults.
 
-    def _strike(self, fault: Fault) -> None:
+    def _inject(self, fault: Fault) -> None:
         self.note("fault", fault)
         kind: object = fault.kind
         is_whole = isinstance(kind, WholeKind)
-        self._struck += (whole_faults.strike if is_whole else strike)(self, fault)
+        self._injected += (whole_faults.inject if is_whole else inject)(self, fault)
 
     def lose_tree(self, host: Host, restart_s: float) -> None:
         """Kill the supervisor and all its children. Their connections close normally."""
@@ -348,9 +348,9 @@ class WholeWorld(World):
 
     # Observations for the contract checker.
 
-    def _worker_told(self, worker: SimWorker, order: w.ToWorker) -> None:
+    def _worker_ordered(self, worker: SimWorker, order: w.ToWorker) -> None:
         if order.WhichOneof("kind") == "run":
-            self.promises.told(order.run.execution, order.run.token)
+            self.promises.ordered_to_run(order.run.execution, order.run.token)
 
     def _leaves(self, worker: SimWorker, sent: Sent) -> None:
         execution = self.promises.runs(sent.key)
@@ -367,7 +367,7 @@ class WholeWorld(World):
 
     def is_alive_beyond_doubt(self, node: str) -> bool:
         """Return whether the node and all others were free of faults for a whole lease."""
-        return 1000 * self._calm.well_for_s(node) > self.timing.lease_ms
+        return 1000 * self._calm.healthy_for_s(node) > self.timing.lease_ms
 
     def holders(self, digest: str) -> int:
         """Return the number of voters that store this document durably."""

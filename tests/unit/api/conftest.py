@@ -7,13 +7,13 @@ import pytest
 
 from molecule.api.application import build
 from molecule.config import Limits
-from tests.fakes.door import TOKEN, FakeDoor
-from tests.fakes.patience import VirtualTime
+from tests.fakes.gateway_service import TOKEN, FakeGatewayService
+from tests.fakes.virtual_time import VirtualTime
 
 
 @pytest.fixture
-def node_client() -> FakeDoor:
-    return FakeDoor()
+def node_client() -> FakeGatewayService:
+    return FakeGatewayService()
 
 
 @pytest.fixture
@@ -28,7 +28,7 @@ def time() -> VirtualTime:
 
 @pytest.fixture
 async def http(
-    node_client: FakeDoor, limits: Limits, time: VirtualTime
+    node_client: FakeGatewayService, limits: Limits, time: VirtualTime
 ) -> AsyncIterator[httpx2.AsyncClient]:
     app = build(node_client, limits, retry_timing=time.retry_timing())
     transport = httpx2.ASGITransport(app=app, raise_app_exceptions=False)

@@ -2,12 +2,14 @@
 
 import httpx2
 
-from tests.fakes.door import FakeDoor, an_execution
+from tests.fakes.gateway_service import FakeGatewayService, an_execution
 
 EXECUTIONS = "/api/v1/executions"
 
 
-async def test_head_is_answered_like_get(http: httpx2.AsyncClient, node_client: FakeDoor) -> None:
+async def test_head_is_answered_like_get(
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
+) -> None:
     node_client.resources["execution/e1"] = an_execution()
     got = await http.get(f"{EXECUTIONS}/e1")
     head = await http.head(f"{EXECUTIONS}/e1")
@@ -24,7 +26,7 @@ async def test_refused_method_names_all_that_are_possible(http: httpx2.AsyncClie
 
 
 async def test_filters_of_a_form_that_were_left_empty_are_none(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     node_client.resources["executions"] = {"items": [], "next": None}
 

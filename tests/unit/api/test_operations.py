@@ -12,7 +12,7 @@ from molecule.api.http import bodies
 from molecule.model import operations
 from molecule.model.operations import ActionOperation, Operation, ReadOperation
 from molecule.wire.v1.door_pb2 import ActRequest, ReadRequest
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 
 OPERATIONS = [value for value in vars(operations).values() if isinstance(value, Operation)]
 ACTIONS = {each.name: each for each in OPERATIONS if isinstance(each, ActionOperation)}
@@ -34,7 +34,7 @@ async def body_with_every_field(_request: object, model: type[BaseModel], **_: A
 
 @pytest.fixture
 async def sent(
-    http: httpx2.AsyncClient, node_client: FakeDoor, monkeypatch: pytest.MonkeyPatch
+    http: httpx2.AsyncClient, node_client: FakeGatewayService, monkeypatch: pytest.MonkeyPatch
 ) -> list[Any]:
     """The requests that reach the node when every documented route is called once."""
     monkeypatch.setattr(bodies, "read", body_with_every_field)

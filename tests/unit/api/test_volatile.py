@@ -5,13 +5,13 @@ import pytest
 
 from molecule.model.errors import NoLeader, Overloaded
 from molecule.wire.v1.door_pb2 import SubmitReply, SubmitRequest, SubmitResult
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.api.ingress.test_handler import a_listener
 
 EXECUTIONS = "/api/v1/executions"
 
 
-class VolatileDoor(FakeDoor):
+class VolatileDoor(FakeGatewayService):
     """Gives the same result to every submission."""
 
     def __init__(self) -> None:

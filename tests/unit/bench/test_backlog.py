@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from tests.bench.spread import batches_of
+from tests.bench.backlog_batches import batches_of
 
 
 def test_the_backlog_is_spread_evenly_over_keys_and_processes() -> None:

@@ -1,7 +1,7 @@
 """Figures of the bench: medians are quoted, and a goal is met or missed by them."""
 
-from tests.bench import page
 from tests.bench.figures import Figures, Goal, quantile, rounded
+from tools import performance_tables
 
 RATE = Goal("W1", "rate", "executions/s", 1_000, at_least=True)
 TIME = Goal("W3", "time", "ms", 300, worst=1_000)
@@ -63,7 +63,7 @@ def test_the_table_shows_each_figure_beside_its_goal_and_the_clients_share() -> 
         "quick": True,
         "figures": figures.documents(),
     }
-    drawn = page.table(result)
+    drawn = performance_tables.table(result)
     row = "| W1: rate | 1,200 executions/s (1) | at least 1,000: met |"
     assert row in drawn
     assert "for a comparison only" in drawn

@@ -19,7 +19,7 @@ def submission(key: str) -> r.Submit:
     return r.Submit(process="p", idempotency_key=key)
 
 
-class Story:
+class RunBuilder:
     """Collects records that are a tenth of a second apart."""
 
     def __init__(self) -> None:
@@ -34,17 +34,17 @@ class Story:
         self._operations += 1
         number = self._operations
         self.add(r.Invoked, operation=number, client="c1", url=URLS[0], ask=submission(key))
-        told = execution or f"e-{key}" if outcome is Outcome.OK else ""
-        self.add(r.Answered, operation=number, outcome=outcome, execution=told)
+        execution_id = execution or f"e-{key}" if outcome is Outcome.OK else ""
+        self.add(r.Answered, operation=number, outcome=outcome, execution=execution_id)
 
     def close(self, **fields: Any) -> History:
         self.add(r.Closed, records=len(self.records), **fields)
         return History.from_records(self.records)
 
 
-def begin(story: Story, *, faults: Sequence[str] = ("kill",)) -> None:
+def begin(builder: RunBuilder, *, faults: Sequence[str] = ("kill",)) -> None:
     """Add the header and the submissions before the first fault."""
-    story.add(
+    builder.add(
         Header,
         writer="command",
         seed=7,
@@ -59,11 +59,11 @@ def begin(story: Story, *, faults: Sequence[str] = ("kill",)) -> None:
         kinds_demanded=tuple(faults),
     )
     for number in range(6):
-        story.submit(f"k{number}")
-    story.add(r.PhaseBegan, phase=Phase.FAULTS)
+        builder.submit(f"k{number}")
+    builder.add(r.PhaseBegan, phase=Phase.FAULTS)
 
 
-def strike(story: Story, **fields: Any) -> None:
+def inject_fault(builder: RunBuilder, **fields: Any) -> None:
     """Add one confirmed and healed fault, followed by submissions."""
     began: dict[str, Any] = {
         "fault": 1,
@@ -72,29 +72,29 @@ def strike(story: Story, **fields: Any) -> None:
         "nodes": ("n1",),
         "means": "processes",
     }
-    story.add(r.FaultBegan, **(began | fields))
-    story.submit("k6", Outcome.UNKNOWN)
-    story.add(r.FaultConfirmed, fault=1, evidence={"processes_left": 0})
-    story.add(r.FaultEnded, fault=1)
+    builder.add(r.FaultBegan, **(began | fields))
+    builder.submit("k6", Outcome.UNKNOWN)
+    builder.add(r.FaultConfirmed, fault=1, evidence={"processes_left": 0})
+    builder.add(r.FaultEnded, fault=1)
     for number in range(7, 12):
-        story.submit(f"k{number}")
+        builder.submit(f"k{number}")
 
 
-def finish(story: Story) -> None:
+def finish(builder: RunBuilder) -> None:
     """Add the final reads of a healthy cluster. `k6` ran although its response was lost."""
-    story.add(r.PhaseBegan, phase=Phase.CALM)
-    story.add(r.PhaseBegan, phase=Phase.FINAL)
+    builder.add(r.PhaseBegan, phase=Phase.CALM)
+    builder.add(r.PhaseBegan, phase=Phase.FINAL)
     for url in URLS:
-        story.add(r.Probed, node=url, answered=True)
+        builder.add(r.Probed, node=url, answered=True)
     for node in ("n1", "n2"):
-        story.add(r.NodeSeen, node=node, up=True)
+        builder.add(r.NodeSeen, node=node, up=True)
     for number in range(12):
         for url in URLS if number != 6 else ():
             state = ExecutionState.COMPLETED
-            story.add(r.Ending, node=url, execution=f"e-k{number}", state=state, reason="done")
-        story.add(r.KeyRead, idempotency_key=f"k{number}", executions=(f"e-k{number}",))
+            builder.add(r.Ending, node=url, execution=f"e-k{number}", state=state, reason="done")
+        builder.add(r.KeyRead, idempotency_key=f"k{number}", executions=(f"e-k{number}",))
     for url in URLS:
-        story.add(
+        builder.add(
             r.Books,
             node=url,
             accepted=12,
@@ -108,27 +108,27 @@ def finish(story: Story) -> None:
 
 def good() -> list[Record]:
     """Return the records of a valid history, without the closing record."""
-    story = Story()
-    begin(story)
-    strike(story)
-    finish(story)
-    return story.records
+    builder = RunBuilder()
+    begin(builder)
+    inject_fault(builder)
+    finish(builder)
+    return builder.records
 
 
 def changed(
     change: Callable[[Record], Record | None], *, records: list[Record] | None = None
 ) -> History:
     """Return the valid history with `change` applied; None removes a record."""
-    story = Story()
+    builder = RunBuilder()
     kept = (change(record) for record in (records or good()))
-    story.records = [record for record in kept if record is not None]
-    return story.close()
+    builder.records = [record for record in kept if record is not None]
+    return builder.close()
 
 
-def also(*more: tuple[type[Record], dict[str, Any]]) -> History:
+def with_records(*more: tuple[type[Record], dict[str, Any]]) -> History:
     """Return the valid history with more records appended."""
-    story = Story()
-    story.records = good()
+    builder = RunBuilder()
+    builder.records = good()
     for kind, fields in more:
-        story.add(kind, **fields)
-    return story.close()
+        builder.add(kind, **fields)
+    return builder.close()

@@ -17,7 +17,15 @@ from molecule.chaos.history.records import CONSERVATION_TERMS, Outcome
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import core_views
 from molecule.model.runtime.execution_states import ExecutionState
-from tests.unit.chaos.histories import Story, also, begin, changed, finish, good, strike
+from tests.unit.chaos.histories import (
+    RunBuilder,
+    begin,
+    changed,
+    finish,
+    good,
+    inject_fault,
+    with_records,
+)
 
 Change = Callable[[Record], Record | None]
 
@@ -125,9 +133,9 @@ def test_a_planted_fault_is_a_broken_promise(change: Change, told: str) -> None:
 
 
 def test_a_key_with_two_answers_is_a_broken_promise() -> None:
-    story = Story()
+    story = RunBuilder()
     begin(story)
-    strike(story)
+    inject_fault(story)
     story.submit("k0", execution="e-other")
     finish(story)
 
@@ -138,9 +146,9 @@ def test_a_key_with_two_answers_is_a_broken_promise() -> None:
 
 
 def test_nothing_accepted_after_a_fault_is_a_broken_promise() -> None:
-    story = Story()
+    story = RunBuilder()
     begin(story)
-    strike(story)
+    inject_fault(story)
     story.add(r.FaultBegan, fault=2, fault_kind="kill", aim="", nodes=("n2",), means="processes")
     story.add(r.FaultConfirmed, fault=2, evidence={"processes_left": 0})
     story.add(r.FaultEnded, fault=2)
@@ -157,8 +165,11 @@ def test_nothing_accepted_after_a_fault_is_a_broken_promise() -> None:
     ("history", "told"),
     [
         (changed(without(r.FaultConfirmed)), "fault 1 (kill n1) is not confirmed"),
-        (also((r.FaultUnconfirmed, {"fault": 1, "why": "awake"})), "is not confirmed: awake"),
-        (also((Trouble, {"what": "no kill could be made"})), "no kill could be made"),
+        (
+            with_records((r.FaultUnconfirmed, {"fault": 1, "why": "awake"})),
+            "is not confirmed: awake",
+        ),
+        (with_records((Trouble, {"what": "no kill could be made"})), "no kill could be made"),
         (
             changed(without(r.Books, node="https://b")),
             "no conservation counters were returned by https://b",
@@ -192,7 +203,7 @@ def test_what_a_run_lacks_makes_it_prove_nothing(history: History, told: str) ->
 
 
 def test_a_run_without_faults_or_with_little_work_proves_nothing() -> None:
-    story = Story()
+    story = RunBuilder()
     begin(story)
 
     found = checker.check_history(story.close())
@@ -202,7 +213,7 @@ def test_a_run_without_faults_or_with_little_work_proves_nothing() -> None:
 
 
 def test_an_interrupted_and_a_killed_run_prove_nothing() -> None:
-    story = Story()
+    story = RunBuilder()
     story.records = good()
     killed = History.from_records(story.records)
     interrupted = story.close(interrupted=True)
@@ -213,9 +224,9 @@ def test_an_interrupted_and_a_killed_run_prove_nothing() -> None:
 
 
 def test_a_hook_that_does_not_heal_is_no_promise_of_the_cluster() -> None:
-    story = Story()
+    story = RunBuilder()
     begin(story)
-    strike(story, means="hook")
+    inject_fault(story, means="hook")
     finish(story)
     records = [
         record.model_copy(update={"healed": False, "why": "exit code 1"})
@@ -239,9 +250,9 @@ def test_the_outage_is_the_longest_silence_around_a_fault() -> None:
 
 def test_an_outage_is_told_as_long_as_it_was() -> None:
     """Also when nobody accepts for long after the fault has ended."""
-    story = Story()
+    story = RunBuilder()
     begin(story)
-    strike(story)
+    inject_fault(story)
     quiet_us = 60_000_000
     until = next(place for place, one in enumerate(story.records) if isinstance(one, r.FaultEnded))
     records = [

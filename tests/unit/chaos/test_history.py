@@ -6,7 +6,7 @@ import pytest
 
 from molecule.chaos.history.files import FILE, read_history, to_line
 from molecule.chaos.history.validation import BrokenHistory
-from tests.unit.chaos.histories import Story, good
+from tests.unit.chaos.histories import RunBuilder, good
 
 
 def written(tmp_path: Path, text: str) -> Path:
@@ -16,7 +16,7 @@ def written(tmp_path: Path, text: str) -> Path:
 
 
 def whole() -> str:
-    story = Story()
+    story = RunBuilder()
     story.records = good()
     return "".join(to_line(record) for record in story.close().records)
 

@@ -147,7 +147,7 @@ async def test_whatever_was_stopped_goes_on(
     async def ready(*_: object, **__: object) -> None:
         pass
 
-    monkeypatch.setattr(LocalCluster, "ready", ready)
+    monkeypatch.setattr(LocalCluster, "wait_until_ready", ready)
     os.kill(mark.pid, signal.SIGSTOP)
 
     await process_faults.revive(local, ("n1",))
@@ -171,7 +171,7 @@ async def test_clients_go_on_while_a_node_is_started(
         pass
 
     monkeypatch.setattr(LocalCluster, "start", start)
-    monkeypatch.setattr(LocalCluster, "ready", ready)
+    monkeypatch.setattr(LocalCluster, "wait_until_ready", ready)
     await process_faults.revive(local, ("n1",))
     assert went_on == [True]
 
@@ -182,7 +182,7 @@ async def test_a_node_that_does_not_come_back_is_told(
     async def ready(_: LocalCluster, node: LocalNode, **__: object) -> None:
         raise LocalClusterError(f"node {node.id} ended at once")
 
-    monkeypatch.setattr(LocalCluster, "ready", ready)
+    monkeypatch.setattr(LocalCluster, "wait_until_ready", ready)
 
     with pytest.raises(NotHealed, match="n1 ended at once"):
         await process_faults.revive(local, ("n1",))
@@ -208,7 +208,7 @@ async def test_a_node_that_cannot_be_started_keeps_no_other_one_stopped(
         pass
 
     monkeypatch.setattr(LocalCluster, "start", start)
-    monkeypatch.setattr(LocalCluster, "ready", ready)
+    monkeypatch.setattr(LocalCluster, "wait_until_ready", ready)
     try:
         os.kill(mark.pid, signal.SIGSTOP)
         _states_are(mark, ["T"])

@@ -10,7 +10,15 @@ from molecule.chaos.history.model import History
 from molecule.chaos.history.records import Outcome
 from molecule.chaos.report.html_report import render_page
 from molecule.chaos.report.report_data import build_report_data, distribution
-from tests.unit.chaos.histories import Story, also, begin, changed, finish, strike, submission
+from tests.unit.chaos.histories import (
+    RunBuilder,
+    begin,
+    changed,
+    finish,
+    inject_fault,
+    submission,
+    with_records,
+)
 
 
 def report_of(history: History) -> dict[str, Any]:
@@ -77,7 +85,7 @@ def test_the_page_needs_nothing_from_elsewhere() -> None:
 
 
 def test_what_is_broken_and_what_lacks_stands_on_the_page() -> None:
-    history = also(
+    history = with_records(
         (r.FaultUnconfirmed, {"fault": 1, "why": "<b>awake</b>"}),
         (r.Books, {"node": "<i>", **dict.fromkeys(r.CONSERVATION_TERMS, 0), "accepted": 1}),
     )
@@ -90,7 +98,7 @@ def test_what_is_broken_and_what_lacks_stands_on_the_page() -> None:
 
 
 def test_a_history_of_a_killed_run_is_drawn() -> None:
-    story = Story()
+    story = RunBuilder()
     begin(story)
     story.add(r.FaultBegan, fault=1, fault_kind="kill", aim="x", nodes=("n1",), means="hook")
     story.add(r.Invoked, operation=99, client="c", url="u", ask=submission("late"))
@@ -103,9 +111,9 @@ def test_a_history_of_a_killed_run_is_drawn() -> None:
 
 
 def test_unknown_answers_are_drawn_where_they_came() -> None:
-    story = Story()
+    story = RunBuilder()
     begin(story)
-    strike(story)
+    inject_fault(story)
     story.submit("k99", Outcome.UNKNOWN)
     finish(story)
 

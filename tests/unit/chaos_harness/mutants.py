@@ -7,7 +7,7 @@ must violate no other invariant.
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from tests.unit.chaos_harness.edits import Edit
+from tests.unit.chaos_harness.history_edits import Edit
 
 Plant = Callable[[Edit], str]
 

@@ -12,22 +12,22 @@ from hypothesis import strategies as st
 from chaos import checker
 from molecule.chaos.history.model import History
 from tests.unit.chaos_harness import (
-    mutants_of_keeping,
-    mutants_of_order,
-    mutants_of_servers,
-    mutants_of_the_cluster,
-    mutants_of_work,
+    mutants_cluster,
+    mutants_exactly_once,
+    mutants_key_ordering,
+    mutants_lost_work,
+    mutants_steps_and_effects,
 )
-from tests.unit.chaos_harness.edits import CannotPlant, Edit
-from tests.unit.chaos_harness.good_runs import good
+from tests.unit.chaos_harness.history_edits import CannotPlant, Edit
 from tests.unit.chaos_harness.mutants import Mutant
+from tests.unit.chaos_harness.valid_histories import good
 
 MUTANTS = {
-    **mutants_of_keeping.MUTANTS,
-    **mutants_of_work.MUTANTS,
-    **mutants_of_order.MUTANTS,
-    **mutants_of_the_cluster.MUTANTS,
-    **mutants_of_servers.MUTANTS,
+    **mutants_lost_work.MUTANTS,
+    **mutants_steps_and_effects.MUTANTS,
+    **mutants_key_ordering.MUTANTS,
+    **mutants_cluster.MUTANTS,
+    **mutants_exactly_once.MUTANTS,
 }
 SEEDS = range(40)
 PLANTED = 3

@@ -13,7 +13,7 @@ from molecule.chaos.history import files
 from molecule.chaos.history.files import parse_history, to_line
 from molecule.chaos.history.model import History
 from molecule.chaos.history.validation import BrokenHistory
-from tests.unit.chaos_harness.good_runs import good
+from tests.unit.chaos_harness.valid_histories import good
 
 Lines = list[dict[str, Any]]
 AT: dict[str, Any] = {"at_us": 5, "wall_ms": 7}

@@ -8,8 +8,8 @@ from chaos.report.html_report import render_page
 from chaos.runner.main import print_result
 from molecule.chaos.history import records as r
 from molecule.chaos.history.model import History
-from tests.unit.chaos_harness.edits import Edit
-from tests.unit.chaos_harness.good_runs import CALM_US, good
+from tests.unit.chaos_harness.history_edits import Edit
+from tests.unit.chaos_harness.valid_histories import CALM_US, good
 
 GOOD = good(3)
 

@@ -5,7 +5,7 @@ from molecule.chaos.history import records as r
 from molecule.chaos.history.model import History
 from molecule.chaos.history.record_base import Record
 from molecule.chaos.history.records import Outcome
-from tests.unit.chaos_harness.good_runs import good
+from tests.unit.chaos_harness.valid_histories import good
 
 HEADER = good(3).header
 

@@ -8,7 +8,7 @@ import pytest
 
 from chaos.checker import check_history
 from chaos.report import record, report_data
-from tests.unit.chaos_harness.good_runs import good
+from tests.unit.chaos_harness.valid_histories import good
 
 
 @pytest.fixture(autouse=True)

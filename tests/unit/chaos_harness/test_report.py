@@ -18,9 +18,9 @@ from molecule.chaos.history.files import write_history
 from molecule.chaos.history.model import History
 from molecule.chaos.history.records import Probed, Searched
 from molecule.chaos.report import report_data as shared_data
-from tests.unit.chaos_harness.edits import Edit
-from tests.unit.chaos_harness.good_runs import good
-from tests.unit.chaos_harness.mutants_of_keeping import MUTANTS
+from tests.unit.chaos_harness.history_edits import Edit
+from tests.unit.chaos_harness.mutants_lost_work import MUTANTS
+from tests.unit.chaos_harness.valid_histories import good
 
 
 class Reader(HTMLParser):

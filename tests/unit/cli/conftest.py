@@ -13,17 +13,17 @@ from molecule.api.application import build
 from molecule.cli import ansible_conflict, main
 from molecule.cli.client import api_client
 from molecule.config import Limits
-from tests.fakes.door import TOKEN, FakeDoor
-from tests.fakes.patience import VirtualTime
+from tests.fakes.gateway_service import TOKEN, FakeGatewayService
+from tests.fakes.virtual_time import VirtualTime
 
 
-class Nodes(httpx2.BaseTransport):
+class NodeTransport(httpx2.BaseTransport):
     """An HTTP transport for two nodes that share one application.
 
     Requests to a host listed in `silent` raise that host's exception instead.
     """
 
-    def __init__(self, service: FakeDoor) -> None:
+    def __init__(self, service: FakeGatewayService) -> None:
         self._app = build(service, Limits(), retry_timing=VirtualTime().retry_timing())
         self.silent: dict[str, Callable[[httpx2.Request], Exception]] = {}
         self.requests: list[tuple[str, str]] = []
@@ -34,9 +34,9 @@ class Nodes(httpx2.BaseTransport):
         self.keys.append(request.headers.get("idempotency-key", ""))
         if request.url.host in self.silent:
             raise self.silent[request.url.host](request)
-        return asyncio.run(self._answer(request))
+        return asyncio.run(self._respond(request))
 
-    async def _answer(self, request: httpx2.Request) -> httpx2.Response:
+    async def _respond(self, request: httpx2.Request) -> httpx2.Response:
         transport = httpx2.ASGITransport(app=self._app)
         async with httpx2.AsyncClient(transport=transport) as client:
             answer = await client.request(
@@ -48,7 +48,7 @@ class Nodes(httpx2.BaseTransport):
 
 
 @dataclass
-class Said:
+class CommandResult:
     """The exit code and output of a command."""
 
     code: int
@@ -61,31 +61,31 @@ class Shell:
     """Runs `molecule` commands in a folder that contains a cluster context."""
 
     folder: Path
-    nodes: Nodes
+    nodes: NodeTransport
     capture: pytest.CaptureFixture[str]
-    history: list[Said] = field(default_factory=list)
+    history: list[CommandResult] = field(default_factory=list)
 
-    def run(self, *tokens: str) -> Said:
+    def run(self, *tokens: str) -> CommandResult:
         code = main.main(tokens)
         captured = self.capture.readouterr()
-        said = Said(code, captured.out, captured.err)
-        self.history.append(said)
-        return said
+        result = CommandResult(code, captured.out, captured.err)
+        self.history.append(result)
+        return result
 
 
 @pytest.fixture
-def service() -> FakeDoor:
-    return FakeDoor()
+def service() -> FakeGatewayService:
+    return FakeGatewayService()
 
 
 @pytest.fixture
 def shell(
-    service: FakeDoor,
+    service: FakeGatewayService,
     tmp_path: Path,
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
 ) -> Shell:
-    nodes = Nodes(service)
+    nodes = NodeTransport(service)
     (tmp_path / ".molecule").mkdir()
     (tmp_path / ".molecule" / "token").write_text(f"{TOKEN}\n")
     context = {"urls": ["https://n1:1", "https://n2:1"], "ca": "ca.pem", "token_file": "token"}

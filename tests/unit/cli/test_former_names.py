@@ -9,7 +9,7 @@ from molecule.cli.local.serve import node_config
 from molecule.cluster.state import replicated_limits
 from molecule.config import FORMER_LIMIT_NAMES, NodeConfig
 from molecule.model.errors import InvalidConfig
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
 
@@ -47,7 +47,7 @@ def test_a_limit_for_which_zero_means_none_accepts_it(name: str) -> None:
 
 
 @pytest.mark.parametrize("command", ["release-key", "settle-key"])
-def test_a_key_is_released(shell: Shell, service: FakeDoor, command: str) -> None:
+def test_a_key_is_released(shell: Shell, service: FakeGatewayService, command: str) -> None:
     process = {"process": "echo", "deployments": [], "versions": [], "held_keys": []}
     service.resources["settle_key/echo"] = process
     assert shell.run("process", command, "echo", "N14228").code == 0
@@ -55,7 +55,9 @@ def test_a_key_is_released(shell: Shell, service: FakeDoor, command: str) -> Non
 
 
 @pytest.mark.parametrize("kind", ["override", "lever"])
-def test_changes_are_filtered_by_overrides(shell: Shell, service: FakeDoor, kind: str) -> None:
+def test_changes_are_filtered_by_overrides(
+    shell: Shell, service: FakeGatewayService, kind: str
+) -> None:
     service.resources["changes"] = {"items": [], "next": None}
     assert shell.run("cluster", "changes", "--kind", kind).code == 0
     (call,) = service.calls

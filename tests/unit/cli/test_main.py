@@ -24,16 +24,16 @@ LEAVES = [
 
 @pytest.mark.parametrize("tokens", LEAVES, ids=" ".join)
 def test_every_command_explains_itself(shell: Shell, tokens: list[str]) -> None:
-    said = shell.run(*tokens, "--help")
+    result = shell.run(*tokens, "--help")
 
-    assert said.code == 0
-    assert f"molecule {' '.join(tokens)}" in said.stdout
+    assert result.code == 0
+    assert f"molecule {' '.join(tokens)}" in result.stdout
 
 
 def test_help_lists_every_command(shell: Shell) -> None:
-    said = shell.run("--help")
+    result = shell.run("--help")
 
-    assert all(f"│ {leaf[0]} " in said.stdout for leaf in LEAVES)
+    assert all(f"│ {leaf[0]} " in result.stdout for leaf in LEAVES)
 
 
 def test_help_imports_no_command_and_nothing_heavy() -> None:
@@ -54,16 +54,16 @@ def test_interrupt_ends_without_a_traceback(shell: Shell, monkeypatch: pytest.Mo
         raise KeyboardInterrupt
 
     monkeypatch.setattr(main, "app", interrupted)
-    said = shell.run("cluster", "status")
+    result = shell.run("cluster", "status")
 
-    assert (said.code, said.stdout, said.stderr) == (130, "", "stopped\n")
+    assert (result.code, result.stdout, result.stderr) == (130, "", "stopped\n")
 
 
 _TABLE = "output.print_table([{'name': 'Jörg 漢字'}] * 5_000, ('name',))"
 _JSON = "output.show({'name': 'Jörg 漢字'}, form='json')"
 
 
-def _ran(body: str, redirect: str, **environ: str) -> subprocess.CompletedProcess[bytes]:
+def _run_in_shell(body: str, redirect: str, **environ: str) -> subprocess.CompletedProcess[bytes]:
     """A command that does this and nothing else, as a shell runs it."""
     code = (
         "import sys\n"
@@ -79,13 +79,13 @@ def _ran(body: str, redirect: str, **environ: str) -> subprocess.CompletedProces
 @pytest.mark.parametrize("body", [_TABLE, _JSON], ids=["table", "json"])
 @pytest.mark.parametrize("redirect", ["| true", ">&- 2>&- <&-"])
 def test_nobody_who_reads_is_no_failure(body: str, redirect: str) -> None:
-    ran = _ran(body, redirect)
+    ran = _run_in_shell(body, redirect)
 
     assert (ran.returncode, ran.stderr) == (0, b"")
 
 
 def test_output_that_does_not_fit_on_the_disk_is_told_as_such() -> None:
-    ran = _ran(_TABLE, "> /dev/full")
+    ran = _run_in_shell(_TABLE, "> /dev/full")
 
     assert ran.returncode == 3
     assert b"No space left on device" in ran.stderr
@@ -93,24 +93,24 @@ def test_output_that_does_not_fit_on_the_disk_is_told_as_such() -> None:
 
 
 def test_letters_that_the_locale_lacks_are_escaped() -> None:
-    table = _ran(_TABLE, "", PYTHONIOENCODING="ascii")
-    told = _ran(_JSON, "", PYTHONIOENCODING="ascii")
+    table = _run_in_shell(_TABLE, "", PYTHONIOENCODING="ascii")
+    told = _run_in_shell(_JSON, "", PYTHONIOENCODING="ascii")
 
     assert (table.returncode, table.stderr) == (0, b"")
     assert json.loads(told.stdout) == {"name": "Jörg 漢字"}
 
 
 def test_option_that_people_try_for_json_leads_to_the_right_one(shell: Shell) -> None:
-    said = shell.run("execution", "list", "--json")
+    result = shell.run("execution", "list", "--json")
 
-    assert said.code == 2
-    assert said.stderr == "error: unknown option --json\n  next: use: -o json\n"
+    assert result.code == 2
+    assert result.stderr == "error: unknown option --json\n  next: use: -o json\n"
 
 
 def test_argument_that_is_no_text_is_wrong_usage(shell: Shell) -> None:
-    said = shell.run("execution", "show", "gr\udcfc\udcdf")
+    result = shell.run("execution", "show", "gr\udcfc\udcdf")
 
-    assert (said.code, said.stderr) == (2, "error: b'gr\\xfc\\xdf' is not valid UTF-8\n")
+    assert (result.code, result.stderr) == (2, "error: b'gr\\xfc\\xdf' is not valid UTF-8\n")
 
 
 def test_folder_that_was_removed_is_told(shell: Shell, tmp_path: Path) -> None:
@@ -118,7 +118,7 @@ def test_folder_that_was_removed_is_told(shell: Shell, tmp_path: Path) -> None:
     gone.mkdir()
     os.chdir(gone)
     gone.rmdir()
-    said = shell.run("node", "list")
+    result = shell.run("node", "list")
 
-    assert said.code == 1
-    assert said.stderr.startswith("error: the current directory no longer exists")
+    assert result.code == 1
+    assert result.stderr.startswith("error: the current directory no longer exists")

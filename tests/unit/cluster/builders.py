@@ -192,9 +192,11 @@ class Replica:
         )
 
     def confirm(self, name: str, token: int, *effects: str) -> Outcome:
-        told = [wire.Confirmation(effect_key=effect, how="sent") for effect in effects]
+        confirmations = [wire.Confirmation(effect_key=effect, how="sent") for effect in effects]
         return self.say(
-            confirm_effects=wire.ConfirmEffects(execution=name, token=token, confirmations=told)
+            confirm_effects=wire.ConfirmEffects(
+                execution=name, token=token, confirmations=confirmations
+            )
         )
 
     def _sequence(self, name: str) -> int:

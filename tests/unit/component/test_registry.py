@@ -25,7 +25,7 @@ OF_CONNECTORS = {
 
 
 @step("elsewhere", Spec(summary="From another package."))
-class Elsewhere:
+class ThirdPartyStep:
     """A step of somebody else."""
 
 
@@ -35,7 +35,7 @@ def test_a_class_that_is_not_declared_is_refused() -> None:
 
 
 def test_a_subclass_is_not_declared_by_its_parent() -> None:
-    class Heir(Elsewhere):
+    class Heir(ThirdPartyStep):
         """Declared nowhere."""
 
     with pytest.raises(InvalidConfig):
@@ -44,8 +44,8 @@ def test_a_subclass_is_not_declared_by_its_parent() -> None:
 
 def test_the_same_class_twice_is_one_component() -> None:
     registry = Registry()
-    registry.add(Elsewhere)
-    registry.add(Elsewhere)
+    registry.add(ThirdPartyStep)
+    registry.add(ThirdPartyStep)
     assert [found.type for found in registry.components()] == ["elsewhere"]
 
 
@@ -57,7 +57,7 @@ def test_what_nobody_declared_is_unknown() -> None:
 
 def test_installed_extensions_are_found_by_entry_point(monkeypatch: pytest.MonkeyPatch) -> None:
     point = EntryPoint("elsewhere", f"{__name__}:Elsewhere", registries.ENTRY_POINT_GROUP)
-    monkeypatch.setattr(EntryPoint, "load", lambda _: Elsewhere)
+    monkeypatch.setattr(EntryPoint, "load", lambda _: ThirdPartyStep)
     monkeypatch.setattr(registries, "entry_points", lambda group: [point] if group else [])
     assert "elsewhere" in discover(()).steps
     assert "elsewhere" not in discover((), extensions=False).steps

@@ -27,13 +27,13 @@ def with_steps(steps: str, options: str = "{}") -> ParseResult:
     return parse(f"molecule: 1\nprocess: p\noptions: {options}\nsteps:\n{steps}\n")
 
 
-def sound(parsed: ParseResult) -> ProcessDefinition:
+def assert_valid(parsed: ParseResult) -> ProcessDefinition:
     """Return the definition, asserting that it has no findings."""
     assert parsed.findings == ()
     assert parsed.definition is not None
     return parsed.definition
 
 
-def told(findings: tuple[Finding, ...]) -> list[str]:
+def format_findings(findings: tuple[Finding, ...]) -> list[str]:
     """Return the findings as the user sees them."""
     return [str(finding) for finding in findings]

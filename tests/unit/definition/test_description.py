@@ -19,7 +19,7 @@ def described(**changed: bytes) -> Description:
     return description.of_package(built.versions[0].package, REGISTRY, LIMITS)
 
 
-def fit(settings: bytes, process: bytes = FILES[PATH]) -> Fit:
+def describe_in_environment(settings: bytes, process: bytes = FILES[PATH]) -> Fit:
     files = FILES | {PATH: process}
     made = package.build(files, "dev", REGISTRY).versions[0].package
     return description.in_environment(made, settings, REGISTRY, LIMITS)
@@ -77,7 +77,7 @@ def test_a_version_that_this_software_refuses_still_has_its_files() -> None:
 
 
 def test_an_environment_tells_where_connections_lead() -> None:
-    found = fit(settings())
+    found = describe_in_environment(settings())
     assert found.targets == (
         Target("airline-desk", "http", "https://desk.internal"),
         Target("inbox", "file", "/srv/inbox"),
@@ -88,7 +88,7 @@ def test_an_environment_tells_where_connections_lead() -> None:
 
 def test_what_names_a_secret_is_told_and_never_taken_for_an_address() -> None:
     desk = b'{credential: "env:DESK", base_url: "https://desk.internal"}'
-    found = fit(settings(**{'{base_url: "https://desk.internal"}': desk}))
+    found = describe_in_environment(settings(**{'{base_url: "https://desk.internal"}': desk}))
     assert found.credentials == ("env:DESK",)
     assert found.targets[0].address == "https://desk.internal"
 
@@ -102,17 +102,17 @@ def test_values_that_expressions_name_and_nobody_set_are_missing() -> None:
         )
         .replace(b"tell each airline once", b"see $environment.values.unread")
     )
-    assert fit(settings(), process).values_missing == ("a b", "zone")
+    assert describe_in_environment(settings(), process).values_missing == ("a b", "zone")
 
 
 def test_a_value_of_a_field_that_is_called_description_is_missed_too() -> None:
     process = FILES[PATH].replace(b"at: time_hour\n", b"description: $environment.values.text\n")
-    assert fit(settings(), process).values_missing == ("text",)
+    assert describe_in_environment(settings(), process).values_missing == ("text",)
 
 
 def test_an_environment_without_an_address_is_told_by_its_findings() -> None:
     bare = settings().replace(b'"inbox":{"root":"/srv/inbox"}', b'"inbox":{}')
-    (finding,) = fit(bare).findings
+    (finding,) = describe_in_environment(bare).findings
     assert (finding.file, finding.where, finding.what) == (
         "environments/dev.yaml",
         "connections.inbox",

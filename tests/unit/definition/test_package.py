@@ -12,7 +12,7 @@ from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import DamagedData, InvalidProcess, StepError
 from molecule.model.naming.ids import DocumentId
-from tests.unit.definition.builders import REGISTRY, told
+from tests.unit.definition.builders import REGISTRY, format_findings
 from tests.unit.definition.late_flights import FILES
 
 
@@ -89,7 +89,7 @@ def test_faults_of_all_files_are_found_at_once() -> None:
     )
     assert built.versions == ()
     assert built.environment_settings == b""
-    text = "\n".join(told(built.findings))
+    text = "\n".join(format_findings(built.findings))
     for what in (
         "an address cannot be set in a connection file",
         "unknown field poool (did you mean pool?)",
@@ -125,7 +125,7 @@ def test_faults_of_all_files_are_found_at_once() -> None:
 def test_bad_settings_of_a_connection_are_told_with_its_name(settings: str, what: str) -> None:
     built = with_files(environments__dev=an_environment(airline_desk=settings))
     found = [finding for finding in built.findings if what in finding.what]
-    assert found, told(built.findings)
+    assert found, format_findings(built.findings)
     assert found[0].where.startswith("connections.airline-desk")
     assert found[0].line == 5
 
@@ -134,7 +134,7 @@ def test_missing_files_are_told() -> None:
     assert "create environments/dev.yaml" in str(with_files(environments__dev=None).findings[0])
     assert "add connections/inbox.yaml" not in str(build(FILES, "dev", REGISTRY).findings)
     missing = with_files(connections__inbox=None, tables__airlines=None)
-    text = "\n".join(told(missing.findings))
+    text = "\n".join(format_findings(missing.findings))
     assert "unknown connection inbox" in text
     assert "unknown table airlines (create tables/airlines.csv)" in text
     assert "there are no process files" in str(with_files(processes__late_flights=None).findings[0])
@@ -163,7 +163,7 @@ def test_a_name_that_two_files_have_is_refused() -> None:
     files = dict(FILES)
     files["connections/team/inbox.yaml"] = files["connections/inbox.yaml"]
     files["tables/team/airlines.csv"] = files["tables/airlines.csv"]
-    assert told(build(files, "dev", REGISTRY).findings) == [
+    assert format_findings(build(files, "dev", REGISTRY).findings) == [
         (
             "connections/team/inbox.yaml:1:1 the name inbox is already used by "
             "connections/inbox.yaml (rename one of the files)"
@@ -189,7 +189,7 @@ def test_every_table_that_a_step_names_in_a_list_travels_with_the_version() -> N
     opened = open_package(built.versions[0].package, built.environment_settings, REGISTRY)
     assert sorted(opened.tables) == ["one", "two"]
     del files["tables/two.csv"]
-    (finding,) = told(build(files, "dev", REGISTRY).findings)
+    (finding,) = format_findings(build(files, "dev", REGISTRY).findings)
     assert "steps[0].tables[1]: unknown table two" in finding
 
 

@@ -15,14 +15,14 @@ VIEW = ClusterView(
 )
 
 
-def drawn(frame: Frame) -> str:
+def rendered(frame: Frame) -> str:
     out = io.StringIO()
     Console(file=out, width=100).print(render(frame))
     return out.getvalue()
 
 
 def test_the_picture_shows_who_leads_and_who_is_away() -> None:
-    text = drawn(Frame(work=100, seconds=2.0, cluster=VIEW, messages=("n1 was killed",)))
+    text = rendered(Frame(work=100, seconds=2.0, cluster=VIEW, messages=("n1 was killed",)))
     lines = [line.split() for line in text.splitlines()]
     assert ["n1", "follower", "down", "0"] in lines
     assert ["n2", "leader", "ready", "7"] in lines
@@ -31,7 +31,7 @@ def test_the_picture_shows_who_leads_and_who_is_away() -> None:
 
 
 def test_the_picture_is_drawn_before_the_first_look() -> None:
-    assert "0 of 100 executions" in drawn(Frame(work=100, seconds=0.0, cluster=None))
+    assert "0 of 100 executions" in rendered(Frame(work=100, seconds=0.0, cluster=None))
 
 
 def test_without_a_terminal_each_sentence_is_printed_once() -> None:

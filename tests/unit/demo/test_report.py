@@ -42,12 +42,12 @@ def a_report(
     return report.build(flights=1000, ended=ended, counts=counts, faults=faults)
 
 
-def objections(told: Report, unexpected: int = 0) -> list[str]:
+def reasons_to_fail(told: Report, unexpected: int = 0) -> list[str]:
     return report.failure_reasons(told, flights=1000, unexpected=unexpected)
 
 
 def test_a_clean_run_has_no_objections() -> None:
-    assert objections(a_report()) == []
+    assert reasons_to_fail(a_report()) == []
 
 
 def test_the_report_file_holds_these_fields() -> None:
@@ -83,11 +83,11 @@ def test_the_report_file_holds_these_fields() -> None:
     ],
 )
 def test_anything_lost_doubled_or_unproved_is_an_objection(told: Report) -> None:
-    assert objections(told)
+    assert reasons_to_fail(told)
 
 
 def test_rows_that_should_not_be_are_an_objection() -> None:
-    assert objections(a_report(), unexpected=1)
+    assert reasons_to_fail(a_report(), unexpected=1)
 
 
 def test_an_execution_without_an_end_is_lost() -> None:

@@ -17,7 +17,7 @@ from molecule.raft.persistence.journal import Journal
 from molecule.raft.persistence.recovery import open_journal
 from molecule.raft.protocol.replica import Replica
 from molecule.wire.v1.raft_pb2 import RaftFrame
-from tests.unit.raft.disk import MemoryFiles
+from tests.unit.raft.memory_files import MemoryFiles
 
 SMALL = RaftLimits(
     entry_bytes_max=4096,
@@ -161,9 +161,9 @@ class Voters:
             while voter.frames:
                 peer, connection, data = voter.frames.popleft()
                 voter.replica.receive(peer, connection, data, self.now)
-            self._do(name, voter, voter.replica.tick(self.now))
+            self._process_outbox(name, voter, voter.replica.tick(self.now))
 
-    def _do(self, name: str, voter: Voter, out: Outbox) -> None:
+    def _process_outbox(self, name: str, voter: Voter, out: Outbox) -> None:
         voter.committed += out.committed
         voter.settled += out.proposal_results
         voter.barriers += out.barriers

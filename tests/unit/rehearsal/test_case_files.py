@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.unit.rehearsal.trying import problems, report
+from tests.unit.rehearsal.case_runner import problems, report
 
 ASK = "- {id: ask, type: http.request, connection: desk, path: '/rates/${currency}'}"
 TELL = "- {id: tell, type: http.request, connection: desk, method: POST, path: /late}"

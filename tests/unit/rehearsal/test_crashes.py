@@ -8,8 +8,8 @@ import pytest
 import molecule
 from molecule.config import Limits
 from molecule.rehearsal import suite
-from tests.unit.rehearsal import blocks
-from tests.unit.rehearsal.trying import CONNECTIONS, REGISTRY, problems, report
+from tests.unit.rehearsal import all_blocks_process
+from tests.unit.rehearsal.case_runner import CONNECTIONS, REGISTRY, problems, report
 
 TELL = """
 - id: tell
@@ -167,9 +167,11 @@ def test_blocks_inside_of_blocks_come_out_the_same_wherever_the_worker_dies(
     """500: one is in doubt for a while; at once: requests come in another order after a crash."""
     files = {
         **CONNECTIONS,
-        "processes/sub.yaml": blocks.SUB.encode(),
-        "processes/big.yaml": blocks.BIG.replace("at_once: 1", f"at_once: {at_once}").encode(),
-        "tests/big.yaml": blocks.CASE.replace("500", status).encode(),
+        "processes/sub.yaml": all_blocks_process.SUB.encode(),
+        "processes/big.yaml": all_blocks_process.BIG.replace(
+            "at_once: 1", f"at_once: {at_once}"
+        ).encode(),
+        "tests/big.yaml": all_blocks_process.CASE.replace("500", status).encode(),
     }
     found = asyncio.run(suite.run(files, REGISTRY, Limits(), crash_everywhere=True))
     assert found.findings == ()

@@ -1,6 +1,6 @@
 """Test cases for processes that dispatch other processes."""
 
-from tests.unit.rehearsal.trying import problems
+from tests.unit.rehearsal.case_runner import problems
 
 START = "- {id: start, type: dispatch, process: 'prices-${region}'%s}"
 

@@ -15,7 +15,7 @@ from molecule.definition.syntax import unsupported_features
 from molecule.rehearsal import suite
 from tests.patterns.__main__ import RUNNABLE_PATTERNS
 from tests.tidy.source import ROOT, tracked
-from tests.unit.rehearsal.trying import REGISTRY
+from tests.unit.rehearsal.case_runner import REGISTRY
 
 
 def repository(folder: str) -> dict[str, bytes]:
@@ -70,16 +70,16 @@ def shown(row: Row) -> str:
     return f"{found[2]}{found[1]}" if found and found[1] == found[3] else ""
 
 
-def said_to_come(text: str) -> set[str]:
+def planned_features(text: str) -> set[str]:
     """The words behind each `later:`."""
     lists = re.findall(r"later:\s+((?:`[^`]+`(?:, )?)+)", text)
     return {word for each in lists for word in re.findall(r"`([^`]+)`", each)}
 
 
-def row_faults(row: Row, processes: set[str]) -> list[str]:
+def row_errors(row: Row, processes: set[str]) -> list[str]:
     name, here, see = row
     if see == "not yet":
-        return [] if said_to_come(here) else [f"{name}: says not which word comes later"]
+        return [] if planned_features(here) else [f"{name}: says not which word comes later"]
     if see == "no" or re.fullmatch(r"\[[\w ]+\]\((\.\./)?[\w-]+\.md\)", see):
         return []
     return [] if shown(row) in processes else [f"{name}: {see} is no example"]
@@ -111,7 +111,7 @@ def test_the_tables_are_full_and_every_row_has_its_example() -> None:
     }
     assert {part: len({row[0] for row in rows(PATTERNS, part)}) for part in parts} == parts
     found = [row for part in parts for row in rows(PATTERNS, part)]
-    assert [fault for row in found for fault in row_faults(row, PROCESSES)] == []
+    assert [fault for row in found for fault in row_errors(row, PROCESSES)] == []
     assert {shown(row) for row in found} - {""} <= PROCESSES
 
 
@@ -127,8 +127,8 @@ def test_every_pattern_can_be_seen() -> None:
 
 def test_what_is_said_to_come_later_is_refused_today() -> None:
     """When a word begins to work, the rows that name it need an example instead."""
-    assert said_to_come(PATTERNS) - LATER == set()
-    assert said_to_come(LANGUAGE) - LATER == set()
+    assert planned_features(PATTERNS) - LATER == set()
+    assert planned_features(LANGUAGE) - LATER == set()
 
 
 @pytest.mark.parametrize(
@@ -141,14 +141,14 @@ def test_what_is_said_to_come_later_is_refused_today() -> None:
     ],
 )
 def test_a_row_without_example_is_found(row: Row) -> None:
-    assert row_faults(row, PROCESSES)
+    assert row_errors(row, PROCESSES)
 
 
 def blocks(page: str) -> list[str]:
     return re.findall(r"```yaml\n(.*?)```", page, re.DOTALL)
 
 
-def stands_in(block: str, text: str) -> bool:
+def contains_block(block: str, text: str) -> bool:
     """Whole lines of the text, perhaps further to the right."""
     begins = re.findall(rf"^( *){re.escape(block.partition(chr(10))[0])}$", text, re.MULTILINE)
     return any(f"\n{indent(block, more)}" in f"\n{text}" for more in begins)
@@ -158,20 +158,22 @@ def test_what_the_language_page_shows_is_a_part_of_an_example() -> None:
     texts = [content.decode() for files in REPOSITORIES.values() for content in files.values()]
     shown_there = blocks(LANGUAGE)
     assert len(shown_there) > 10
-    lost = [block for block in shown_there if not any(stands_in(block, text) for text in texts)]
+    lost = [
+        block for block in shown_there if not any(contains_block(block, text) for text in texts)
+    ]
     assert lost == []
 
 
-def words_of(node: Any) -> Iterator[str]:
+def keywords_of(node: Any) -> Iterator[str]:
     """Types of steps and triggers, and their fields; not the names that a process invents."""
     if isinstance(node, dict):
         if isinstance(node.get("type"), str):
             yield from (node["type"], *node)
         for inner in node.values():
-            yield from words_of(inner)
+            yield from keywords_of(inner)
     elif isinstance(node, list):
         for inner in node:
-            yield from words_of(inner)
+            yield from keywords_of(inner)
 
 
 @pytest.mark.parametrize("path", [path for path in WHOLE if path.startswith("processes/")])
@@ -180,11 +182,11 @@ def test_whoever_writes_a_complete_process_needs_no_word_that_is_not_on_the_page
     text = re.sub(r"```.*?```", "", LANGUAGE, flags=re.DOTALL)
     code = " ".join(blocks(LANGUAGE) + re.findall(r"`([^`]+)`", text))
     known = set(re.findall(r"[\w.]*\w", code))
-    assert {*words_of(process), *process, *process.get("options", {})} - known == set()
+    assert {*keywords_of(process), *process, *process.get("options", {})} - known == set()
 
 
 def test_a_changed_line_is_no_part_of_an_example() -> None:
     text = "steps:\n  - id: a\n    type: stop\n"
-    assert stands_in(dedent("- id: a\n  type: stop\n"), text)
-    assert not stands_in("- id: a\n  type: log\n", text)
-    assert not stands_in("id: a\n", text)
+    assert contains_block(dedent("- id: a\n  type: stop\n"), text)
+    assert not contains_block("- id: a\n  type: log\n", text)
+    assert not contains_block("id: a\n", text)

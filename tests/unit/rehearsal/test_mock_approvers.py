@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.unit.rehearsal.trying import problems, report
+from tests.unit.rehearsal.case_runner import problems, report
 
 STEPS = """
 - {id: ok, type: approval, show: {n: n}, timeout: 2d, on_timeout: reject}

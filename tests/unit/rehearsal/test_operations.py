@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.unit.rehearsal.trying import problems
+from tests.unit.rehearsal.case_runner import problems
 
 PAGES = """
 - id: all

@@ -1,6 +1,6 @@
 """Test cases for processes that use queues."""
 
-from tests.unit.rehearsal.trying import problems, report
+from tests.unit.rehearsal.case_runner import problems, report
 
 PASS_ON = """
 - {id: fetch, type: queue.get, queue: parcels, max: 5}

@@ -111,7 +111,7 @@ def test_a_new_leader_tells_nothing_anew_and_ends_what_is_over() -> None:
 
 def test_a_new_leader_ends_an_alert_about_the_past_only_when_it_saw_that_past() -> None:
     late = AlertInstance(
-        "1", "DeadlineBreached", "page", {"process": "orders"}, "late", 0, told=FIRING
+        "1", "DeadlineBreached", "page", {"process": "orders"}, "late", 0, notified_state=FIRING
     )
     leader = Leader({"1": late})
     for _ in range(59):
@@ -148,7 +148,7 @@ def test_a_disk_that_is_measured_late_was_not_empty_before() -> None:
 def test_a_test_goes_on_until_routes_that_gather_have_sent_it() -> None:
     """It was over after ten seconds once, and routes that gather for ten seconds sent nothing."""
     alerting = AlertEvaluator()
-    told = {"1": AlertInstance("1", "Test", "ticket", {}, "hello", 0, told=FIRING)}
+    told = {"1": AlertInstance("1", "Test", "ticket", {}, "hello", 0, notified_state=FIRING)}
     over = [
         alerting.evaluate({}, told, now_s=at_s, wall_s=at_s).resolved for at_s in range(0, 70, 10)
     ]
@@ -161,7 +161,7 @@ def test_a_test_is_over_after_it_was_told() -> None:
     for _ in range(5):
         leader.look(voters(down=0))
     assert leader.told == [], "nobody was told yet"
-    leader.state["1"] = AlertInstance("1", "Test", "page", {}, "hello", 0, told=FIRING)
+    leader.state["1"] = AlertInstance("1", "Test", "page", {}, "hello", 0, notified_state=FIRING)
     leader.look(voters(down=0))
     assert [told[1:] for told in leader.told] == [("Test", "resolved")]
 

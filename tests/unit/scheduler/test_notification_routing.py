@@ -145,7 +145,7 @@ def test_an_incident_of_pagerduty_is_over_with_the_last_of_its_alerts() -> None:
     routes = [a_route(by="pagerduty")]
     first, second = kept("a1", told="firing", state="resolved"), kept("a2", told="firing")
     planned = plan(first, second, routes=routes)
-    assert (sent(planned), [one.id for one, _ in planned.silent]) == ([], ["a1"])
+    assert (sent(planned), [one.id for one, _ in planned.covered]) == ([], ["a1"])
     other = kept("b", name="NoLeader")
     planned = plan(first, other, routes=routes)
     assert sent(planned) == [("ops", ["a1"]), ("ops", ["b"])]
@@ -188,7 +188,7 @@ def test_an_incident_of_pagerduty_is_ended_though_its_last_alert_could_not_be_to
     routes = [a_route(by="pagerduty")]
     first = kept("a1", told="firing", state="resolved", severity="ticket")
     planned = plan(first, kept("a2", severity="ticket"), routes=routes)
-    assert (sent(planned), planned.silent) == ([("ops", ["a1", "a2"])], [])
+    assert (sent(planned), planned.covered) == ([("ops", ["a1", "a2"])], [])
     over = kept("a2", severity="ticket", state="resolved")
     assert sent(plan(first, over, routes=routes)) == [("ops", ["a1"])]
 

@@ -14,7 +14,7 @@ from molecule.scheduler.planner import Moment, plan
 from molecule.scheduler.slow_start import QUIET_MS, SlowStart
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import Replica
-from tests.unit.scheduler.overload import Overload
+from tests.unit.scheduler.overload_model import Overload
 
 SLOTS = 16
 

@@ -12,7 +12,7 @@ from molecule.telemetry.exposition import MetricsFormat
 from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.telemetry.os_metrics import RESTARTS
 from molecule.telemetry.trigger_metrics import TriggerSample
-from tests.fakes.figures import figure
+from tests.fakes.metric_values import figure
 
 
 def a_node(names_max: int = 200) -> NodeMetrics:

@@ -16,7 +16,7 @@ from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.telemetry.spans import Span, SpanRecorder
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.monitoring.metrics import WorkerMetrics
-from tests.fakes.figures import figure
+from tests.fakes.metric_values import figure
 from tests.fakes.telemetry import a_config
 
 
@@ -156,7 +156,7 @@ def test_what_ended_without_a_worker_has_its_span_in_the_trace_of_its_caller() -
     assert span.attributes["molecule.state"] == "CANCELLED"
 
 
-def a_lossy_one() -> SpanRecorder:
+def a_lossy_recorder() -> SpanRecorder:
     """It has lost two spans."""
     taker = SpanRecorder(lambda: lambda _batch: False)
     taker.end(a_span())
@@ -172,8 +172,8 @@ def test_lost_spans_of_workers_and_gateways_are_in_the_metrics() -> None:
     def tell(message: w.FromWorker) -> None:
         metrics.workers.add("w1", message.measured)
 
-    WorkerMetrics(tell, spans=a_lossy_one()).report()
+    WorkerMetrics(tell, spans=a_lossy_recorder()).report()
     assert figure(metrics.registry, "telemetry_dropped_total", kind="span") == 2
-    gateway = GatewayMetrics((), a_lossy_one())
+    gateway = GatewayMetrics((), a_lossy_recorder())
     gateway.render("", MetricsFormat.TEXT)
     assert figure(gateway.registry, "gateway_telemetry_dropped_total", kind="span") == 2

@@ -10,7 +10,7 @@ from molecule.telemetry.metric_buffer import MetricBuffer
 from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.monitoring.metrics import WorkerMetrics
-from tests.fakes.figures import figure
+from tests.fakes.metric_values import figure
 
 
 def taken(tally: MetricBuffer) -> w.Measured:

@@ -132,7 +132,7 @@ class Address:
     database: str
 
     @classmethod
-    def read(cls, url: str) -> "Address":
+    def parse(cls, url: str) -> "Address":
         """Parse `SCHEME://USER@HOST:PORT/DATABASE`. Raises `InvalidConfig`."""
         try:
             parts = urlsplit(url)

@@ -8,8 +8,8 @@ from pydantic import BaseModel
 from molecule.access.policy import ANONYMOUS
 from molecule.api.schemas import versions as shapes
 from molecule.model.errors import Conflict, InvalidProcess, NotFound, Unauthenticated
+from tests.adapters.node.deployment_site import DEV, GREET, ORDERS, Site, repository
 from tests.adapters.node.one_node import OneNode
-from tests.adapters.node.site import DEV, GREET, ORDERS, Site, repository
 
 
 def changes(plan: Any) -> dict[str, str]:

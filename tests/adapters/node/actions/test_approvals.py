@@ -43,13 +43,13 @@ async def ask(node: OneNode, execution: str, *correlations: str) -> None:
     """An execution that waits for a person."""
     token = await node.start(execution)
     content = c.Payload(inline=position(*correlations))
-    await node.say(
+    await node.commit_command(
         record_checkpoint=c.RecordCheckpoint(
             execution=execution, token=token, sequence=1, position=content
         )
     )
     awaited = [c.Awaited(name="approval:ok", correlation=name) for name in correlations]
-    await node.say(
+    await node.commit_command(
         end_attempt=c.EndAttempt(execution=execution, token=token, state="WAITING", awaited=awaited)
     )
 
@@ -86,7 +86,7 @@ async def test_who_decided_is_told_after_the_end_too(node: OneNode) -> None:
     gateway = GatewayFixture(node)
     await ask(node, "e1", "c1")
     await gateway.act("decide", "e1.c1", choice="approve")
-    await node.say(cancel_execution=c.CancelExecution(execution="e1"))
+    await node.commit_command(cancel_execution=c.CancelExecution(execution="e1"))
     with pytest.raises(Decided, match="approve, by token:admin"):
         await gateway.act("decide", "e1.c1", choice="reject")
 

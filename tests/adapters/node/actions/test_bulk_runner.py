@@ -12,9 +12,9 @@ from molecule.node.actions.dead_letters import DeadLetterActions
 from molecule.node.actions.retries import RetryBuilder
 from molecule.node.submission.submitter import Submitter
 from molecule.wire.v1 import commands_pb2 as c
+from tests.adapters.node.actions.test_dead_letters import left
 from tests.adapters.node.gateway_fixture import GatewayFixture, query_dispatcher
 from tests.adapters.node.one_node import OneNode
-from tests.adapters.node.test_letters import left
 
 
 def work(node: OneNode, *, cut_off: list[bool] | None = None) -> BulkRunner:
@@ -88,7 +88,9 @@ async def test_the_next_leader_goes_on_where_the_last_one_was_lost(gateway: Gate
     with pytest.raises(NoLeader):
         await first.tick()
     assert (await gateway.read("bulk", "b1"))["done"] == 20
-    await gateway.node.say(claim_leadership=c.ClaimLeadership(node="n1", rules_version=6))
+    await gateway.node.commit_command(
+        claim_leadership=c.ClaimLeadership(node="n1", rules_version=6)
+    )
     second = work(gateway.node)
     for _ in range(2):
         await second.tick()
@@ -103,7 +105,9 @@ async def test_failed_ones_are_tried_again_once_each(gateway: GatewayFixture) ->
     node = gateway.node
     for name in ("e1", "e2"):
         token = await node.start(name)
-        await node.say(end_attempt=c.EndAttempt(execution=name, token=token, state="FAILED"))
+        await node.commit_command(
+            end_attempt=c.EndAttempt(execution=name, token=token, state="FAILED")
+        )
     await node.start("e3")
     told = await begin(gateway, "retry")
     await work(node).tick()
@@ -117,13 +121,13 @@ async def test_failed_ones_are_tried_again_once_each(gateway: GatewayFixture) ->
 async def test_what_submits_waits_for_the_end_of_a_maintenance(gateway: GatewayFixture) -> None:
     node = gateway.node
     token = await node.start("e1")
-    await node.say(end_attempt=c.EndAttempt(execution="e1", token=token, state="FAILED"))
+    await node.commit_command(end_attempt=c.EndAttempt(execution="e1", token=token, state="FAILED"))
     told = await begin(gateway, "retry")
-    await node.say(set_maintenance=c.SetMaintenance(mode="refuse"))
+    await node.commit_command(set_maintenance=c.SetMaintenance(mode="refuse"))
     working = work(node)
     for _ in range(6):
         assert await working.tick() > 0
-    await node.say(set_maintenance=c.SetMaintenance())
+    await node.commit_command(set_maintenance=c.SetMaintenance())
     await work(node).tick()
     assert await outcomes(gateway, told["id"]) == [("e1", "done")]
 
@@ -134,7 +138,7 @@ async def test_what_submits_waits_for_room_however_long(
 ) -> None:
     node = gateway.node
     token = await node.start("e1")
-    await node.say(end_attempt=c.EndAttempt(execution="e1", token=token, state="FAILED"))
+    await node.commit_command(end_attempt=c.EndAttempt(execution="e1", token=token, state="FAILED"))
     told = await begin(gateway, "retry")
     working = work(node)
     with monkeypatch.context() as patched:
@@ -174,7 +178,7 @@ async def test_an_item_that_nobody_can_read_ends_no_leader(
 ) -> None:
     node = gateway.node
     token = await node.start("e1")
-    await node.say(end_attempt=c.EndAttempt(execution="e1", token=token, state="FAILED"))
+    await node.commit_command(end_attempt=c.EndAttempt(execution="e1", token=token, state="FAILED"))
     told = await begin(gateway, "retry")
 
     async def fail(*_: object) -> None:
@@ -190,7 +194,7 @@ async def test_an_action_that_must_wait_holds_no_other_up(
 ) -> None:
     node = gateway.node
     token = await node.start("e1")
-    await node.say(end_attempt=c.EndAttempt(execution="e1", token=token, state="FAILED"))
+    await node.commit_command(end_attempt=c.EndAttempt(execution="e1", token=token, state="FAILED"))
     await begin(gateway, "retry", id="b1")
     await node.submit("e2")
     await begin(gateway, "cancel", id="b2")

@@ -21,8 +21,8 @@ from molecule.model.naming.ids import ProcessName
 from molecule.node.actions.deploy import Deployer
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
+from tests.adapters.node.deployment_site import Site
 from tests.adapters.node.one_node import ENVIRONMENT, WITHIN_S, OneNode
-from tests.adapters.node.site import Site
 
 FILES = {"processes/late.yaml": b"process: late"}
 LATE = ProcessName("late")
@@ -64,7 +64,7 @@ async def test_apply_activates_what_the_worker_built(node: OneNode) -> None:
         {"process": "late", "version": "v7", "trigger_on": True, "has_trigger": True}
     ]
     assert node.state.deployments[ENVIRONMENT, LATE].version == "v7"
-    assert node.asked[0].build.files == FILES
+    assert node.worker_requests[0].build.files == FILES
 
 
 async def test_apply_of_a_large_package_keeps_it_in_the_documents(node: OneNode) -> None:
@@ -137,7 +137,7 @@ async def test_apply_needs_a_right_an_environment_and_files_within_the_limit(
     with pytest.raises(LimitExceeded) as refused:
         await narrow.apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
     assert refused.value.facts["limit"] == "package_bytes_max"
-    assert node.asked == []
+    assert node.worker_requests == []
 
 
 async def test_a_rate_waits_until_every_node_can_see_it(node: OneNode) -> None:

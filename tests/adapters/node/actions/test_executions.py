@@ -43,8 +43,12 @@ async def in_doubt(node: OneNode, *keys: str) -> None:
     intents = [
         c.Intent(effect_key=key, step="tell", effect="once", timeout_ms=5_000) for key in keys
     ]
-    await node.say(record_intents=c.RecordIntents(execution="e1", token=token, intents=intents))
-    await node.say(end_attempt=c.EndAttempt(execution="e1", token=token, state="IN_DOUBT"))
+    await node.commit_command(
+        record_intents=c.RecordIntents(execution="e1", token=token, intents=intents)
+    )
+    await node.commit_command(
+        end_attempt=c.EndAttempt(execution="e1", token=token, state="IN_DOUBT")
+    )
 
 
 def state_of(node: OneNode, name: str = "e1") -> ExecutionState:
@@ -63,7 +67,9 @@ async def test_cancel_ends_an_execution_with_who_and_why(node: OneNode) -> None:
 
 async def test_cancel_of_what_ended_otherwise_names_its_state(node: OneNode) -> None:
     token = await node.start("e1")
-    await node.say(end_attempt=c.EndAttempt(execution="e1", token=token, state="COMPLETED"))
+    await node.commit_command(
+        end_attempt=c.EndAttempt(execution="e1", token=token, state="COMPLETED")
+    )
     with pytest.raises(WrongState, match="COMPLETED"):
         await cancel(node, "e1")
 
@@ -96,7 +102,7 @@ async def test_held_execution_is_released_or_given_up_by_a_person(node: OneNode)
     await node.deploy("stays", failover="hold")
     await node.start("e1", process="stays")
     await node.start("e2", process="stays")
-    await node.say(report_node_death=c.ReportNodeDeath(node="n1", life="1"))
+    await node.commit_command(report_node_death=c.ReportNodeDeath(node="n1", life="1"))
     assert {state_of(node, name) for name in ("e1", "e2")} == {ExecutionState.HELD}
     await actions(node).release(ADMIN, "e1", {"reason": "it comes not back"}, within_s=WITHIN_S)
     await actions(node).fail(ADMIN, "e2", {}, within_s=WITHIN_S)

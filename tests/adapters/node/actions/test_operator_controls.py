@@ -41,7 +41,7 @@ async def with_trigger(gateway: GatewayFixture, kind: str = "schedule") -> None:
     activated = c.ActivateVersion(
         environment=ENVIRONMENT, process="late", version="v1", trigger_on=True
     )
-    await gateway.node.say(activate_version=activated)
+    await gateway.node.commit_command(activate_version=activated)
     told = w.WorkerReply(description=orjson.dumps({"trigger": kind}))
     gateway.node.replies += [told] * 3
 
@@ -75,10 +75,10 @@ async def test_what_has_no_trigger_any_more_is_resumed_with_an_answer(
     """Not with an unknown outcome, which the gateway would ask about again for 15 seconds."""
     await with_trigger(gateway)
     await gateway.act("pause_trigger", LATE)
-    await gateway.node.say(
+    await gateway.node.commit_command(
         put_version=c.PutVersion(process="late", version="v2", package=c.Payload(inline=b"p"))
     )
-    await gateway.node.say(
+    await gateway.node.commit_command(
         activate_version=c.ActivateVersion(environment=ENVIRONMENT, process="late", version="v2")
     )
     told = await gateway.act("resume_trigger", LATE)
@@ -114,7 +114,7 @@ async def test_a_paused_listener_answers_503_with_the_reason(gateway: GatewayFix
     activated = c.ActivateVersion(
         environment=ENVIRONMENT, process="orders2", version="v1", trigger_on=True
     )
-    await gateway.node.say(activate_version=activated)
+    await gateway.node.commit_command(activate_version=activated)
     await gateway.act("pause_trigger", f"{ENVIRONMENT}/orders2", reason="we count")
     asked = d.SubmitRequest(
         credentials=ADMIN,

@@ -15,7 +15,7 @@ from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from tests.adapters.node.gateway_fixture import GatewayFixture
 from tests.adapters.node.one_node import ENVIRONMENT, WITHIN_S, OneNode
-from tests.fakes.triggers import untold
+from tests.fakes.triggers import empty_trigger_health
 
 
 def retries(node: OneNode) -> RetryBuilder:
@@ -26,7 +26,7 @@ def retries(node: OneNode) -> RetryBuilder:
         payloads=node.payloads,
         leader=lambda: "n1",
         members=lambda: {"voters": ["n1"], "learners": []},
-        triggers=untold(),
+        triggers=empty_trigger_health(),
     )
     return RetryBuilder(reads=reads, store=node.store, payloads=node.payloads)
 
@@ -49,7 +49,7 @@ async def retry(node: OneNode, execution: str, key: str) -> str:
 
 async def ended(node: OneNode, name: str, state: str, **fields: Any) -> None:
     token = await node.start(name, input=c.Payload(inline=b'[{"a":1}]'), **fields)
-    await node.say(end_attempt=c.EndAttempt(execution=name, token=token, state=state))
+    await node.commit_command(end_attempt=c.EndAttempt(execution=name, token=token, state=state))
 
 
 @pytest.mark.parametrize("state", ["FAILED", "COMPLETED"])
@@ -66,7 +66,7 @@ async def test_retry_submits_the_same_input_and_names_its_origin(node: OneNode, 
 
 async def test_retry_of_a_cancelled_execution_does_not_bring_that_one_back(node: OneNode) -> None:
     await node.submit("e1")
-    await node.say(cancel_execution=c.CancelExecution(execution="e1"))
+    await node.commit_command(cancel_execution=c.CancelExecution(execution="e1"))
     again = await retry(node, "e1", "again")
     assert ExecutionId(again) in node.state.executions
     assert node.state.ended[ExecutionId("e1")].state == "CANCELLED"
@@ -80,18 +80,22 @@ async def test_retry_twice_with_one_key_is_one_execution(node: OneNode) -> None:
 async def test_retry_of_a_retry_keeps_the_first_origin(node: OneNode) -> None:
     await ended(node, "e1", "FAILED")
     again = await retry(node, "e1", "again")
-    await node.say(cancel_execution=c.CancelExecution(execution=again))
+    await node.commit_command(cancel_execution=c.CancelExecution(execution=again))
     third = await retry(node, again, "once more")
     assert node.state.executions[ExecutionId(third)].origin == "e1"
 
 
 async def test_what_came_again_after_a_restore_is_asked_about_in_each_try(node: OneNode) -> None:
     restored_ms = node.at_ms + 1_000
-    await node.say(begin_generation=c.BeginGeneration(generation=restored_ms, cause="restore"))
+    await node.commit_command(
+        begin_generation=c.BeginGeneration(generation=restored_ms, cause="restore")
+    )
     node.at_ms = restored_ms + 1
-    await node.say(register_node=c.RegisterNode(node="n1", life="new", slots=9, voter=True))
+    await node.commit_command(
+        register_node=c.RegisterNode(node="n1", life="new", slots=9, voter=True)
+    )
     said = c.ReleaseProcess(environment=ENVIRONMENT, process="orders", assume="verify")
-    await node.say(release_process=said)
+    await node.commit_command(release_process=said)
     await ended(node, "message", "FAILED", came_at_ms=restored_ms - 1)
     await ended(node, "new", "FAILED", came_at_ms=restored_ms + 1)
 
@@ -121,7 +125,7 @@ async def test_what_was_taken_back_is_not_repeated_under_the_same_keys(node: One
     token = await node.start("e1", input=c.Payload(inline=b'[{"a":1}]'))
     undone = c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight\n204")
     rows = [c.StepRecord(step="flight"), undone, undone]
-    await node.say(
+    await node.commit_command(
         end_attempt=c.EndAttempt(execution="e1", token=token, state="FAILED", steps=rows)
     )
     with pytest.raises(
@@ -140,7 +144,7 @@ async def test_what_another_try_took_back_is_not_repeated_either(node: OneNode) 
     for name, steps in ((again, [undone]), (third, [])):
         token = node.state.executions[ExecutionId(name)].token
         said = c.EndAttempt(execution=name, token=token, state="FAILED", steps=steps)
-        await node.say(end_attempt=said)
+        await node.commit_command(end_attempt=said)
     for name in ("e1", again, third):
         with pytest.raises(Conflict, match=r"compensated these steps \(undo\): flight\."):
             await retry(node, name, "once more")
@@ -155,7 +159,7 @@ async def test_who_lost_the_answer_to_a_retry_has_it_also_when_that_took_somethi
     undone = c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight\n204")
     token = gateway.node.state.executions[ExecutionId(again)].token
     said = c.EndAttempt(execution=again, token=token, state="FAILED", steps=[undone])
-    await gateway.node.say(end_attempt=said)
+    await gateway.node.commit_command(end_attempt=said)
     assert await gateway.retry("e1") == again
 
 
@@ -164,6 +168,6 @@ async def test_what_was_taken_back_is_known_behind_a_full_timeline(node: OneNode
     rows = [c.StepRecord(step="many")] * node.state.bounds.timeline_rows_per_execution_max
     rows.append(c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight"))
     said = c.EndAttempt(execution="e1", token=token, state="FAILED", steps=rows)
-    await node.say(end_attempt=said)
+    await node.commit_command(end_attempt=said)
     with pytest.raises(Conflict, match=r"compensated these steps \(undo\): flight\."):
         await retry(node, "e1", "again")

@@ -59,7 +59,7 @@ async def test_a_large_payload_lies_in_the_document_store(node: OneNode) -> None
 async def test_a_signal_lets_an_execution_that_waits_for_it_go_on(node: OneNode) -> None:
     token = await node.start("e1")
     end = c.EndAttempt(execution="e1", token=token, state="WAITING", awaited=[c.Awaited(name="go")])
-    await node.say(end_attempt=end)
+    await node.commit_command(end_attempt=end)
     await tell(node)
     assert node.state.executions[ExecutionId("e1")].state is not ExecutionState.WAITING
 
@@ -94,7 +94,9 @@ async def test_what_cannot_be_told_is_refused_clearly(node: OneNode) -> None:
 
 async def test_an_execution_that_has_ended_waits_for_nothing(node: OneNode) -> None:
     token = await node.start("e1")
-    await node.say(end_attempt=c.EndAttempt(execution="e1", token=token, state="COMPLETED"))
+    await node.commit_command(
+        end_attempt=c.EndAttempt(execution="e1", token=token, state="COMPLETED")
+    )
     with pytest.raises(WrongState, match="COMPLETED"):
         await tell(node)
 
@@ -104,6 +106,6 @@ async def test_an_execution_can_be_told_so_much_only(node: OneNode) -> None:
     most = node.state.bounds.signals_per_execution_max
     for number in range(most):
         signal = c.SignalExecution(execution="e1", signal=f"s{number}", name="go")
-        await node.say(signal_execution=signal)
+        await node.commit_command(signal_execution=signal)
     with pytest.raises(Conflict, match="signals_per_execution_max"):
         await tell(node)

@@ -26,7 +26,7 @@ def begin_old(gateway: GatewayFixture) -> None:
 async def register(gateway: GatewayFixture, name: str, software: str) -> None:
     """A voter that begins a new life."""
     life = f"{software} {len(gateway.node.state.nodes)}"
-    await gateway.node.say(
+    await gateway.node.commit_command(
         register_node=c.RegisterNode(node=name, life=life, software=software, voter=True, slots=1)
     )
 
@@ -85,7 +85,7 @@ async def test_what_stands_against_an_upgrade_is_told(gateway: GatewayFixture) -
     begin_old(gateway)
     await register(gateway, "n1", NEW)
     await register(gateway, "n2", "0.1.0")
-    await gateway.node.say(drain_node=c.DrainNode(node="n1"))
+    await gateway.node.commit_command(drain_node=c.DrainNode(node="n1"))
     gateway.level = DiskPressure.NO_DOCUMENTS
     gateway.recheck_errors = [InvalidProcess(())]
     found = await checks(gateway)
@@ -103,9 +103,12 @@ async def test_processes_of_several_folders_are_not_held_against_it(
 async def test_a_certificate_of_any_node_must_outlast_the_upgrade(gateway: GatewayFixture) -> None:
     now_ms = gateway.node.at_ms
     await register(gateway, "w1", NEW)
-    gateway.ends |= {"n1": CertificateExpiry("node", "/n1.pem", now_ms + 30 * DAY_MS), "w1": None}
+    gateway.expiries |= {
+        "n1": CertificateExpiry("node", "/n1.pem", now_ms + 30 * DAY_MS),
+        "w1": None,
+    }
     assert (await checks(gateway))["certificate"] is None
-    gateway.ends["w1"] = CertificateExpiry("gateway", "/gateway.pem", now_ms + 3 * DAY_MS)
+    gateway.expiries["w1"] = CertificateExpiry("gateway", "/gateway.pem", now_ms + 3 * DAY_MS)
     told = await gateway.act("upgrade_preflight", "")
     found = [(one["ok"], one["told"]) for one in told["checks"] if one["check"] == "certificate"]
     assert found == [
@@ -118,7 +121,7 @@ async def test_a_certificate_of_any_node_must_outlast_the_upgrade(gateway: Gatew
 async def test_the_certificate_of_a_node_that_left_holds_up_no_upgrade(
     gateway: GatewayFixture,
 ) -> None:
-    gateway.ends |= {"gone": CertificateExpiry("node", "", gateway.node.at_ms - DAY_MS)}
+    gateway.expiries |= {"gone": CertificateExpiry("node", "", gateway.node.at_ms - DAY_MS)}
     assert (await checks(gateway)).get("certificate") is not False
 
 

@@ -15,8 +15,8 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.ids import ProcessName
 from molecule.node.replication.proposer import GroupResult
+from tests.adapters.node.deployment_site import DEV, GREET, ORDERS, Site
 from tests.adapters.node.one_node import WITHIN_S, OneNode
-from tests.adapters.node.site import DEV, GREET, ORDERS, Site
 
 PROCESS = ProcessName("greet")
 TEXTS = [GREET.replace("Hello", word) for word in ("Hello", "Good day", "Good night")]

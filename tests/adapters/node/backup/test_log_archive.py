@@ -23,7 +23,7 @@ from molecule.node.backup.runner import BackupRunner, is_segment_obsolete
 from molecule.node.documents.payload_store import digest_of
 from molecule.offline import restore
 from molecule.wire.v1 import commands_pb2 as c
-from tests.adapters.node.backing import Voter
+from tests.adapters.node.backup.voter import Voter
 from tests.adapters.offline.backups import KEY, LIMITS
 from tests.unit.cluster.builders import NOW_MS, stored
 

@@ -13,7 +13,7 @@ from molecule.node.backup.destinations import DirectoryDestination
 from molecule.node.backup.runner import is_due
 from molecule.offline import restore
 from molecule.wire.v1 import commands_pb2 as c
-from tests.adapters.node.backing import Voter
+from tests.adapters.node.backup.voter import Voter
 from tests.adapters.offline.backups import KEY, LIMITS
 from tests.unit.cluster.builders import NOW_MS, Replica
 
@@ -57,7 +57,7 @@ async def test_what_is_purged_while_it_is_made_is_in_it(
             async for piece in pieces:
                 yield piece
                 voter.documents_ms += LIMITS.document_pin_ms
-                await voter.documents.collect(lambda _digest: False)
+                await voter.documents.collect_garbage(lambda _digest: False)
 
         return await write(place, name, collected_in_between())
 
@@ -65,7 +65,7 @@ async def test_what_is_purged_while_it_is_made_is_in_it(
     async with voter.backups() as backups:
         (digest,) = voter.replica.state.documents
         await backups.request_backup(within_s=120)
-        await voter.documents.collect(lambda _digest: False)
+        await voter.documents.collect_garbage(lambda _digest: False)
         assert await voter.documents.get(digest) is None  # it is held for the backup only
     (file,) = (tmp_path / "to").iterdir()
     assert (await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS))["documents"] == 1

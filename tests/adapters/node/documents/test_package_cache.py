@@ -43,7 +43,7 @@ async def put_others(node: OneNode) -> None:
     put = c.PutEnvironment(
         environment=ENVIRONMENT, digest=OTHERS_DIGEST, settings=c.Payload(inline=OTHERS)
     )
-    await node.say(put_environment=put)
+    await node.commit_command(put_environment=put)
 
 
 @pytest.mark.parametrize("order", [w.ToWorker(run=RUN), w.ToWorker(run_trigger=RUN_TRIGGER)])

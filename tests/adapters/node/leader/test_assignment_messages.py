@@ -43,7 +43,7 @@ async def test_a_later_owner_hears_whether_the_last_one_was_lost(node: OneNode) 
     held = c.ReportWorkerDeath.Held(execution="e1", token=token)
     incarnation = node.state.nodes[NodeId("n1")].incarnation
     death = c.ReportWorkerDeath(node="n1", incarnation=incarnation, worker="w1", held=[held])
-    await node.say(report_worker_death=death)
+    await node.commit_command(report_worker_death=death)
     assert (await message(node)).may_repeat
 
 
@@ -56,7 +56,7 @@ async def test_input_in_the_documents_travels_as_its_reference(node: OneNode) ->
 
 async def test_delivery_after_a_checkpoint_carries_its_position(node: OneNode) -> None:
     token = await node.start("e1")
-    await node.say(
+    await node.commit_command(
         record_checkpoint=c.RecordCheckpoint(
             execution="e1", token=token, sequence=1, position=c.Payload(inline=b"here")
         )
@@ -74,7 +74,9 @@ async def test_delivery_tells_the_effects_that_nobody_confirmed(node: OneNode) -
         timeout_ms=5_000,
         request=c.DocumentRef(digest="ab" * 32, size_bytes=9),
     )
-    await node.say(record_intents=c.RecordIntents(execution="e1", token=token, intents=[intent]))
+    await node.commit_command(
+        record_intents=c.RecordIntents(execution="e1", token=token, intents=[intent])
+    )
     (known,) = (await message(node)).open_intents
     assert (known.intent.effect_key, known.token) == ("k", token)
     assert known.intent.request == intent.request
@@ -106,7 +108,9 @@ async def test_who_has_a_worker_of_its_own_from_the_first_attempt_on_is_told(nod
 async def test_after_the_death_of_a_worker_local_steps_run_one_at_a_time(node: OneNode) -> None:
     token = await node.start("e1")
     held = c.ReportWorkerDeath.Held(execution="e1", token=token)
-    await node.say(report_worker_death=c.ReportWorkerDeath(node="n1", incarnation=1, held=[held]))
+    await node.commit_command(
+        report_worker_death=c.ReportWorkerDeath(node="n1", incarnation=1, held=[held])
+    )
     run = await message(node)
     assert (run.alone, run.careful) == (False, True)
 
@@ -134,12 +138,12 @@ def test_the_largest_delivery_fits_into_a_message() -> None:
 
 async def test_a_holder_that_does_not_know_of_a_cancel_is_asked_to_give_back(node: OneNode) -> None:
     token = await node.start("e1")
-    await node.say(
+    await node.commit_command(
         record_checkpoint=c.RecordCheckpoint(
             execution="e1", token=token, sequence=1, undo="registered"
         )
     )
-    await node.say(cancel_execution=c.CancelExecution(execution="e1"))
+    await node.commit_command(cancel_execution=c.CancelExecution(execution="e1"))
     beat = p.Heartbeat(held=[p.Heartbeat.Held(execution="e1", token=token)])
     (asked,) = assignment_messages.stop_messages(node.state.nodes[NodeId("n1")], node.state, beat)
     assert (asked.stop.gives_back, asked.stop.token) == (True, token)

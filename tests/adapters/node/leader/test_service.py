@@ -19,7 +19,7 @@ from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 from tests.adapters.node.one_node import OneNode
-from tests.unit.node.beats import a_beat
+from tests.unit.node.heartbeats import make_heartbeat
 
 
 class Agent:
@@ -75,7 +75,7 @@ async def epoch_heard(
     leader: LeaderService, group: asyncio.TaskGroup
 ) -> tuple[int, asyncio.Task[None]]:
     """The epoch that a new session is answered with, and the session."""
-    agent = Agent(a_beat())
+    agent = Agent(make_heartbeat())
     session = group.create_task(leader.serve("n1", agent.keywords(), agent.hear))
     return (await agent.heard.get()).heartbeat.epoch, session
 
@@ -119,7 +119,7 @@ async def test_no_lease_is_renewed_before_a_majority_confirms_the_leader(node: O
     async with asyncio.TaskGroup() as group:
         running = group.create_task(leader.run())
         leader.role_changed(1)
-        agent = Agent(a_beat())
+        agent = Agent(make_heartbeat())
         session = group.create_task(leader.serve("n1", agent.keywords(), agent.hear))
         while leader.epoch is None:  # noqa: ASYNC110  # nothing tells that the claim committed
             await asyncio.sleep(0)
@@ -154,14 +154,14 @@ async def test_a_majority_that_was_asked_before_a_heartbeat_came_confirms_nothin
             beats.task_done()
 
     leader = a_leader(node, barrier=barrier)
-    agent = Agent(a_beat())
+    agent = Agent(make_heartbeat())
     async with asyncio.TaskGroup() as group:
         running = group.create_task(leader.run())
         leader.role_changed(1)
         session = group.create_task(leader.serve("n1", words(), agent.hear))
-        beats.put_nowait(p.FromAgent(heartbeat=a_beat(number=1)))
+        beats.put_nowait(p.FromAgent(heartbeat=make_heartbeat(number=1)))
         await begun.get()
-        beats.put_nowait(p.FromAgent(heartbeat=a_beat(number=2)))
+        beats.put_nowait(p.FromAgent(heartbeat=make_heartbeat(number=2)))
         await beats.join()
         rounds[0].set()
         assert (await agent.heard.get()).heartbeat.number == 1
@@ -199,12 +199,12 @@ async def test_a_node_that_is_heard_while_it_is_called_lost_gets_no_other_lease(
         running = group.create_task(leader.run())
         leader.role_changed(1)
         session = group.create_task(leader.serve("n1", words(), agent.hear))
-        beats.put_nowait(p.FromAgent(heartbeat=a_beat(1, incarnation=incarnation)))
+        beats.put_nowait(p.FromAgent(heartbeat=make_heartbeat(1, incarnation=incarnation)))
         assert (await agent.heard.get()).heartbeat.lease_ms == Timing().lease_ms
         monkeypatch.setattr(node.proposer, "_commit", slowly)
         now_us[0] += 1_000 * (Timing().lease_ms + Timing().lease_margin_ms)
         await said.wait()
-        beats.put_nowait(p.FromAgent(heartbeat=a_beat(2, incarnation=incarnation)))
+        beats.put_nowait(p.FromAgent(heartbeat=make_heartbeat(2, incarnation=incarnation)))
         assert (await agent.heard.get()).heartbeat.lease_ms == 0
         may_commit.set()
         while node.state.nodes[NodeId("n1")].is_up:  # noqa: ASYNC110  # it is being committed
@@ -236,13 +236,13 @@ async def test_a_node_whose_end_found_no_way_into_the_log_gets_its_lease_again(
         running = group.create_task(leader.run())
         leader.role_changed(1)
         session = group.create_task(leader.serve("n1", words(), agent.hear))
-        beats.put_nowait(p.FromAgent(heartbeat=a_beat(1, incarnation=incarnation)))
+        beats.put_nowait(p.FromAgent(heartbeat=make_heartbeat(1, incarnation=incarnation)))
         assert (await agent.heard.get()).heartbeat.lease_ms == Timing().lease_ms
         with monkeypatch.context() as patch:
             patch.setattr(node.proposer, "propose", full)
             now_us[0] += 1_000 * (Timing().lease_ms + Timing().lease_margin_ms)
             await refused.wait()
-            beats.put_nowait(p.FromAgent(heartbeat=a_beat(2, incarnation=incarnation)))
+            beats.put_nowait(p.FromAgent(heartbeat=make_heartbeat(2, incarnation=incarnation)))
             assert (await agent.heard.get()).heartbeat.lease_ms == Timing().lease_ms
         leader.role_changed(None)
         await session
@@ -259,7 +259,7 @@ async def test_first_lease_of_a_session_is_in_a_hurry_and_a_renewal_is_not(node:
 
     leader = a_leader(node, barrier=barrier)
     incarnation = node.state.nodes[NodeId("n1")].incarnation
-    beats = [a_beat(number, incarnation=incarnation) for number in (1, 2)]
+    beats = [make_heartbeat(number, incarnation=incarnation) for number in (1, 2)]
     async with asyncio.TaskGroup() as group:
         running = group.create_task(leader.run())
         leader.role_changed(1)
@@ -299,7 +299,7 @@ async def test_a_plan_that_is_refused_as_a_whole_is_not_made_again_at_once(
 
 
 async def test_session_is_refused_by_a_node_that_does_not_lead(node: OneNode) -> None:
-    agent = Agent(a_beat())
+    agent = Agent(make_heartbeat())
     with pytest.raises(NoLeader):
         await a_leader(node).serve("n1", agent.keywords(), agent.hear)
 
@@ -309,7 +309,7 @@ async def delivered(leader: LeaderService) -> w.RunExecution:
     async with asyncio.TaskGroup() as group:
         running = group.create_task(leader.run())
         leader.role_changed(1)
-        agent = Agent(a_beat())
+        agent = Agent(make_heartbeat())
         session = group.create_task(leader.serve("n1", agent.keywords(), agent.hear))
         beat, order = [(await agent.heard.get()) for _ in range(2)]
         leader.role_changed(None)
@@ -326,7 +326,7 @@ async def test_assignment_is_delivered_to_the_session_of_its_node(node: OneNode)
 
 
 async def test_the_next_life_is_not_given_what_was_assigned_to_the_last(node: OneNode) -> None:
-    leader, agent = a_leader(node), Agent(a_beat(life="2"))
+    leader, agent = a_leader(node), Agent(make_heartbeat(life="2"))
     async with asyncio.TaskGroup() as group:
         running = group.create_task(leader.run())
         leader.role_changed(1)
@@ -362,7 +362,7 @@ class ToldMeanwhile:
                 name="approved",
                 payload=c.Payload(inline=b'"yes"'),
             )
-            await self._node.say(signal_execution=signal)
+            await self._node.commit_command(signal_execution=signal)
         return found
 
 

@@ -18,7 +18,7 @@ from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 from tests.adapters.node.one_node import ENVIRONMENT, OneNode
-from tests.fakes.figures import figure
+from tests.fakes.metric_values import figure
 
 S = 1_000
 ANNA = c.Actor(kind="user", name="anna")
@@ -70,7 +70,7 @@ class Watched:
     async def dies(self, node: str, *, life: str, silent_ms: int = 0) -> None:
         """A node is lost and comes back as another life."""
         known = self.node.state.nodes[NodeId(node)]
-        await self.node.say(
+        await self.node.commit_command(
             expire_node=c.ExpireNode(
                 epoch=self.node.state.epoch,
                 node=node,
@@ -78,7 +78,9 @@ class Watched:
                 silent_for_ms=silent_ms,
             )
         )
-        await self.node.say(register_node=c.RegisterNode(node=node, life=life, slots=4, voter=True))
+        await self.node.commit_command(
+            register_node=c.RegisterNode(node=node, life=life, slots=4, voter=True)
+        )
 
 
 @pytest.fixture
@@ -95,7 +97,9 @@ async def test_an_execution_is_counted_from_its_acceptance_to_its_end(watched: W
     assert watched.figure("pending_oldest_seconds", process="orders") == 2
     token = await node.start("e2")
     node.at_ms += 3 * S
-    await node.say(end_attempt=c.EndAttempt(execution="e2", token=token, state="COMPLETED"))
+    await node.commit_command(
+        end_attempt=c.EndAttempt(execution="e2", token=token, state="COMPLETED")
+    )
     orders = {"process": "orders"}
     assert watched.figure("accepted_total", **orders) == 2
     assert watched.figure("execution_queue_seconds_count", **orders) == 1
@@ -109,10 +113,12 @@ async def test_a_worker_hears_of_the_end_of_what_no_worker_had(watched: Watched)
     node, came = watched.node, trace_context.execution_context("caller")
     watched.metrics.trace_of = lambda _execution, came: came[3:35]
     token = await node.start("e1", trace=came.packed)
-    await node.say(end_attempt=c.EndAttempt(execution="e1", token=token, state="COMPLETED"))
+    await node.commit_command(
+        end_attempt=c.EndAttempt(execution="e1", token=token, state="COMPLETED")
+    )
     for name, trace in (("e2", came.packed), ("e3", b"")):
         await node.submit(name, trace=trace)
-        await node.say(cancel_execution=c.CancelExecution(execution=name, actor=ANNA))
+        await node.commit_command(cancel_execution=c.CancelExecution(execution=name, actor=ANNA))
     (told,) = watched.told
     ended = told.ended
     assert (ended.execution, ended.state, ended.trace) == ("e2", "CANCELLED", came.packed)
@@ -130,8 +136,10 @@ async def test_a_lost_node_tells_how_long_its_work_stood_still(watched: Watched)
         node="n1",
         incarnation=node.state.nodes[NodeId("n1")].incarnation,
     )
-    await node.say(assign_execution=again)
-    await node.say(end_attempt=c.EndAttempt(execution="e1", token=token, state="COMPLETED"))
+    await node.commit_command(assign_execution=again)
+    await node.commit_command(
+        end_attempt=c.EndAttempt(execution="e1", token=token, state="COMPLETED")
+    )
     assert watched.figure("reassignments_total", reason="lease_expired") == 1
     assert watched.figure("assignments_total", outcome="lost") == 1
     assert watched.figure("failover_seconds_sum") == 4
@@ -149,15 +157,15 @@ async def test_what_goes_on_and_waits_before_a_gate_was_one_failover(watched: Wa
             node="n1",
             incarnation=node.state.nodes[NodeId("n1")].incarnation,
         )
-        token = getattr(await node.say(assign_execution=again), "value", 0)
+        token = getattr(await node.commit_command(assign_execution=again), "value", 0)
         wait = c.EndAttempt(execution="e1", token=token, state="WAITING", until_released=True)
-        await node.say(end_attempt=wait)
+        await node.commit_command(end_attempt=wait)
         node.at_ms += 60 * S
         progress = node.state.executions[ExecutionId("e1")].progress
         assert progress is not None
         number = progress.wait_number
         release = c.ReleaseExecution(epoch=node.state.epoch, execution="e1", wait_number=number)
-        await node.say(release_execution=release)
+        await node.commit_command(release_execution=release)
     assert watched.figure("failover_seconds_count") == 1
     assert watched.figure("failover_seconds_sum") == 3
 
@@ -166,14 +174,18 @@ async def test_what_waits_for_time_or_people_is_shown_with_its_age(watched: Watc
     node = watched.node
     token = await node.start("e1")
     wait = c.EndAttempt(execution="e1", token=token, state="WAITING", wait_ms=S, reason="timer")
-    await node.say(end_attempt=wait)
+    await node.commit_command(end_attempt=wait)
     token = await node.start("e2")
     intent = c.Intent(effect_key="k", step="tell", effect="once", timeout_ms=S)
-    await node.say(record_intents=c.RecordIntents(execution="e2", token=token, intents=[intent]))
-    await node.say(end_attempt=c.EndAttempt(execution="e2", token=token, state="IN_DOUBT"))
+    await node.commit_command(
+        record_intents=c.RecordIntents(execution="e2", token=token, intents=[intent])
+    )
+    await node.commit_command(
+        end_attempt=c.EndAttempt(execution="e2", token=token, state="IN_DOUBT")
+    )
     token = await node.start("e3")
     put = c.PutItem(execution="e3", token=token, effect_key="f", queue="parcels", value="1")
-    await node.say(put_item=put)
+    await node.commit_command(put_item=put)
     node.at_ms += 5 * S
     await node.submit("e4")
     await watched.cluster.update()
@@ -204,7 +216,7 @@ async def test_lists_that_a_step_collects_are_one_queue_however_many_keys_there_
             document="1",
             timeout_ms=60 * S,
         )
-        await node.say(collect_document=said)
+        await node.commit_command(collect_document=said)
     node.at_ms += 5 * S
     await watched.cluster.update()
     queue = {"environment": ENVIRONMENT, "queue": "collect:orders/gather"}
@@ -217,7 +229,9 @@ async def test_an_execution_whose_workers_die_is_shown_in_quarantine(watched: Wa
     await node.deploy("poison", crash_budget=1)
     token = await node.start("e1", process="poison")
     held = c.ReportWorkerDeath.Held(execution="e1", token=token, running_step="eat", alone=True)
-    await node.say(report_worker_death=c.ReportWorkerDeath(node="n1", worker="w1", held=[held]))
+    await node.commit_command(
+        report_worker_death=c.ReportWorkerDeath(node="n1", worker="w1", held=[held])
+    )
     await watched.cluster.update()
     assert watched.figure("quarantined", process="poison") == 1
     assert watched.figure("reassignments_total", reason="worker_died") == 1
@@ -244,7 +258,7 @@ async def test_open_dead_letters_are_counted_by_their_cause(watched: Watched) ->
         for number, cause in enumerate(("data", "data", "limit"))
     ]
     end = c.EndAttempt(execution="e1", token=token, state="COMPLETED", dead_letters=letters)
-    await node.say(end_attempt=end)
+    await node.commit_command(end_attempt=end)
     settled = c.LetterRef(
         id=f"{node.state.index}.0",
         environment=ENVIRONMENT,
@@ -252,7 +266,7 @@ async def test_open_dead_letters_are_counted_by_their_cause(watched: Watched) ->
         execution="e1",
         seen_index=node.state.index,
     )
-    await node.say(discard_letter=c.DiscardLetter(letter=settled))
+    await node.commit_command(discard_letter=c.DiscardLetter(letter=settled))
     node.at_ms += 7 * S
     flushed = asyncio.ensure_future(anext(node.replica.flush_loop()))
     await asyncio.sleep(0)
@@ -291,12 +305,12 @@ async def test_gates_of_connections_are_measured(watched: Watched) -> None:
     assert watched.figure("connection_breaker_state", **desk) == 0
     assert watched.figure("connection_throttled_seconds_total", **desk) == 1.5
     pause = c.SteerConnection(environment=ENVIRONMENT, connection="desk", lever="pause")
-    await watched.node.say(steer_connection=pause)
+    await watched.node.commit_command(steer_connection=pause)
     watched.measures.update()
     assert watched.figure("connection_breaker_state", **desk) == 0, "a pause is no fault"
     pause.lever = "resume"
-    await watched.node.say(steer_connection=pause)
-    await watched.node.say(record_calls=failed)
+    await watched.node.commit_command(steer_connection=pause)
+    await watched.node.commit_command(record_calls=failed)
     watched.measures.update()
     assert watched.figure("connection_breaker_state", **desk) == 2
     watched.leads = False

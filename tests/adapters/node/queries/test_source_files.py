@@ -3,8 +3,8 @@
 import pytest
 
 from molecule.model.errors import Conflict, NotFound
+from tests.adapters.node.deployment_site import DESK, DEV, FILES, GREET, Site
 from tests.adapters.node.one_node import ENVIRONMENT, OneNode
-from tests.adapters.node.site import DESK, DEV, FILES, GREET, Site
 
 
 async def exported(site: Site, environment: str = "dev") -> dict[str, str]:

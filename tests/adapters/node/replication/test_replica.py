@@ -18,7 +18,7 @@ from tests.adapters.node.one_node import OneNode, one_node
 async def test_waiter_gets_the_state_in_which_its_execution_ended(node: OneNode) -> None:
     token = await node.start("e1")
     with node.replica.waiter("e1") as ended:
-        await node.say(
+        await node.commit_command(
             end_attempt=c.EndAttempt(
                 execution="e1", token=token, state="COMPLETED", result=c.Payload(inline=b"[1]")
             )
@@ -38,11 +38,13 @@ async def test_waiter_sleeps_through_moves_and_wakes_when_a_person_is_needed(
     token = await node.start("e1")
     intent = c.Intent(effect_key="k", step="tell", effect="once", timeout_ms=5_000)
     with node.replica.waiter("e1") as parked:
-        await node.say(
+        await node.commit_command(
             record_intents=c.RecordIntents(execution="e1", token=token, intents=[intent])
         )
         assert not parked.done()
-        await node.say(end_attempt=c.EndAttempt(execution="e1", token=token, state="IN_DOUBT"))
+        await node.commit_command(
+            end_attempt=c.EndAttempt(execution="e1", token=token, state="IN_DOUBT")
+        )
         assert await parked == SettledExecution(ExecutionState.IN_DOUBT)
 
 

@@ -18,7 +18,7 @@ from molecule.model.errors import (
 from molecule.node.submission.submitter import SubmissionResult
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
-from tests.adapters.node.gateway_fixture import ADMIN, Call, GatewayFixture
+from tests.adapters.node.gateway_fixture import ADMIN, CallContext, GatewayFixture
 from tests.adapters.node.one_node import ENVIRONMENT, one_node
 
 
@@ -37,7 +37,7 @@ async def test_a_key_that_another_node_accepted_a_moment_ago_is_found(
     ]
     assert (await gateway.read("executions", key="key of e1"))["items"]
     assert gateway.caught_up == 1
-    gateway.cut_off = True
+    gateway.is_partitioned = True
     assert (await gateway.read("executions", key="another"))["items"] == []
 
 
@@ -75,13 +75,13 @@ async def test_waiting_gives_the_result_of_an_execution_that_has_ended(
     gateway: GatewayFixture,
 ) -> None:
     token = await gateway.node.start("e1")
-    await gateway.node.say(
+    await gateway.node.commit_command(
         end_attempt=c.EndAttempt(
             execution="e1", token=token, state="COMPLETED", result=c.Payload(inline=b'["done"]')
         )
     )
     asked = d.AwaitRequest(credentials=ADMIN, executions=["e1"], wait_ms=1000)
-    (result,) = (await gateway.service.Await(asked, Call())).results
+    (result,) = (await gateway.service.Await(asked, CallContext())).results
     assert (result.state, result.result) == ("COMPLETED", b'["done"]')
 
 
@@ -93,13 +93,13 @@ async def test_results_that_are_too_large_together_are_read_one_by_one(tmp_path:
             token = await node.start(name)
             result = c.Payload(inline=b'["done"]' if name != "e3" else b"[]")
             said = c.EndAttempt(execution=name, token=token, state="COMPLETED", result=result)
-            await node.say(end_attempt=said)
+            await node.commit_command(end_attempt=said)
         asked = d.AwaitRequest(credentials=ADMIN, executions=["e1", "e2", "e3"])
-        results = (await gateway.service.Await(asked, Call())).results
+        results = (await gateway.service.Await(asked, CallContext())).results
         assert [one.result for one in results] == [b'["done"]', b"", b"[]"]
         assert [one.error_code for one in results] == ["", "limit_exceeded", ""]
         asked = d.AwaitRequest(credentials=ADMIN, executions=["e2"])
-        assert (await gateway.service.Await(asked, Call())).results[0].result == b'["done"]'
+        assert (await gateway.service.Await(asked, CallContext())).results[0].result == b'["done"]'
 
 
 async def test_results_of_volatile_ones_that_are_too_large_together_are_left_out(
@@ -121,12 +121,12 @@ async def test_cancelling_answers_with_the_execution_as_it_is_now(gateway: Gatew
     asked = d.ActRequest(
         credentials=ADMIN, action="cancel", id="e1", json=b'{"reason": "not needed"}'
     )
-    answer = orjson.loads((await gateway.service.Act(asked, Call())).json)
+    answer = orjson.loads((await gateway.service.Act(asked, CallContext())).json)
     assert answer["state"] == "CANCELLED"
 
 
 async def test_who_drains_a_node_and_lets_it_work_again_says_why(gateway: GatewayFixture) -> None:
-    await gateway.node.say(register_node=c.RegisterNode(node="n2", life="1", slots=4))
+    await gateway.node.commit_command(register_node=c.RegisterNode(node="n2", life="1", slots=4))
     await gateway.act("drain", "n1", reason="new disk")
     await gateway.act("undrain", "n1", reason="it is in")
     told = await gateway.read("changes", kind="drain")
@@ -137,7 +137,7 @@ async def test_who_drains_a_node_and_lets_it_work_again_says_why(gateway: Gatewa
 
 
 async def test_draining_a_node_tells_what_it_still_holds(gateway: GatewayFixture) -> None:
-    await gateway.node.say(register_node=c.RegisterNode(node="n2", life="1", slots=4))
+    await gateway.node.commit_command(register_node=c.RegisterNode(node="n2", life="1", slots=4))
     await gateway.node.start("e1")
     told = await gateway.act("drain", "n1", timeout_ms=5_000)
     assert (told["draining"], told["drained"], told["held"]) == (True, False, 1)
@@ -157,7 +157,7 @@ async def test_drain_without_another_node_is_refused_and_the_plan_says_so(
 
 
 async def test_plan_of_a_drain_changes_nothing(gateway: GatewayFixture) -> None:
-    await gateway.node.say(register_node=c.RegisterNode(node="n2", life="1", slots=4))
+    await gateway.node.commit_command(register_node=c.RegisterNode(node="n2", life="1", slots=4))
     await gateway.node.start("e1")
     plan = await gateway.act("plan_drain", "n1")
     assert (plan["moves"], plan["refused"], plan["draining"]) == ({"n2": 1}, False, False)
@@ -173,8 +173,8 @@ async def test_a_node_that_nobody_knows_is_not_drained(
 
 
 async def test_a_lost_node_is_not_drained(gateway: GatewayFixture) -> None:
-    await gateway.node.say(register_node=c.RegisterNode(node="n2", life="1", slots=4))
-    await gateway.node.say(report_node_death=c.ReportNodeDeath(node="n2", life="1"))
+    await gateway.node.commit_command(register_node=c.RegisterNode(node="n2", life="1", slots=4))
+    await gateway.node.commit_command(report_node_death=c.ReportNodeDeath(node="n2", life="1"))
     with pytest.raises(Conflict, match="is lost"):
         await gateway.act("drain", "n2")
 
@@ -186,11 +186,13 @@ def acts(action: str, process: str, **fields: str) -> d.ActRequest:
 async def test_pausing_and_resuming_answer_with_the_process_as_it_is_now(
     gateway: GatewayFixture,
 ) -> None:
-    paused = await gateway.service.Act(acts("pause", "orders", reason="a fault there"), Call())
+    paused = await gateway.service.Act(
+        acts("pause", "orders", reason="a fault there"), CallContext()
+    )
     (told,) = orjson.loads(paused.json)["deployments"]
     assert (told["paused"], told["pause_reason"]) == (True, "a fault there")
 
-    resumed = await gateway.service.Act(acts("resume", "orders"), Call())
+    resumed = await gateway.service.Act(acts("resume", "orders"), CallContext())
     assert orjson.loads(resumed.json)["deployments"][0]["paused"] is False
 
 
@@ -234,7 +236,7 @@ async def test_a_part_that_may_be_accepted_by_now_is_not_refused_for_certain(
 
 
 async def test_what_only_waits_is_told_without_an_error(gateway: GatewayFixture) -> None:
-    await gateway.service.Act(acts("pause", "orders", reason="a fault there"), Call())
+    await gateway.service.Act(acts("pause", "orders", reason="a fault there"), CallContext())
     request = d.SubmitRequest(
         credentials=ADMIN,
         process="orders",
@@ -263,7 +265,7 @@ async def test_every_action_refuses_a_reason_over_the_limit(
 async def test_a_row_that_was_written_and_cannot_be_shown_is_not_refused(
     gateway: GatewayFixture,
 ) -> None:
-    gateway.cut_off = True
+    gateway.is_partitioned = True
     with pytest.raises(OutcomeUnknown, match="the action was carried out, but"):
         await gateway.act("table_put", f"{ENVIRONMENT}/prices/a", value=1)
     (table,) = gateway.node.state.key_tables.values()
@@ -272,7 +274,7 @@ async def test_a_row_that_was_written_and_cannot_be_shown_is_not_refused(
 
 async def test_pausing_what_is_not_deployed_names_it(gateway: GatewayFixture) -> None:
     with pytest.raises(NotFound, match="nothing"):
-        await gateway.service.Act(acts("pause", "nothing"), Call())
+        await gateway.service.Act(acts("pause", "nothing"), CallContext())
 
 
 async def test_what_another_node_deployed_a_moment_ago_can_be_paused(
@@ -285,7 +287,7 @@ async def test_what_another_node_deployed_a_moment_ago_can_be_paused(
 async def test_a_key_is_settled_once_and_only_when_it_is_held(gateway: GatewayFixture) -> None:
     await gateway.node.deploy("ledger", keyed=True, on_dead_letter="hold_key")
     token = await gateway.node.start("e1", process="ledger", concurrency_key="N14228")
-    await gateway.node.say(
+    await gateway.node.commit_command(
         end_attempt=c.EndAttempt(
             execution="e1",
             token=token,
@@ -297,8 +299,10 @@ async def test_a_key_is_settled_once_and_only_when_it_is_held(gateway: GatewayFi
     assert [held["concurrency_key"] for held in told["held_keys"]] == ["N14228"]
 
     settled = await gateway.service.Act(
-        acts("settle_key", "ledger", concurrency_key="N14228"), Call()
+        acts("settle_key", "ledger", concurrency_key="N14228"), CallContext()
     )
     assert orjson.loads(settled.json)["held_keys"] == []
     with pytest.raises(NotFound, match="on hold for dead letters"):
-        await gateway.service.Act(acts("settle_key", "ledger", concurrency_key="N14228"), Call())
+        await gateway.service.Act(
+            acts("settle_key", "ledger", concurrency_key="N14228"), CallContext()
+        )

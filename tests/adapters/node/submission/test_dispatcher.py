@@ -7,7 +7,7 @@ from molecule.model.encoding import payload
 from molecule.model.errors import NoLeader, StorageFull, Unavailable
 from molecule.model.naming.ids import DocumentId, ExecutionId
 from molecule.wire.v1 import worker_pb2 as w
-from tests.adapters.node.one_node import ENVIRONMENT, OneNode, dispatching
+from tests.adapters.node.one_node import ENVIRONMENT, OneNode, make_dispatcher
 
 INPUT = payload.encode_documents([Document(DocumentId("0"), {"n": 1})])
 
@@ -30,37 +30,37 @@ async def test_it_is_submitted_with_keys_like_any_other_and_once(node: OneNode) 
     token = await node.start("e1")
     stamp = w.WorkerReply(stamps=[w.DoorStamp(concurrency_key="plane")])
     node.replies = [stamp, stamp]
-    told = await dispatching(node).start(ask(token))
+    told = await make_dispatcher(node).start(ask(token))
     assert told.applied
     started = node.state.executions[ExecutionId(told.value)]
     assert (started.process, started.concurrency_key) == ("prices", "plane")
     assert (started.actor, started.depth) == ("execution:e1", 1)
-    again = await dispatching(node).start(ask(token, input=INPUT))
+    again = await make_dispatcher(node).start(ask(token, input=INPUT))
     assert again.value == told.value
 
 
 async def test_another_document_for_the_same_effect_starts_nothing(node: OneNode) -> None:
     await node.deploy("prices")
-    first = await dispatching(node).start(ask(await node.start("e1")))
+    first = await make_dispatcher(node).start(ask(await node.start("e1")))
     # A retry of the first one, with a mended process.
     token = await node.start("e9", origin="e1")
     other = payload.encode_documents([Document(DocumentId("0"), {"n": 2})])
     asked = ask(token)
     asked.execution, asked.input = "e9", other
-    assert (await dispatching(node).start(asked)).value == first.value
+    assert (await make_dispatcher(node).start(asked)).value == first.value
 
 
 async def test_what_cannot_be_started_is_told_with_its_reason(node: OneNode) -> None:
     await node.deploy("reads", durability="volatile")
     token = await node.start("e1")
-    told = await dispatching(node).start(ask(token, "nowhere"))
+    told = await make_dispatcher(node).start(ask(token, "nowhere"))
     assert (told.applied, told.code) == (False, "unknown_process")
-    told = await dispatching(node).start(ask(token, "reads"))
+    told = await make_dispatcher(node).start(ask(token, "reads"))
     assert (told.applied, told.code) == (False, "invalid_input")
     await node.deploy("prices")
-    told = await dispatching(node).start(ask(token + 1))
+    told = await make_dispatcher(node).start(ask(token + 1))
     assert told.code == "stale_token"
-    told = await dispatching(node).start(ask(token, sequence=7))
+    told = await make_dispatcher(node).start(ask(token, sequence=7))
     assert (told.code, told.current) == ("stale_sequence", 0)
 
 
@@ -69,14 +69,14 @@ async def test_what_passes_by_itself_is_to_be_asked_again(node: OneNode) -> None
     token = await node.start("e1")
     node.replies = [w.WorkerReply(code="unavailable", message="no worker yet")]
     with pytest.raises(Unavailable):
-        await dispatching(node).start(ask(token))
+        await make_dispatcher(node).start(ask(token))
 
     async def nobody_leads() -> None:
         raise NoLeader("no node leads at the moment")
 
     # It may have been deployed through another node a moment ago, and nobody can tell now.
     with pytest.raises(NoLeader):
-        await dispatching(node, nobody_leads).start(ask(token, "elsewhere"))
+        await make_dispatcher(node, nobody_leads).start(ask(token, "elsewhere"))
 
 
 async def test_a_full_disk_is_an_error_of_the_step_that_it_may_try_again(node: OneNode) -> None:
@@ -86,16 +86,16 @@ async def test_a_full_disk_is_an_error_of_the_step_that_it_may_try_again(node: O
     def full(**_: object) -> None:
         raise StorageFull("the disk of node n1 is full")
 
-    told = await dispatching(node, room=full).start(ask(token))
+    told = await make_dispatcher(node, room=full).start(ask(token))
     assert (told.applied, told.code) == (False, "storage_full")
 
-    first = await dispatching(node).start(ask(token))
+    first = await make_dispatcher(node).start(ask(token))
     # Asked again it began long ago: told otherwise, the step would fail, or begin it once more.
-    assert (await dispatching(node, room=full).start(ask(token))).value == first.value
+    assert (await make_dispatcher(node, room=full).start(ask(token))).value == first.value
 
     async def catch_up() -> None:
         node.state.keys.update(behind)
 
     behind = dict(node.state.keys)
     node.state.keys.clear()
-    assert (await dispatching(node, catch_up, room=full).start(ask(token))).value == first.value
+    assert (await make_dispatcher(node, catch_up, room=full).start(ask(token))).value == first.value

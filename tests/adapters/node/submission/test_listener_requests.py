@@ -37,7 +37,7 @@ async def listen(gateway: GatewayFixture, **fields: object) -> None:
     listener = c.Listener()
     listener.CopyFrom(LISTENER)
     listener.MergeFrom(c.Listener(**fields))  # type: ignore[arg-type]  # its fields
-    await gateway.node.say(
+    await gateway.node.commit_command(
         put_version=c.PutVersion(
             process="open",
             version="v1",
@@ -45,7 +45,7 @@ async def listen(gateway: GatewayFixture, **fields: object) -> None:
             package=c.Payload(inline=b"package"),
         )
     )
-    await gateway.node.say(
+    await gateway.node.commit_command(
         activate_version=c.ActivateVersion(
             environment=ENVIRONMENT, process="open", version="v1", trigger_on=True
         )
@@ -110,7 +110,7 @@ async def test_who_has_the_key_of_a_listener_submits_in_its_name(gateway: Gatewa
     await listen(gateway, auth="hmac")
     gateway.node.replies = [w.WorkerReply()]
     await gateway.service.Act(admit(), None)
-    (asked,) = gateway.node.asked
+    (asked,) = gateway.node.worker_requests
     assert (asked.door.version, asked.door.environment) == ("v1", ENVIRONMENT)
     assert asked.door.came == w.CameRequest(headers={"x-signature": "s"}, body=b'{"a": 1}')
     request = to_listener()
@@ -226,7 +226,7 @@ async def test_caller_is_answered_before_the_end_once_the_answer_is_committed(
     waiting = asyncio.create_task(gateway.service.submit(request, LEFT_S))
     await asyncio.sleep(0)
     answer = c.HttpAnswer(status=201, body=b"made")
-    await gateway.node.say(
+    await gateway.node.commit_command(
         record_checkpoint=c.RecordCheckpoint(
             execution=execution.id,
             token=execution.token,

@@ -193,7 +193,7 @@ async def test_keys_of_a_process_are_stamped_by_a_worker(node: OneNode) -> None:
     (answer,) = await submitted(node, a_request("k1", process="keyed"))
     execution = node.state.executions[ExecutionId(answer.execution)]
     assert (execution.concurrency_key, execution.track) == ("a", (("flight", "UA1"),))
-    assert [asked.door.inputs[0] for asked in node.asked] == [b"[1]"]
+    assert [asked.door.inputs[0] for asked in node.worker_requests] == [b"[1]"]
 
 
 async def test_submission_without_its_key_is_refused_alone(node: OneNode) -> None:
@@ -267,8 +267,8 @@ async def test_environment_may_be_left_out_while_there_is_only_one(node: OneNode
     request.environment = ""
     (answer,) = await submitted(node, request)
     assert node.state.executions[ExecutionId(answer.execution)].environment == ENVIRONMENT
-    await node.say(put_environment=c.PutEnvironment(environment="prod", digest="2"))
-    await node.say(
+    await node.commit_command(put_environment=c.PutEnvironment(environment="prod", digest="2"))
+    await node.commit_command(
         activate_version=c.ActivateVersion(environment="prod", process="orders", version="v1")
     )
     with pytest.raises(Conflict, match="prod, test: specify the environment"):

@@ -89,7 +89,7 @@ class Node:
 
     # ---- the links to workers, and the worker
 
-    def ready(self) -> "Node":
+    def least_busy(self) -> "Node":
         return self
 
     async def wait_for_worker(self) -> "Node":

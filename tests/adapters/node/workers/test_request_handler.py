@@ -30,7 +30,7 @@ from molecule.node.workers.request_handler import WorkerRequestHandler, WorkerSt
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
-from tests.adapters.node.one_node import ENVIRONMENT, OneNode, dispatching
+from tests.adapters.node.one_node import ENVIRONMENT, OneNode, make_dispatcher
 
 
 async def _no_session(_leader: str) -> LeaderSession:
@@ -82,7 +82,7 @@ def handler(node: OneNode, agent: Agent) -> WorkerRequestHandler:
         payloads=node.payloads,
         limits=node.limits,
         gates=ConnectionGates(node.replica, node.forwarder, node.limits),
-        dispatch=dispatching(node).start,
+        dispatch=make_dispatcher(node).start,
     )
 
 
@@ -271,7 +271,7 @@ async def test_trigger_that_was_moved_does_not_learn_that_a_file_may_be_moved(
     token = await watched(node)
     asked = w.GroupGet(group="g1", token=token)
     assert not (await handler.group_get(asked)).group.known
-    await node.say(
+    await node.commit_command(
         assign_trigger=c.AssignTrigger(
             epoch=node.state.epoch, environment=ENVIRONMENT, process="watched"
         )
@@ -283,13 +283,13 @@ async def test_trigger_that_was_moved_does_not_learn_that_a_file_may_be_moved(
 async def watched(node: OneNode) -> int:
     """Has a trigger run, and gives its token."""
     await node.deploy("watched", has_trigger=True)
-    await node.say(
+    await node.commit_command(
         activate_version=c.ActivateVersion(
             environment=ENVIRONMENT, process="watched", version="v1", trigger_on=True
         )
     )
     member = node.state.nodes[node.state.leader]
-    outcome = await node.say(
+    outcome = await node.commit_command(
         assign_trigger=c.AssignTrigger(
             epoch=node.state.epoch,
             environment=ENVIRONMENT,
@@ -310,7 +310,7 @@ async def test_trigger_submits_in_its_own_name(
     assert (first.applied, again.applied, first.execution == again.execution) == (True, True, True)
     execution = node.state.executions[ExecutionId(first.execution)]
     assert execution.actor == "trigger:test/watched"
-    await node.say(cancel_execution=c.CancelExecution(execution=first.execution))
+    await node.commit_command(cancel_execution=c.CancelExecution(execution=first.execution))
     answer = await handler.trigger_submit(from_trigger(token, "k1", "k2", process="watched"))
     assert [one.answer for one in (first, *answer.outcomes)] == ["", "CANCELLED", ""]
 

@@ -8,7 +8,7 @@ import pytest
 
 from molecule.model.errors import MemberExists, MemberRemoved, QuorumAtRisk
 from tests.adapters.raft.cluster import until
-from tests.adapters.raft.linked import Node, Site, a_site
+from tests.adapters.raft.grpc_cluster import Node, Site, a_site
 
 NAMES = ("n1", "n2", "n3", "n4", "n5")
 

@@ -24,7 +24,7 @@ from molecule.worker.attempts.connection_gates import (
 from molecule.worker.monitoring import metrics
 from molecule.worker.node_client import kernel_lease
 from molecule.worker.runtime import component_calls
-from tests.components.calls import a_call
+from tests.components.builders import a_call
 from tests.fakes.executions import a_process, documents
 from tests.fakes.node_side import NodeSide, Owners
 from tests.fakes.target import Target, Tell
@@ -152,7 +152,7 @@ async def test_a_deadline_is_not_held_up_by_local_work_after_local_work() -> Non
     found.is_careful = True
     ended = await found.run()
     assert (ended.state, ended.error_code) == ("FAILED", "timeout")
-    assert "b" not in found.told_steps
+    assert "b" not in found.reported_steps
 
 
 @pytest.mark.parametrize(
@@ -211,5 +211,5 @@ async def test_nothing_is_remembered_of_a_request_that_is_over(
         key = EffectKey(f"e1/tell/{call}")
         item = PerformRequest(call, step, Request("desk", 1), key, 1_000, 0)
         failure = Failure(ErrorClass.DATA, "data", "refused")
-        runner._metrics.request(item, RequestFailed(call, 1, 1, failure, sent=True))
+        runner._metrics.record_request(item, RequestFailed(call, 1, 1, failure, sent=True))
     assert len(runner._metrics._failed) == 2

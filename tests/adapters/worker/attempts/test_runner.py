@@ -129,15 +129,15 @@ async def test_a_careful_attempt_tells_each_step_before_it_runs_and_its_end() ->
     found = owners(LATE, {"minutes": 42})
     found.is_careful = True
     await found.run()
-    assert found.told_steps[:4] == ["reading", "", "late", ""]
-    assert set(found.told_steps) == {"reading", "late", "late/store", "late/tell", ""}
+    assert found.reported_steps[:4] == ["reading", "", "late", ""]
+    assert set(found.reported_steps) == {"reading", "late", "late/store", "late/tell", ""}
 
 
 async def test_an_attempt_after_a_lost_node_is_not_slowed_down() -> None:
     found = owners(LATE, {"minutes": 42})
     found.attempt_number = 2
     await found.run()
-    assert found.told_steps == []
+    assert found.reported_steps == []
 
 
 async def test_a_stopped_execution_sends_nothing_more() -> None:

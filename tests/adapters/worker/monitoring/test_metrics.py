@@ -25,9 +25,9 @@ from molecule.worker.runtime.step_executor import StepExecutor
 from molecule.worker.security import secret_expiry
 from molecule.worker.services.trigger_runner import TriggerRunner
 from tests.adapters.worker.attempts.test_volatile import NoCalls
-from tests.components.calls import REGISTRY
+from tests.components.builders import REGISTRY
 from tests.fakes.executions import documents
-from tests.fakes.figures import figure
+from tests.fakes.metric_values import figure
 from tests.fakes.node_side import HeldLease
 
 ENDS_S = 1_900_000_000

@@ -40,7 +40,7 @@ async def test_what_a_call_keeps_stays_however_long_it_takes(tmp_path: Path) -> 
     for number in range(20):
         parts.append(await keeping.upload(f"part {number}".encode()))
         clock.now_ms += PART_MS
-        await documents.collect(nothing)
+        await documents.collect_garbage(nothing)
     assert await documents.missing([part.digest for part in parts]) == ()
     assert voter.puts < 5 * len(parts)
     await documents.close()

@@ -12,7 +12,7 @@ import pytest
 from molecule.worker.node_client import kernel_lease
 from molecule.worker.node_client.kernel_lease import Fenced, KernelTimer, Lease
 
-ROOT = Path(__file__).parents[3]
+ROOT = Path(__file__).parents[4]
 PATIENCE_S = 120
 HOLD = """
 import sys, time

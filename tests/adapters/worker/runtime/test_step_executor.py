@@ -17,7 +17,7 @@ from molecule.model.effect import Effect
 from molecule.model.naming.ids import DocumentId
 from molecule.worker.runtime import step_executor as tried
 from molecule.worker.runtime.step_executor import StepExecutor
-from tests.components.calls import a_context, a_document, a_step
+from tests.components.builders import a_context, a_document, a_step
 
 
 class Where:

@@ -14,7 +14,7 @@ from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.runtime.process_cache import OpenedProcess, ProcessCache
 from molecule.worker.security.credential_store import Credentials
-from tests.components.calls import REGISTRY
+from tests.components.builders import REGISTRY
 from tests.fakes.executions import a_process, documents
 from tests.fakes.node_side import NodeSide, Owners
 

@@ -7,7 +7,7 @@ from molecule.config import Limits
 from molecule.model.encoding import trace_context
 from molecule.telemetry.spans import Span, SpanRecorder
 from molecule.wire.v1.door_pb2 import SubmitRequest
-from tests.fakes.door import TOKEN, FakeDoor
+from tests.fakes.gateway_service import TOKEN, FakeGatewayService
 
 CALLER = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
@@ -23,7 +23,7 @@ class Kept(SpanRecorder):
         self.ended.append(span)
 
 
-async def ask(node_client: FakeDoor, spans: SpanRecorder | None, *paths: str) -> None:
+async def ask(node_client: FakeGatewayService, spans: SpanRecorder | None, *paths: str) -> None:
     app = build(node_client, Limits(), spans=spans)
     headers = {"authorization": f"Bearer {TOKEN}", "traceparent": CALLER}
     async with httpx2.AsyncClient(
@@ -36,7 +36,13 @@ async def ask(node_client: FakeDoor, spans: SpanRecorder | None, *paths: str) ->
 
 async def test_a_span_is_named_by_the_route_and_reads_have_none() -> None:
     kept = Kept()
-    await ask(FakeDoor(), kept, "/api/v1/executions", "/api/v1/processes/secret/pause", "/secret")
+    await ask(
+        FakeGatewayService(),
+        kept,
+        "/api/v1/executions",
+        "/api/v1/processes/secret/pause",
+        "/secret",
+    )
     assert [span.name for span in kept.ended] == [
         *("POST /api/v1/executions", "POST /api/v1/processes/{process}/pause", "POST other"),
     ]
@@ -47,7 +53,7 @@ async def test_a_span_is_named_by_the_route_and_reads_have_none() -> None:
 
 
 async def test_without_a_collector_the_callers_trace_goes_on_as_it_came() -> None:
-    node_client = FakeDoor()
+    node_client = FakeGatewayService()
     await ask(node_client, None, "/api/v1/executions")
     (asked,) = (call for call in node_client.calls if isinstance(call, SubmitRequest))
     told = trace_context.unpack(asked.credentials.trace)

@@ -11,7 +11,7 @@ from molecule.model.encoding import payload
 from molecule.model.errors import NoLeader, NotFound, Unauthenticated
 from molecule.wire.v1.commands_pb2 import HttpAnswer, HttpHeader
 from molecule.wire.v1.door_pb2 import ActRequest, SubmitRequest, SubmitResult
-from tests.fakes.door import TOKEN, FakeDoor
+from tests.fakes.gateway_service import TOKEN, FakeGatewayService
 
 JSON = {"content-type": "application/json"}
 
@@ -32,19 +32,19 @@ def a_listener(**fields: Any) -> dict[str, Any]:
 
 
 @pytest.fixture
-def node_client() -> FakeDoor:
-    made = FakeDoor()
+def node_client() -> FakeGatewayService:
+    made = FakeGatewayService()
     made.resources["listeners"] = {"items": [a_listener()]}
     return made
 
 
-def submitted(node_client: FakeDoor) -> SubmitRequest:
+def submitted(node_client: FakeGatewayService) -> SubmitRequest:
     (asked,) = (call for call in node_client.calls if isinstance(call, SubmitRequest))
     return asked
 
 
 async def test_caller_waits_for_the_documents_of_the_result(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     answer = await http.post("/in/dev/orders/7", json={"qty": 2})
     assert (answer.status_code, answer.json()) == (200, [{"qty": 2}])
@@ -53,7 +53,7 @@ async def test_caller_waits_for_the_documents_of_the_result(
 
 
 async def test_listener_that_only_accepts_answers_with_the_id(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     node_client.resources["listeners"] = {"items": [a_listener(reply="accepted")]}
     answer = await http.post("/in/dev/orders/7", json=1, headers={"idempotency-key": "k9"})
@@ -63,7 +63,7 @@ async def test_listener_that_only_accepts_answers_with_the_id(
 
 
 async def test_document_carries_what_the_request_was_without_its_secrets(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     await http.post(
         "/in/dev/orders/a%20b?page=1&tag=x&tag=y",
@@ -84,7 +84,7 @@ async def test_document_carries_what_the_request_was_without_its_secrets(
 
 
 async def test_key_of_the_caller_names_the_request_whatever_its_other_headers_are(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     for trace in ("1", "2"):
         headers = {"idempotency-key": '"k1"', "traceparent": trace}
@@ -106,7 +106,11 @@ async def test_key_of_the_caller_names_the_request_whatever_its_other_headers_ar
     ],
 )
 async def test_body_becomes_a_value_by_its_type(
-    http: httpx2.AsyncClient, node_client: FakeDoor, content_type: str, body: bytes, value: object
+    http: httpx2.AsyncClient,
+    node_client: FakeGatewayService,
+    content_type: str,
+    body: bytes,
+    value: object,
 ) -> None:
     await http.post("/in/dev/orders/7", content=body, headers={"content-type": content_type})
     (document,) = payload.decode_documents(submitted(node_client).submissions[0].input)
@@ -173,7 +177,7 @@ async def test_bad_request_gets_a_problem_document(
 
 
 async def test_caller_with_a_key_is_known_before_its_body_is_read(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     node_client.resources["listeners"] = {"items": [a_listener(auth="hmac")]}
     node_client.resources["admit/echo"] = {}
@@ -193,7 +197,7 @@ async def test_caller_with_a_key_is_known_before_its_body_is_read(
 
 @pytest.mark.parametrize(("auth", "scheme"), [("hmac", "Signature"), ("basic", "Basic")])
 async def test_nothing_is_done_with_what_nobody_signed(
-    http: httpx2.AsyncClient, node_client: FakeDoor, auth: str, scheme: str
+    http: httpx2.AsyncClient, node_client: FakeGatewayService, auth: str, scheme: str
 ) -> None:
     node_client.resources["listeners"] = {"items": [a_listener(auth=auth)]}
     await http.get("/in/dev/nowhere")  # learns them
@@ -211,7 +215,9 @@ async def test_method_that_nobody_takes_is_told_with_those_that_are_taken(
     assert (answer.status_code, answer.json()["allowed"]) == (405, "POST")
 
 
-async def test_head_begins_nothing(http: httpx2.AsyncClient, node_client: FakeDoor) -> None:
+async def test_head_begins_nothing(
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
+) -> None:
     node_client.resources["listeners"] = {"items": [a_listener(method="GET")]}
 
     assert (await http.head("/in/dev/orders/7")).status_code == 405
@@ -219,7 +225,7 @@ async def test_head_begins_nothing(http: httpx2.AsyncClient, node_client: FakeDo
 
 
 async def test_literal_path_wins_over_a_parameter(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     node_client.processes = frozenset({"echo", "open"})
     node_client.resources["listeners"] = {
@@ -230,7 +236,7 @@ async def test_literal_path_wins_over_a_parameter(
 
 
 async def test_path_that_was_applied_a_moment_ago_is_found(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     await http.post("/in/dev/orders/7", json=1)
     node_client.resources["listeners"] = {"items": [a_listener(path="/new")]}
@@ -238,7 +244,7 @@ async def test_path_that_was_applied_a_moment_ago_is_found(
 
 
 async def test_listener_that_is_gone_is_not_found_and_asked_for_again(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     await http.post("/in/dev/orders/7", json=1)
     node_client.troubles.append(NotFound("nothing listens there"))
@@ -251,7 +257,7 @@ async def test_listener_that_is_gone_is_not_found_and_asked_for_again(
 
 
 async def test_caller_of_a_listener_whose_rules_have_just_changed_may_come_again(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     await http.post("/in/dev/orders/7", json=1)
     node_client.troubles.append(NotFound("the listener has changed since"))
@@ -262,7 +268,7 @@ async def test_caller_of_a_listener_whose_rules_have_just_changed_may_come_again
 
 
 async def test_caller_of_a_cluster_without_leader_is_told_when_to_come_again(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     await http.post("/in/dev/orders/7", json=1)
     node_client.down = NoLeader("there is no leader")
@@ -271,7 +277,7 @@ async def test_caller_of_a_cluster_without_leader_is_told_when_to_come_again(
 
 
 async def test_answer_of_respond_is_sent_whatever_becomes_of_the_execution(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     headers = [HttpHeader(name="location", value="/o/7")]
     node_client.answer = HttpAnswer(status=201, headers=headers, body=b"made")
@@ -283,7 +289,7 @@ async def test_answer_of_respond_is_sent_whatever_becomes_of_the_execution(
 
 
 async def test_execution_that_does_not_end_in_time_is_told_by_its_id(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     node_client.ends = False
     answer = await http.post("/in/dev/orders/7", json=1)
@@ -292,7 +298,7 @@ async def test_execution_that_does_not_end_in_time_is_told_by_its_id(
 
 
 async def test_an_answer_that_is_not_kept_any_more_is_no_empty_one(
-    http: httpx2.AsyncClient, node_client: FakeDoor, monkeypatch: pytest.MonkeyPatch
+    http: httpx2.AsyncClient, node_client: FakeGatewayService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def ended(execution: str, *, waited_ms: int) -> SubmitResult:
         return SubmitResult(execution=execution, state="COMPLETED", error_code="purged")
@@ -304,7 +310,7 @@ async def test_an_answer_that_is_not_kept_any_more_is_no_empty_one(
 
 
 async def test_failed_execution_is_told_by_id_and_code_without_its_texts(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     node_client.fails = ("raised", "the password is 1234")
     answer = await http.post("/in/dev/orders/7", json=1)

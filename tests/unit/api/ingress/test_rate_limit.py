@@ -6,7 +6,7 @@ import pytest
 from molecule.api.ingress.rate_limit import ListenerRateLimiter
 from molecule.api.ingress.route_table import ListenerRoute
 from molecule.model.errors import Overloaded
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.api.ingress.test_handler import a_listener
 
 
@@ -60,7 +60,7 @@ def test_many_addresses_fill_no_memory_and_the_sum_still_holds() -> None:
 
 
 async def test_the_caller_hears_429_and_when_to_come_back(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     node_client.resources["listeners"] = {"items": [a_listener(rate_per_ms=60_000, rate_each=1)]}
     answers = [await http.post("/in/dev/orders/7", json=1) for _ in range(2)]

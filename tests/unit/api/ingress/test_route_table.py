@@ -10,14 +10,14 @@ from molecule.api.ingress.route_table import RouteTable
 from molecule.config import Limits
 from molecule.model.errors import NoLeader, Unavailable
 from molecule.wire.v1.door_pb2 import ReadReply, ReadRequest
-from tests.fakes.door import FakeDoor
-from tests.fakes.patience import VirtualTime
+from tests.fakes.gateway_service import FakeGatewayService
+from tests.fakes.virtual_time import VirtualTime
 from tests.unit.api.ingress.test_handler import a_listener
 
 KNOWN = ["dev", "orders", "7"]
 
 
-class WithoutLeader(FakeDoor):
+class WithoutLeader(FakeGatewayService):
     """Its own copy answers; what is to be fresh does not."""
 
     async def read(self, request: ReadRequest, *, timeout_s: float) -> ReadReply:
@@ -26,7 +26,7 @@ class WithoutLeader(FakeDoor):
         return await super().read(request, timeout_s=timeout_s)
 
 
-class Remote(FakeDoor):
+class Remote(FakeGatewayService):
     """Others go on while it answers, and its own copy may be behind."""
 
     def __init__(self, *listeners: dict[str, Any]) -> None:
@@ -69,7 +69,7 @@ async def test_callers_do_not_wait_for_a_leader_one_after_the_other() -> None:
 
 async def test_a_known_listener_does_not_wait_for_who_asks_for_an_unknown_path() -> None:
     time, limits = Shared(), Limits()
-    node_client = FakeDoor(resources={"listeners": {"items": [a_listener()]}})
+    node_client = FakeGatewayService(resources={"listeners": {"items": [a_listener()]}})
     routes = RouteTable(node_client, limits, time.retry_timing())
     await routes.find("POST", KNOWN)
     node_client.read = WithoutLeader(resources=node_client.resources).read  # type: ignore[method-assign]  # it was lost

@@ -6,7 +6,7 @@ import httpx2
 import pytest
 
 from molecule.model.errors import Unavailable
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.api.ingress.test_handler import a_listener
 
 EXECUTIONS = "/api/v1/executions"
@@ -39,7 +39,7 @@ async def test_a_large_body_of_a_stranger_is_not_read(
 
 
 async def test_a_listener_with_a_token_reads_no_large_body_of_a_stranger(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     node_client.resources["listeners"] = {"items": [a_listener(body_bytes_max=1_000_000)]}
     body = Body(9)
@@ -52,7 +52,7 @@ async def test_a_listener_with_a_token_reads_no_large_body_of_a_stranger(
 
 
 async def test_a_known_token_is_asked_about_once(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     for calls in (2, 3):
         answer = await http.post(EXECUTIONS, content=Body(9), headers=JSON)
@@ -61,7 +61,7 @@ async def test_a_known_token_is_asked_about_once(
 
 
 async def test_nobody_is_refused_because_the_node_process_is_away(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     node_client.troubles.append(Unavailable("it is being started"))
     answer = await http.post(EXECUTIONS, content=Body(9), headers=JSON)
@@ -69,7 +69,7 @@ async def test_nobody_is_refused_because_the_node_process_is_away(
 
 
 async def test_small_bodies_cost_no_question(
-    http: httpx2.AsyncClient, node_client: FakeDoor
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     assert (await http.post(EXECUTIONS, json={"process": "echo", "input": 1})).status_code == 202
     assert len(node_client.calls) == 1

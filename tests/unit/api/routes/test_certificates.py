@@ -4,12 +4,12 @@ import httpx2
 
 from molecule.api.application import build
 from molecule.config import Limits
-from tests.fakes.door import TOKEN, FakeDoor
+from tests.fakes.gateway_service import TOKEN, FakeGatewayService
 
 
 async def test_who_hears_of_a_certificate_is_shown_it_from_then_on() -> None:
     taken: list[bool] = []
-    node_client = FakeDoor()
+    node_client = FakeGatewayService()
     node_client.resources["certificates"] = {}
     app = build(node_client, Limits(), take_certificate=lambda: taken.append(True))
     transport = httpx2.ASGITransport(app=app)

@@ -24,7 +24,7 @@ from molecule.model.naming.ids import (
 )
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.queries.router import QueryRouter
-from tests.fakes.triggers import untold
+from tests.fakes.triggers import empty_trigger_health
 
 ECHO = ProcessName("echo")
 V1 = VersionId("ab" * 32)
@@ -165,7 +165,7 @@ async def test_resource_is_told_as_the_node_process_gives_it(
         payloads=unused,
         leader=lambda: "n1",
         members=lambda: {"voters": ["n1"], "learners": []},
-        triggers=untold(),
+        triggers=empty_trigger_health(),
     )
 
     _told(await reads.read_resource(resource, name, {}), model)

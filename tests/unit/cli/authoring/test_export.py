@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.authoring.test_plan_output import NOTHING
 from tests.unit.cli.conftest import Shell
 
@@ -12,7 +12,7 @@ FILES = {"environments/dev.yaml": "environment: dev\n", "processes/a/p.yaml": "p
 
 
 @pytest.fixture(autouse=True)
-def active(service: FakeDoor) -> None:
+def active(service: FakeGatewayService) -> None:
     service.resources["sources/dev"] = {"environment": "dev", "files": FILES}
     service.resources["plan_apply/dev"] = NOTHING
 
@@ -33,18 +33,20 @@ def test_nothing_is_overwritten_without_being_told(shell: Shell) -> None:
     mine.parent.mkdir(parents=True)
     mine.write_text("mine")
     (mine.parent / "q.yaml").write_text("also mine")
-    said = export(shell)
-    assert (said.code, mine.read_text()) == (1, "mine")
-    assert "nothing was written: 1 file would be overwritten" in said.stderr
-    assert "out/processes/a/p.yaml" in said.stderr
+    result = export(shell)
+    assert (result.code, mine.read_text()) == (1, "mine")
+    assert "nothing was written: 1 file would be overwritten" in result.stderr
+    assert "out/processes/a/p.yaml" in result.stderr
     assert not (shell.folder / "out/environments").exists()
-    said = export(shell, "--overwrite")
-    assert (said.code, mine.read_bytes()) == (0, FILES["processes/a/p.yaml"].encode())
-    assert "out also contains files that are not active in dev: processes/a/q.yaml" in said.stderr
+    result = export(shell, "--overwrite")
+    assert (result.code, mine.read_bytes()) == (0, FILES["processes/a/p.yaml"].encode())
+    assert "out also contains files that are not active in dev: processes/a/q.yaml" in result.stderr
 
 
-def test_what_would_not_be_the_same_again_is_not_written(shell: Shell, service: FakeDoor) -> None:
+def test_what_would_not_be_the_same_again_is_not_written(
+    shell: Shell, service: FakeGatewayService
+) -> None:
     service.resources["plan_apply/dev"] = NOTHING | {"changes": True}
-    said = export(shell)
-    assert (said.code, (shell.folder / "out").exists()) == (1, False)
-    assert "changed during the export" in said.stderr
+    result = export(shell)
+    assert (result.code, (shell.folder / "out").exists()) == (1, False)
+    assert "changed during the export" in result.stderr

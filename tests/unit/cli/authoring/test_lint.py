@@ -47,12 +47,12 @@ def test_lint_tells_places_as_compilers_do(capsys: pytest.CaptureFixture[str]) -
         "molecule: 1\nprocess: p\nsteps: [{id: a, type: mop}]\n"
     )
     assert main.main(["process", "lint", "-f", "here"]) == 1
-    said = capsys.readouterr()
-    assert said.out == (
+    result = capsys.readouterr()
+    assert result.out == (
         "here/processes/p.yaml:3:23: error: steps[0].type: unknown step type mop (did "
         "you mean map?)\n"
     )
-    assert said.err == "1 error, 0 warnings\n"
+    assert result.err == "1 error, 0 warnings\n"
 
 
 def test_lint_without_a_repository_is_wrong_usage(capsys: pytest.CaptureFixture[str]) -> None:

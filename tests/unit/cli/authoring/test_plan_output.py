@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
 ORDERS = {
@@ -51,14 +51,14 @@ def repository(shell: Shell) -> Shell:
 
 
 def test_plan_tells_changes_effects_and_what_is_missing(
-    repository: Shell, service: FakeDoor
+    repository: Shell, service: FakeGatewayService
 ) -> None:
     settings = [{"name": "values.site", "was": None, "becomes": "A"}]
     some = {"changes": True, "processes": [ORDERS], "settings": settings, "left_alone": ["old"]}
     service.resources["plan_apply/dev"] = NOTHING | some
-    said = repository.run("apply", "-f", ".", "--environment", "dev", "--plan")
-    assert said.code == 4
-    lines = [" ".join(line.split()) for line in said.stdout.splitlines()]
+    result = repository.run("apply", "-f", ".", "--environment", "dev", "--plan")
+    assert result.code == 4
+    lines = [" ".join(line.split()) for line in result.stdout.splitlines()]
     assert lines[2] == (
         "orders changed abababababab cdcdcdcdcdcd off -> on - -> POST /in/dev/orders"
     )
@@ -66,24 +66,28 @@ def test_plan_tells_changes_effects_and_what_is_missing(
     assert "orders tell http.request once desk https://desk" in lines
     assert "orders: the credential env:DESK does not exist on node n1" in lines
     assert "not in this folder, will stay active: old" in lines
-    assert said.stderr == "apply would change environment dev\n"
+    assert result.stderr == "apply would change environment dev\n"
     assert [call.action for call in service.calls] == ["plan_apply"]
 
 
-def test_plan_without_changes_ends_with_0(repository: Shell, service: FakeDoor) -> None:
+def test_plan_without_changes_ends_with_0(repository: Shell, service: FakeGatewayService) -> None:
     service.resources["plan_apply/dev"] = NOTHING
-    said = repository.run("apply", "-f", ".", "--environment", "dev", "--plan")
-    assert (said.code, said.stderr) == (0, "apply would change nothing in environment dev\n")
-    assert "http.request" not in said.stdout
+    result = repository.run("apply", "-f", ".", "--environment", "dev", "--plan")
+    assert (result.code, result.stderr) == (0, "apply would change nothing in environment dev\n")
+    assert "http.request" not in result.stdout
 
 
-def test_programs_get_the_plan_as_rest_gives_it(repository: Shell, service: FakeDoor) -> None:
+def test_programs_get_the_plan_as_rest_gives_it(
+    repository: Shell, service: FakeGatewayService
+) -> None:
     service.resources["plan_apply/dev"] = NOTHING | {"changes": True}
-    said = repository.run("apply", "-f", ".", "--environment", "dev", "--plan", "-o", "json")
-    assert (said.code, json.loads(said.stdout)) == (4, NOTHING | {"changes": True})
+    result = repository.run("apply", "-f", ".", "--environment", "dev", "--plan", "-o", "json")
+    assert (result.code, json.loads(result.stdout)) == (4, NOTHING | {"changes": True})
 
 
-def test_settings_alone_are_asked_for_by_name(repository: Shell, service: FakeDoor) -> None:
+def test_settings_alone_are_asked_for_by_name(
+    repository: Shell, service: FakeGatewayService
+) -> None:
     applied = {"environment": "dev", "index": 4, "processes": [], "warnings": []}
     service.resources |= {"apply/dev": applied, "plan_apply/dev": NOTHING}
     for options in (["--settings-only"], ["--settings-only", "--plan"], []):

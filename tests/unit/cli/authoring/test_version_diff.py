@@ -8,7 +8,7 @@ import pytest
 from molecule.component.registry import discover
 from molecule.config import Limits
 from molecule.definition import description, package
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
 OLD, NEW = "ab" * 32, "cd" * 32
@@ -16,7 +16,7 @@ LOOKS = "molecule: 1\nprocess: orders\nsteps:\n  - {id: see, type: log, message:
 KEEPS = LOOKS + "  - {id: keep, type: table.put, table: t, key: k, value: v}\n"
 
 
-def kept(version: str, text: str) -> dict[str, Any]:
+def stored_version(version: str, text: str) -> dict[str, Any]:
     """A version as the node process tells it."""
     files = {"processes/orders.yaml": text.encode(), "environments/dev.yaml": b"environment: dev"}
     registry, limits = discover(extensions=False), Limits()
@@ -30,7 +30,7 @@ def kept(version: str, text: str) -> dict[str, Any]:
 
 
 @pytest.fixture(autouse=True)
-def orders(service: FakeDoor) -> None:
+def orders(service: FakeGatewayService) -> None:
     """Active in two environments, in another version each."""
     places = {"dev": NEW, "prod": OLD}
     service.resources["process/orders"] = {
@@ -41,31 +41,31 @@ def orders(service: FakeDoor) -> None:
         ],
         "versions": [{"version": version} for version in (OLD, NEW)],
     }
-    service.resources[f"version/orders/{OLD}"] = kept(OLD, LOOKS)
-    service.resources[f"version/orders/{NEW}"] = kept(NEW, KEEPS)
+    service.resources[f"version/orders/{OLD}"] = stored_version(OLD, LOOKS)
+    service.resources[f"version/orders/{NEW}"] = stored_version(NEW, KEEPS)
 
 
 @pytest.mark.parametrize(("from_", "to"), [("prod", "dev"), ("abab", "cdcdcd")])
 def test_two_versions_differ_in_text_and_effects(shell: Shell, from_: str, to: str) -> None:
-    said = shell.run("process", "diff", "orders", "--from", from_, "--to", to)
-    assert said.code == 4
-    lines = [" ".join(line.split()) for line in said.stdout.splitlines()]
+    result = shell.run("process", "diff", "orders", "--from", from_, "--to", to)
+    assert result.code == 4
+    lines = [" ".join(line.split()) for line in result.stdout.splitlines()]
     assert "+ - {id: keep, type: table.put, table: t, key: k, value: v}" in lines
     assert lines[-1] == "added keep table.put idempotent -"
 
 
 def test_an_environment_alone_is_compared_with_what_it_replaced(shell: Shell) -> None:
-    said = shell.run("process", "diff", "orders", "--to", "dev", "-o", "json")
-    told = json.loads(said.stdout)
+    result = shell.run("process", "diff", "orders", "--to", "dev", "-o", "json")
+    told = json.loads(result.stdout)
     assert (told["from"]["version"], told["to"]["version"]) == (OLD, NEW)
     nothing = shell.run("process", "diff", "orders", "--to", "prod")
     assert (nothing.code, "no previous version is recorded for prod" in nothing.stderr) == (2, True)
 
 
 def test_the_same_version_has_no_difference(shell: Shell) -> None:
-    said = shell.run("process", "diff", "orders", "--from", "dev", "--to", NEW[:12])
-    assert (said.code, said.stdout) == (0, "")
-    assert "are the same version" in said.stderr
+    result = shell.run("process", "diff", "orders", "--from", "dev", "--to", NEW[:12])
+    assert (result.code, result.stdout) == (0, "")
+    assert "are the same version" in result.stderr
 
 
 def test_a_folder_is_compared_with_what_is_active(shell: Shell) -> None:
@@ -76,11 +76,11 @@ def test_a_folder_is_compared_with_what_is_active(shell: Shell) -> None:
     written.write_text(
         KEEPS.replace("put, table: t, key: k, value: v", "delete, table: t, key: k").rstrip()
     )
-    said = shell.run("process", "diff", "orders", "-f", ".", "--from", "dev")
-    assert said.code == 4
-    assert said.stdout.startswith("--- dev/processes/orders.yaml\n+++ ./processes/orders.yaml\n")
-    assert "\\ No newline at end of file\n" in said.stdout
-    assert said.stdout.split()[-5:] == ["changed", "keep", "table.delete", "idempotent", "-"]
+    result = shell.run("process", "diff", "orders", "-f", ".", "--from", "dev")
+    assert result.code == 4
+    assert result.stdout.startswith("--- dev/processes/orders.yaml\n+++ ./processes/orders.yaml\n")
+    assert "\\ No newline at end of file\n" in result.stdout
+    assert result.stdout.split()[-5:] == ["changed", "keep", "table.delete", "idempotent", "-"]
 
 
 def test_slips_are_told_with_what_there_is(shell: Shell) -> None:

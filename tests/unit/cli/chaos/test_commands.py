@@ -14,8 +14,8 @@ from molecule.cli.local import cluster_folder
 from molecule.cli.local.cluster_folder import Layout
 from molecule.cli.local.local_cluster import LocalCluster
 from molecule.cli.local.process_sessions import ProcessIdentity
-from tests.fakes.door import FakeDoor
-from tests.unit.chaos.histories import Story, good
+from tests.fakes.gateway_service import FakeGatewayService
+from tests.unit.chaos.histories import RunBuilder, good
 from tests.unit.cli.conftest import Shell
 
 NODES = [{"id": f"n{number}", "up": True, "incarnation": 1} for number in (1, 2, 3)]
@@ -40,7 +40,7 @@ HOOK = {"begin": ["true", "{node}"], "end": ["true", "{node}"]}
 
 
 @pytest.fixture(autouse=True)
-def status(service: FakeDoor) -> None:
+def status(service: FakeGatewayService) -> None:
     service.resources["cluster"] = STATUS
 
 
@@ -50,9 +50,9 @@ def context(shell: Shell, **fields: Any) -> None:
 
 
 def test_a_cluster_elsewhere_without_hooks_can_be_broken_by_nothing(shell: Shell) -> None:
-    said = shell.run("chaos", "list", "-o", "json")
+    result = shell.run("chaos", "list", "-o", "json")
 
-    rows = {row["fault"]: row for row in json.loads(said.stdout)["items"]}
+    rows = {row["fault"]: row for row in json.loads(result.stdout)["items"]}
     assert list(rows) == ["kill", "kill_worker", "freeze", "partition"]
     assert not any(row["possible"] for row in rows.values())
     assert "has no `kill` hook" in rows["kill"]["why"]
@@ -61,18 +61,18 @@ def test_a_cluster_elsewhere_without_hooks_can_be_broken_by_nothing(shell: Shell
 def test_hooks_make_faults_possible(shell: Shell) -> None:
     context(shell, chaos={"hooks": {"partition": HOOK}})
 
-    said = shell.run("chaos", "list", "-o", "json")
+    result = shell.run("chaos", "list", "-o", "json")
 
-    row = json.loads(said.stdout)["items"][3]
+    row = json.loads(result.stdout)["items"][3]
     assert (row["possible"], row["by"], row["nodes"]) == (True, "hook", ["n1", "n2", "n3"])
 
 
 @pytest.mark.parametrize("minutes", ["0", "-1", "nan", "inf", "-inf"])
 def test_a_run_without_a_length_is_refused(shell: Shell, minutes: str) -> None:
-    said = shell.run("chaos", "run", f"--minutes={minutes}")
+    result = shell.run("chaos", "run", f"--minutes={minutes}")
 
-    assert said.code == 2
-    assert "is not a valid duration" in said.stderr
+    assert result.code == 2
+    assert "is not a valid duration" in result.stderr
     assert shell.nodes.requests == []
 
 
@@ -100,30 +100,32 @@ def test_wrong_usage_is_refused_before_anything_is_broken(
 ) -> None:
     context(shell, chaos={"hooks": {"kill": HOOK}})
 
-    said = shell.run("chaos", "run", *tokens)
+    result = shell.run("chaos", "run", *tokens)
 
-    assert said.code == 2
-    assert told in said.stderr
+    assert result.code == 2
+    assert told in result.stderr
     assert not list(shell.folder.glob("chaos-*"))
 
 
-def test_a_process_is_refused_where_it_is_not_deployed(shell: Shell, service: FakeDoor) -> None:
+def test_a_process_is_refused_where_it_is_not_deployed(
+    shell: Shell, service: FakeGatewayService
+) -> None:
     context(shell, chaos={"hooks": {"kill": HOOK}})
     service.resources["process/orders"] = {"deployments": [{"environment": "staging"}]}
 
-    said = shell.run("chaos", "run", "--process", "orders", "--environment", "stagin")
+    result = shell.run("chaos", "run", "--process", "orders", "--environment", "stagin")
 
-    assert said.code == 2
-    assert "orders is not deployed to stagin" in said.stderr
-    assert "it is deployed to staging" in said.stderr
+    assert result.code == 2
+    assert "orders is not deployed to stagin" in result.stderr
+    assert "it is deployed to staging" in result.stderr
     assert not list(shell.folder.glob("chaos-*"))
 
 
 def test_nothing_that_can_be_made_is_a_failure(shell: Shell) -> None:
-    said = shell.run("chaos", "run")
+    result = shell.run("chaos", "run")
 
-    assert said.code == 1
-    assert "no fault can be injected from this machine" in said.stderr
+    assert result.code == 1
+    assert "no fault can be injected from this machine" in result.stderr
 
 
 @pytest.mark.parametrize(
@@ -132,27 +134,29 @@ def test_nothing_that_can_be_made_is_a_failure(shell: Shell) -> None:
 def test_production_is_refused_unless_told_twice(shell: Shell, tokens: list[str]) -> None:
     context(shell, production=True, chaos={"hooks": {"kill": HOOK}})
 
-    said = shell.run("chaos", "run", *tokens)
+    result = shell.run("chaos", "run", *tokens)
 
-    assert said.code == 2
-    assert "marked as production" in said.stderr or "connected to cluster staging" in said.stderr
+    assert result.code == 2
+    assert (
+        "marked as production" in result.stderr or "connected to cluster staging" in result.stderr
+    )
 
 
 def test_production_is_let_through_when_told_twice(shell: Shell) -> None:
     context(shell, production=True)
 
-    said = shell.run("chaos", "run", "--production", "--cluster", "staging")
+    result = shell.run("chaos", "run", "--production", "--cluster", "staging")
 
-    assert "no fault can be injected from this machine" in said.stderr
+    assert "no fault can be injected from this machine" in result.stderr
 
 
 def test_a_production_mark_that_is_none_is_refused(shell: Shell) -> None:
     context(shell, production="yes")
 
-    said = shell.run("chaos", "run")
+    result = shell.run("chaos", "run")
 
-    assert said.code == 2
-    assert "`production` must be true or false" in said.stderr
+    assert result.code == 2
+    assert "`production` must be true or false" in result.stderr
 
 
 def test_an_environment_that_is_called_production_is_asked_for_twice(shell: Shell) -> None:
@@ -167,10 +171,10 @@ def test_an_environment_that_is_called_production_is_asked_for_twice(shell: Shel
 def test_wrong_hooks_are_told_with_their_place(shell: Shell) -> None:
     context(shell, chaos={"hooks": {"kill": {"begin": ["true"], "end": ["true"]}}})
 
-    said = shell.run("chaos", "list")
+    result = shell.run("chaos", "list")
 
-    assert said.code == 2
-    assert "`chaos.hooks.kill.begin` must contain {node}" in said.stderr
+    assert result.code == 2
+    assert "`chaos.hooks.kill.begin` must contain {node}" in result.stderr
 
 
 def test_an_earlier_record_is_not_overwritten(shell: Shell) -> None:
@@ -179,10 +183,10 @@ def test_an_earlier_record_is_not_overwritten(shell: Shell) -> None:
     folder.mkdir()
     (folder / FILE).write_text("mine")
 
-    said = shell.run("chaos", "run", "--seed", "5")
+    result = shell.run("chaos", "run", "--seed", "5")
 
-    assert said.code == 2
-    assert "contains the history of an earlier run" in said.stderr
+    assert result.code == 2
+    assert "contains the history of an earlier run" in result.stderr
     assert (folder / FILE).read_text() == "mine"
 
 
@@ -191,10 +195,10 @@ def test_a_run_beside_another_one_is_refused(shell: Shell) -> None:
     with unhealed_faults.FaultFile(
         unhealed_faults.fault_file_path(str(shell.folder / ".molecule" / "context.json"))
     ):
-        said = shell.run("chaos", "run")
+        result = shell.run("chaos", "run")
 
-    assert said.code == 1
-    assert "is currently injecting faults into this cluster" in said.stderr
+    assert result.code == 1
+    assert "is currently injecting faults into this cluster" in result.stderr
 
 
 def test_what_somebody_else_heals_is_left_to_them(shell: Shell) -> None:
@@ -202,22 +206,24 @@ def test_what_somebody_else_heals_is_left_to_them(shell: Shell) -> None:
     path.touch()
 
     with unhealed_faults.exclusive_access(path):
-        said = shell.run("chaos", "heal")
+        result = shell.run("chaos", "heal")
 
-    assert said.code == 1
-    assert "another command is currently injecting or healing faults in this cluster" in said.stderr
+    assert result.code == 1
+    assert (
+        "another command is currently injecting or healing faults in this cluster" in result.stderr
+    )
     assert path.exists()
 
 
 def test_nothing_left_is_said(shell: Shell) -> None:
-    said = shell.run("chaos", "heal")
+    result = shell.run("chaos", "heal")
 
-    assert (said.code, said.stderr) == (0, "nothing to heal\n")
+    assert (result.code, result.stderr) == (0, "nothing to heal\n")
 
 
 def recorded(folder: Path, **closing: Any) -> None:
     folder.mkdir()
-    story = Story()
+    story = RunBuilder()
     story.records = good()
     records = story.close(**closing).records
     (folder / FILE).write_text("".join(to_line(record) for record in records))
@@ -226,10 +232,10 @@ def recorded(folder: Path, **closing: Any) -> None:
 def test_a_report_is_written_beside_the_history(shell: Shell) -> None:
     recorded(shell.folder / "run")
 
-    said = shell.run("chaos", "report", "run")
+    result = shell.run("chaos", "report", "run")
 
-    assert said.code == 0
-    assert "verdict         kept" in said.stdout
+    assert result.code == 0
+    assert "verdict         kept" in result.stdout
     assert json.loads((shell.folder / "run" / "report.json").read_text())["seed"] == 7
     assert (shell.folder / "run" / "report.html").read_text().startswith("<!doctype html>")
 
@@ -237,26 +243,26 @@ def test_a_report_is_written_beside_the_history(shell: Shell) -> None:
 def test_a_report_of_an_interrupted_run_ends_with_three(shell: Shell) -> None:
     recorded(shell.folder / "run", interrupted=True)
 
-    said = shell.run("chaos", "report", "run", "-o", "json")
+    result = shell.run("chaos", "report", "run", "-o", "json")
 
-    assert said.code == 3
-    assert json.loads(said.stdout)["lacks"] == ["the run was interrupted"]
+    assert result.code == 3
+    assert json.loads(result.stdout)["lacks"] == ["the run was interrupted"]
 
 
 def test_a_report_of_nothing_is_wrong_usage(shell: Shell) -> None:
-    said = shell.run("chaos", "report", "nowhere")
+    result = shell.run("chaos", "report", "nowhere")
 
-    assert said.code == 2
-    assert "no chaos run history found in nowhere" in said.stderr
+    assert result.code == 2
+    assert "no chaos run history found in nowhere" in result.stderr
 
 
 def test_a_report_of_a_broken_history_is_no_broken_promise(shell: Shell) -> None:
     (shell.folder / FILE).write_text("{}\n")
 
-    said = shell.run("chaos", "report", ".")
+    result = shell.run("chaos", "report", ".")
 
-    assert said.code == 2
-    assert "line 1" in said.stderr
+    assert result.code == 2
+    assert "line 1" in result.stderr
 
 
 def test_only_nodes_of_the_cluster_that_is_meant_are_reached(
@@ -292,7 +298,7 @@ def test_what_people_add_to_a_context_outlives_a_change_of_members(tmp_path: Pat
 def test_a_production_mark_that_is_misspelt_is_refused(shell: Shell, key: str) -> None:
     context(shell, **{key: True})
 
-    said = shell.run("chaos", "run")
+    result = shell.run("chaos", "run")
 
-    assert said.code == 2
-    assert f"unknown key `{key}`" in said.stderr
+    assert result.code == 2
+    assert f"unknown key `{key}`" in result.stderr

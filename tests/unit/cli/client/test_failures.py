@@ -11,7 +11,7 @@ from molecule.cli import ansible_conflict
 from molecule.cli.client.failures import Failure
 from molecule.cli.local import serve
 from molecule.model.errors import Finding, InvalidProcess, NoLeader
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
 
@@ -24,10 +24,10 @@ def _broken(request: httpx2.Request) -> Exception:
 
 
 def test_unknown_command_names_the_near_one(shell: Shell) -> None:
-    said = shell.run("execution", "lst")
+    result = shell.run("execution", "lst")
 
-    assert said.code == 2
-    assert said.stderr == (
+    assert result.code == 2
+    assert result.stderr == (
         'error: unknown command "lst". Did you mean "list"? Available commands: '
         "submit, list, show, timeline, follow, signal, cancel, resolve, ...\n"
         "  next: see: molecule execution --help\n"
@@ -48,18 +48,18 @@ def test_unknown_command_names_the_near_one(shell: Shell) -> None:
 def test_missing_argument_is_named_as_the_help_names_it(
     shell: Shell, tokens: tuple[str, ...], told: str
 ) -> None:
-    said = shell.run(*tokens)
+    result = shell.run(*tokens)
 
-    assert said.code == 2
-    assert said.stderr.splitlines()[0] == f"error: {told}"
+    assert result.code == 2
+    assert result.stderr.splitlines()[0] == f"error: {told}"
 
 
 def test_no_cluster_is_known_says_how_to_get_one(shell: Shell) -> None:
     (shell.folder / ".molecule" / "context.json").unlink()
-    said = shell.run("cluster", "status")
+    result = shell.run("cluster", "status")
 
-    assert said.code == 2
-    assert said.stderr == (
+    assert result.code == 2
+    assert result.stderr == (
         "error: no cluster context found\n"
         f"  why:  there is no .molecule/context.json in {shell.folder} or any parent folder\n"
         "  next: start a local cluster with: molecule up\n"
@@ -93,19 +93,19 @@ def test_no_cluster_is_known_says_how_to_get_one(shell: Shell) -> None:
 )
 def test_context_that_cannot_be_used_says_why(shell: Shell, context: str, why: str) -> None:
     (shell.folder / "mine.json").write_text(context)
-    said = shell.run("cluster", "status", "--context", "mine.json")
+    result = shell.run("cluster", "status", "--context", "mine.json")
 
-    assert said.code == 2
-    first, second, *_ = said.stderr.splitlines()
+    assert result.code == 2
+    first, second, *_ = result.stderr.splitlines()
     assert first == "error: cannot load the context mine.json"
     assert second.startswith(f"  why:  {why}")
 
 
 def test_token_file_that_is_missing_is_named(shell: Shell) -> None:
     (shell.folder / ".molecule" / "token").unlink()
-    said = shell.run("cluster", "status")
+    result = shell.run("cluster", "status")
 
-    assert said.stderr == (
+    assert result.stderr == (
         f"error: cannot read the token file {shell.folder}/.molecule/token\n"
         "  why:  No such file or directory\n"
         f"  next: fix `token_file` in {shell.folder}/.molecule/context.json\n"
@@ -114,10 +114,10 @@ def test_token_file_that_is_missing_is_named(shell: Shell) -> None:
 
 def test_wrong_token_names_where_it_came_from(shell: Shell) -> None:
     (shell.folder / ".molecule" / "token").write_text("other")
-    said = shell.run("cluster", "status")
+    result = shell.run("cluster", "status")
 
-    assert said.code == 1
-    assert said.stderr == (
+    assert result.code == 1
+    assert result.stderr == (
         "error: show the cluster: unauthenticated\n"
         "  why:  send the admin token: Authorization: Bearer …\n"
         "  next: check the token file configured in "
@@ -127,10 +127,10 @@ def test_wrong_token_names_where_it_came_from(shell: Shell) -> None:
 
 def test_no_node_answers_tells_each_and_the_key_to_repeat_with(shell: Shell) -> None:
     shell.nodes.silent = {"n1": _refused, "n2": _refused}
-    said = shell.run("execution", "submit", "echo", "--key", "k1")
+    result = shell.run("execution", "submit", "echo", "--key", "k1")
 
-    assert said.code == 1
-    assert said.stderr == (
+    assert result.code == 1
+    assert result.stderr == (
         "error: submit to echo: no node is reachable\n"
         "  why:  https://n1:1: connection refused\n"
         "        https://n2:1: connection refused\n"
@@ -142,17 +142,17 @@ def test_no_node_answers_tells_each_and_the_key_to_repeat_with(shell: Shell) -> 
 
 def test_broken_link_after_sending_is_an_unknown_outcome(shell: Shell) -> None:
     shell.nodes.silent = {"n1": _broken, "n2": _refused}
-    said = shell.run("execution", "submit", "echo", "--key", "k1")
+    result = shell.run("execution", "submit", "echo", "--key", "k1")
 
-    assert said.code == 3
+    assert result.code == 3
 
 
 def test_cancel_is_not_repeated_at_another_node_when_it_may_have_happened(shell: Shell) -> None:
     shell.nodes.silent["n1"] = _broken
-    said = shell.run("execution", "cancel", "e1", "--yes")
+    result = shell.run("execution", "cancel", "e1", "--yes")
 
-    assert said.code == 3
-    assert said.stderr == (
+    assert result.code == 3
+    assert result.stderr == (
         "error: cancel e1: the outcome is unknown\n"
         "  why:  https://n1:1: connection reset\n"
         "  next: check whether the command took effect before you retry it\n"
@@ -160,12 +160,14 @@ def test_cancel_is_not_repeated_at_another_node_when_it_may_have_happened(shell:
     assert len(shell.nodes.requests) == 1
 
 
-def test_submit_without_answer_in_time_says_the_key(shell: Shell, service: FakeDoor) -> None:
+def test_submit_without_answer_in_time_says_the_key(
+    shell: Shell, service: FakeGatewayService
+) -> None:
     service.down = NoLeader("no node leads")
-    said = shell.run("execution", "submit", "echo", "--key", "k1")
+    result = shell.run("execution", "submit", "echo", "--key", "k1")
 
-    assert said.code == 3
-    assert said.stderr == (
+    assert result.code == 3
+    assert result.stderr == (
         "error: submit to echo: outcome unknown\n"
         "  why:  the request timed out with an unknown outcome; retry with the same "
         "idempotency key (no node leads)\n"
@@ -176,10 +178,10 @@ def test_submit_without_answer_in_time_says_the_key(shell: Shell, service: FakeD
 
 
 def test_limit_is_told_with_what_to_do(shell: Shell) -> None:
-    said = shell.run("execution", "submit", "echo", "--key", "k" * 300)
+    result = shell.run("execution", "submit", "echo", "--key", "k" * 300)
 
-    assert said.code == 1
-    assert said.stderr == (
+    assert result.code == 1
+    assert result.stderr == (
         "error: submit to echo: limit exceeded\n"
         "  why:  300 exceeds the limit idempotency_key_length_max (256)\n"
         "  next: stay within idempotency_key_length_max, or raise that limit in the node "
@@ -188,9 +190,9 @@ def test_limit_is_told_with_what_to_do(shell: Shell) -> None:
 
 
 def test_unknown_process_says_where_to_look(shell: Shell) -> None:
-    said = shell.run("execution", "submit", "nowhere")
+    result = shell.run("execution", "submit", "nowhere")
 
-    assert said.stderr == (
+    assert result.stderr == (
         "error: submit to nowhere: not found\n"
         "  why:  no process nowhere is deployed\n"
         "  next: see what exists with: molecule process list\n"
@@ -198,7 +200,7 @@ def test_unknown_process_says_where_to_look(shell: Shell) -> None:
 
 
 def test_faults_of_a_repository_are_listed_with_their_places(
-    shell: Shell, service: FakeDoor
+    shell: Shell, service: FakeGatewayService
 ) -> None:
     (shell.folder / "environments").mkdir()
     (shell.folder / "environments/dev.yaml").write_text("environment: dev")
@@ -208,10 +210,10 @@ def test_faults_of_a_repository_are_listed_with_their_places(
             Finding("processes/a.yaml", 9, 1, "", "a key is given twice"),
         )
     )
-    said = shell.run("apply", "-f", ".", "--environment", "dev")
+    result = shell.run("apply", "-f", ".", "--environment", "dev")
 
-    assert said.code == 1
-    assert said.stderr == (
+    assert result.code == 1
+    assert result.stderr == (
         "error: apply . to dev: invalid process\n"
         "  why:  processes/a.yaml:3:5 steps[0].type: unknown step mapp (map?)\n"
         "        processes/a.yaml:9:1 a key is given twice\n"
@@ -222,10 +224,10 @@ def test_faults_of_a_repository_are_listed_with_their_places(
 def test_apply_to_an_environment_without_file_says_which_there_are(shell: Shell) -> None:
     (shell.folder / "environments").mkdir()
     (shell.folder / "environments/dev.yaml").write_text("")
-    said = shell.run("apply", "-f", ".", "--environment", "prod")
+    result = shell.run("apply", "-f", ".", "--environment", "prod")
 
-    assert said.code == 2
-    assert said.stderr == (
+    assert result.code == 2
+    assert result.stderr == (
         "error: . has no environment prod\n"
         "  why:  environments/ contains: dev\n"
         "  next: create environments/prod.yaml\n"
@@ -234,18 +236,20 @@ def test_apply_to_an_environment_without_file_says_which_there_are(shell: Shell)
 
 def test_input_that_is_not_json_says_where(shell: Shell) -> None:
     Path("bad.jsonl").write_text('{"a": 1}\n{"a": }\n')
-    said = shell.run("execution", "submit", "echo", "-f", "bad.jsonl")
+    result = shell.run("execution", "submit", "echo", "-f", "bad.jsonl")
 
-    assert said.code == 2
-    assert said.stderr.startswith("error: bad.jsonl is not valid JSON\n  why:  line 2, column 7: ")
+    assert result.code == 2
+    assert result.stderr.startswith(
+        "error: bad.jsonl is not valid JSON\n  why:  line 2, column 7: "
+    )
 
 
 def test_input_with_a_number_that_would_lose_digits_says_so(shell: Shell) -> None:
     Path("long.json").write_text('{"n": 123456789012345678901}')
-    said = shell.run("execution", "submit", "echo", "-f", "long.json")
+    result = shell.run("execution", "submit", "echo", "-f", "long.json")
 
-    assert said.code == 2
-    assert said.stderr == (
+    assert result.code == 2
+    assert result.stderr == (
         "error: a number in long.json would lose precision\n"
         "  why:  123456789012345678901 does not fit in 64 bits and would lose precision: "
         "send it as a string\n"
@@ -254,10 +258,10 @@ def test_input_with_a_number_that_would_lose_digits_says_so(shell: Shell) -> Non
 
 
 def test_wait_that_is_no_duration_is_wrong_usage(shell: Shell) -> None:
-    said = shell.run("execution", "submit", "echo", "--wait", "soon")
+    result = shell.run("execution", "submit", "echo", "--wait", "soon")
 
-    assert said.code == 2
-    assert said.stderr == (
+    assert result.code == 2
+    assert result.stderr == (
         "error: --wait soon is not a valid duration\n"
         "  next: use a value such as 500ms, 30s, 5m, 2h or 1d\n"
     )
@@ -268,9 +272,9 @@ def test_stranger_behind_the_address_is_told(shell: Shell, monkeypatch: pytest.M
         200, html="<h1>hello</h1>"
     )
     monkeypatch.setattr(shell.nodes, "handle_request", stranger)
-    said = shell.run("cluster", "status")
+    result = shell.run("cluster", "status")
 
-    assert said.stderr == (
+    assert result.stderr == (
         "error: show the cluster: the response from https://n1:1 is not a Molecule API "
         "response\n"
         "  why:  status 200, 14 bytes\n"
@@ -287,10 +291,10 @@ def test_fault_of_ours_is_told_without_a_traceback(
 
     monkeypatch.delenv("MOLECULE_DEBUG", raising=False)
     monkeypatch.setattr(shell.nodes, "handle_request", broken)
-    said = shell.run("cluster", "status")
+    result = shell.run("cluster", "status")
 
-    assert said.code == 1
-    assert said.stderr == (
+    assert result.code == 1
+    assert result.stderr == (
         "error: molecule cluster status failed unexpectedly\n"
         "  why:  ZeroDivisionError: the impossible\n"
         "  next: rerun it with MOLECULE_DEBUG=1 and report the output as a bug\n"
@@ -377,6 +381,6 @@ def test_configuration_that_is_missing_is_named(tmp_path: Path) -> None:
 
 def test_failure_of_a_context_is_json_safe(shell: Shell) -> None:
     (shell.folder / "mine.json").write_text(json.dumps({"urls": ["https://x"], "ca": 5}))
-    said = shell.run("node", "list", "--context", "mine.json")
+    result = shell.run("node", "list", "--context", "mine.json")
 
-    assert said.code == 2
+    assert result.code == 2

@@ -6,14 +6,14 @@ import pytest
 
 from molecule.cli.authoring.apply import collect_files
 from molecule.cli.client import input_documents
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
 
 def test_a_file_given_as_other_programs_take_it_is_told_how_to_give(shell: Shell) -> None:
-    said = shell.run("execution", "submit", "echo", "--input", "@order.json")
-    assert said.code == 2
-    assert said.stderr == (
+    result = shell.run("execution", "submit", "echo", "--input", "@order.json")
+    assert result.code == 2
+    assert result.stderr == (
         "error: --input expects JSON, not a file name\n"
         "  why:  @order.json looks like a file reference\n"
         "  next: read the file with: --file order.json\n"
@@ -24,21 +24,21 @@ def test_a_file_given_as_other_programs_take_it_is_told_how_to_give(shell: Shell
     "command", ["execution submit echo", "execution signal e1 go", "deadletter redrive 7.0"]
 )
 def test_variable_that_was_not_set_is_no_document(
-    shell: Shell, service: FakeDoor, command: str
+    shell: Shell, service: FakeGatewayService, command: str
 ) -> None:
-    said = shell.run(*command.split(), "--input", "")
+    result = shell.run(*command.split(), "--input", "")
 
-    assert (said.code, said.stderr.splitlines()[0]) == (2, "error: --input is empty")
+    assert (result.code, result.stderr.splitlines()[0]) == (2, "error: --input is empty")
     assert service.calls == []
 
 
 def test_each_is_submitted_without_waiting_and_that_is_told(
-    shell: Shell, service: FakeDoor
+    shell: Shell, service: FakeGatewayService
 ) -> None:
-    said = shell.run("execution", "submit", "echo", "--input", "1", "--each", "--wait", "5s")
+    result = shell.run("execution", "submit", "echo", "--input", "1", "--each", "--wait", "5s")
 
-    assert (said.code, len(service.calls)) == (0, 1)
-    assert said.stderr.startswith("--wait is ignored with --each")
+    assert (result.code, len(service.calls)) == (0, 1)
+    assert result.stderr.startswith("--wait is ignored with --each")
 
 
 def test_repository_is_found_whole_from_inside_of_it(

@@ -12,7 +12,7 @@ from molecule.cli.client import output
 from molecule.cli.client.failures import ExitCode, Failure, from_problem
 from molecule.cli.install.node_enrollment import JoinToken, enroll_node
 from molecule.cli.local.cluster_folder import LocalNode
-from tests.fakes.door import FakeDoor, an_execution
+from tests.fakes.gateway_service import FakeGatewayService, an_execution
 from tests.unit.cli.conftest import Shell
 
 AT_MS = 1795657081137
@@ -92,9 +92,9 @@ def test_a_heading_names_no_unit_that_its_values_do_not_have(
 ) -> None:
     output.print_table([{"kept_ms": 1_000, "wait_until_ms": AT_MS}], ("kept_ms", "wait_until_ms"))
     output.print_fields({"duration_us": 18_434, "breaker": {"within_ms": 60_000}})
-    said = capsys.readouterr().out.splitlines()
-    assert said[0].split() == ["kept", "wait", "until"]
-    assert [" ".join(line.split()) for line in said[3:]] == [
+    result = capsys.readouterr().out.splitlines()
+    assert result[0].split() == ["kept", "wait", "until"]
+    assert [" ".join(line.split()) for line in result[3:]] == [
         "duration 18 ms",
         "breaker within=1 min",
     ]
@@ -112,7 +112,7 @@ def test_part_with_many_facts_has_a_line_for_each(capsys: pytest.CaptureFixture[
     ]
 
 
-def test_show_leaves_out_what_is_empty(shell: Shell, service: FakeDoor) -> None:
+def test_show_leaves_out_what_is_empty(shell: Shell, service: FakeGatewayService) -> None:
     service.resources["execution/e1"] = an_execution()
     told = shell.run("execution", "show", "e1").stdout.splitlines()
     assert len(told) > 5
@@ -184,11 +184,11 @@ def test_advice_names_a_command_for_what_was_asked(code: str, path: str, then: s
     ids=lambda command: command[1],
 )
 def test_empty_key_is_refused_because_it_would_be_no_key(
-    shell: Shell, service: FakeDoor, command: list[str]
+    shell: Shell, service: FakeGatewayService, command: list[str]
 ) -> None:
-    said = shell.run(*command)
-    assert said.code == ExitCode.WRONG_USAGE
-    assert "--key is empty" in said.stderr
+    result = shell.run(*command)
+    assert result.code == ExitCode.WRONG_USAGE
+    assert "--key is empty" in result.stderr
     assert not service.calls
 
 
@@ -205,8 +205,8 @@ def test_newcomer_with_a_name_that_cannot_be_is_refused_before_anything_is_asked
 
 def test_what_targets_say_is_shown_as_it_is(capsys: pytest.CaptureFixture[str]) -> None:
     """Words in brackets are no markup, which would vanish or end the command."""
-    said = "no node at [/items/0], but [bold] :bomb: and \x1b[2J"
-    output.print_table([{"error": said}], ["error"])
+    result = "no node at [/items/0], but [bold] :bomb: and \x1b[2J"
+    output.print_table([{"error": result}], ["error"])
     shown = capsys.readouterr().out
     assert "no node at [/items/0], but [bold] :bomb: and" in shown
     assert "\x1b" not in shown

@@ -5,29 +5,31 @@ import json
 import yaml
 
 from molecule.cli.commands import prometheus_rules
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
 SILENCE = {"id": "s1", "name": "*", "labels": {}, "until_ms": 1, "actor": "token:admin"}
 
 
-def test_list_shows_what_fires_and_what_is_silent(shell: Shell, service: FakeDoor) -> None:
+def test_list_shows_what_fires_and_what_is_silent(
+    shell: Shell, service: FakeGatewayService
+) -> None:
     alert = {"id": "a1", "name": "NoLeader", "severity": "page", "text": "nobody leads"}
     service.resources["alerts"] = {"items": [alert], "silences": [SILENCE], "next": None}
-    said = shell.run("alert", "list")
-    assert said.code == 0
-    assert "nobody leads" in said.stdout
-    assert "s1" in said.stdout
+    result = shell.run("alert", "list")
+    assert result.code == 0
+    assert "nobody leads" in result.stdout
+    assert "s1" in result.stdout
     assert json.loads(shell.run("alert", "list", "-o", "json").stdout)["items"] == [alert]
 
 
-def test_a_silence_has_labels_and_an_end(shell: Shell, service: FakeDoor) -> None:
+def test_a_silence_has_labels_and_an_end(shell: Shell, service: FakeGatewayService) -> None:
     service.resources["alert_silence/PendingOldest"] = {"id": "s1", "silent": True}
-    said = shell.run(
+    result = shell.run(
         *("alert", "silence", "PendingOldest", "--for", "2h"),
         *("--label", "process=orders", "--reason", "we load"),
     )
-    assert said.code == 0, said.stderr
+    assert result.code == 0, result.stderr
     sent = json.loads(service.calls[-1].json)
     assert sent == {"labels": {"process": "orders"}, "for_ms": 7_200_000, "reason": "we load"}
     assert shell.run("alert", "silence", "x", "--for", "2h", "--label", "process").code == 2
@@ -41,7 +43,7 @@ def test_rules_are_those_of_prometheus_and_may_be_faster(shell: Shell) -> None:
     assert shell.run("alert", "rules", "--faster", "0").code == 2
 
 
-def test_cluster_status_names_what_fires(shell: Shell, service: FakeDoor) -> None:
+def test_cluster_status_names_what_fires(shell: Shell, service: FakeGatewayService) -> None:
     told = {
         **dict.fromkeys(("cluster", "leader", "epoch", "index", "accepted", "conservation_gap"), 1),
         "voters": ["n1"],

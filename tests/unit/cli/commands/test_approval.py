@@ -2,11 +2,13 @@
 
 import json
 
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
 
-def test_approve_and_decide_send_the_choice_and_why(shell: Shell, service: FakeDoor) -> None:
+def test_approve_and_decide_send_the_choice_and_why(
+    shell: Shell, service: FakeGatewayService
+) -> None:
     service.resources["decide/e1.c1"] = {"id": "e1.c1", "choice": "approve"}
     assert shell.run("approval", "approve", "e1.c1", "--comment", "fine").code == 0
     assert shell.run("approval", "reject", "e1.c1").code == 0

@@ -2,11 +2,11 @@
 
 import json
 
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
 
-def test_levers_of_a_connection_are_moved(shell: Shell, service: FakeDoor) -> None:
+def test_levers_of_a_connection_are_moved(shell: Shell, service: FakeGatewayService) -> None:
     stands = {"environment": "dev", "connection": "crm", "breaker_state": "open"}
     service.resources |= {"steer/dev/crm": stands, "steer/prod/crm": stands}
 
@@ -27,7 +27,7 @@ def test_levers_of_a_connection_are_moved(shell: Shell, service: FakeDoor) -> No
 
 
 def test_each_node_has_a_line_and_one_that_fails_ends_the_command(
-    shell: Shell, service: FakeDoor
+    shell: Shell, service: FakeGatewayService
 ) -> None:
     def told(node: str, code: str) -> dict[str, object]:
         line = {"node": node, "seen": "", "error_code": code, "error": "", "duration_us": 1200}
@@ -35,11 +35,11 @@ def test_each_node_has_a_line_and_one_that_fails_ends_the_command(
 
     works = {"items": [told("n1", ""), told("n2", "")], "next": None}
     service.resources["test_connection/dev/crm"] = works
-    said = shell.run("connection", "test", "crm")
-    assert (said.code, said.stdout.count(" ok ")) == (0, 2)
+    result = shell.run("connection", "test", "crm")
+    assert (result.code, result.stdout.count(" ok ")) == (0, 2)
 
     works["items"] = [told("n1", ""), told("n2", "refused")]
-    said = shell.run("connection", "test", "crm")
-    assert said.code == 1
-    assert "refused" in said.stdout
-    assert "the test of crm failed on n2" in said.stderr
+    result = shell.run("connection", "test", "crm")
+    assert result.code == 1
+    assert "refused" in result.stdout
+    assert "the test of crm failed on n2" in result.stderr

@@ -4,11 +4,11 @@ import json
 from typing import Any
 
 from molecule.model.errors import Conflict
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
 
-def letters(service: FakeDoor, *names: str, action: str = "discard") -> None:
+def add_dead_letters(service: FakeGatewayService, *names: str, action: str = "discard") -> None:
     """These are open, newest first."""
     heads = [
         {"id": name, "process": "echo", "step": "tell", "error_class": "data", "error_code": "v"}
@@ -20,38 +20,38 @@ def letters(service: FakeDoor, *names: str, action: str = "discard") -> None:
         service.resources[f"{action}/{head['id']}"] = {**head, "state": "settled"}
 
 
-def acted(service: FakeDoor) -> list[tuple[str, str, Any]]:
+def sent_actions(service: FakeGatewayService) -> list[tuple[str, str, Any]]:
     found = [call for call in service.calls if hasattr(call, "action")]
     return [(call.action, call.id, json.loads(call.json)) for call in found]
 
 
-def test_one_letter_is_discarded_with_a_reason(shell: Shell, service: FakeDoor) -> None:
-    letters(service, "7.0")
-    said = shell.run("deadletter", "discard", "7.0", "--reason", "it is old", "--yes")
-    assert said.code == 0
-    assert acted(service) == [("discard", "7.0", {"reason": "it is old"})]
+def test_one_letter_is_discarded_with_a_reason(shell: Shell, service: FakeGatewayService) -> None:
+    add_dead_letters(service, "7.0")
+    result = shell.run("deadletter", "discard", "7.0", "--reason", "it is old", "--yes")
+    assert result.code == 0
+    assert sent_actions(service) == [("discard", "7.0", {"reason": "it is old"})]
     assert shell.run("deadletter", "discard", "7.0", "--yes").code == 2
 
 
-def test_an_edited_document_goes_on_from_a_step(shell: Shell, service: FakeDoor) -> None:
-    letters(service, "7.0", action="redrive")
-    said = shell.run(
+def test_an_edited_document_goes_on_from_a_step(shell: Shell, service: FakeGatewayService) -> None:
+    add_dead_letters(service, "7.0", action="redrive")
+    result = shell.run(
         *("deadletter", "redrive", "7.0", "--input", '{"n": null}', "--from", "each/tell"),
         *("--repeat", "--reason", "mended"),
     )
-    assert said.code == 0
+    assert result.code == 0
     body = {"document": {"n": None}, "from": "each/tell", "repeat": True, "reason": "mended"}
-    assert acted(service) == [("redrive", "7.0", body)]
+    assert sent_actions(service) == [("redrive", "7.0", body)]
 
 
-def test_a_document_may_become_null(shell: Shell, service: FakeDoor) -> None:
-    letters(service, "7.0", action="redrive")
+def test_a_document_may_become_null(shell: Shell, service: FakeGatewayService) -> None:
+    add_dead_letters(service, "7.0", action="redrive")
     shell.run("deadletter", "redrive", "7.0", "--input", "null")
-    assert acted(service) == [("redrive", "7.0", {"document": None})]
+    assert sent_actions(service) == [("redrive", "7.0", {"document": None})]
 
 
 def test_many_are_named_by_what_they_are_and_settled_by_the_cluster(
-    shell: Shell, service: FakeDoor
+    shell: Shell, service: FakeGatewayService
 ) -> None:
     service.resources["begin_bulk/"] = {
         "action": "redrive",
@@ -61,48 +61,48 @@ def test_many_are_named_by_what_they_are_and_settled_by_the_cluster(
         "state": "done",
         "done": 3,
     }
-    said = shell.run(
+    result = shell.run(
         *("deadletter", "redrive", "--process", "echo", "--cause", "http_503", "--key", "N1"),
         *("--since", "5", "--yes", "--no-wait", "--from", "tell", "--rate", "10/s", "-o", "json"),
     )
-    assert (said.code, json.loads(said.stdout)["done"]) == (0, 3)
-    plan, begun = [fields for _, _, fields in acted(service)]
+    assert (result.code, json.loads(result.stdout)["done"]) == (0, 3)
+    plan, begun = [fields for _, _, fields in sent_actions(service)]
     assert (plan["plan"], begun["plan"]) == (True, False)
     filters = {"process": "echo", "error_code": "http_503", "key": "N1", "since": "5"}
     assert (begun["filter"], begun["options"], begun["rate"]) == (filters, {"from": "tell"}, "10/s")
 
 
-def test_a_plan_counts_and_does_nothing(shell: Shell, service: FakeDoor) -> None:
-    letters(service, "9.0", "8.0")
-    said = shell.run(
+def test_a_plan_counts_and_does_nothing(shell: Shell, service: FakeGatewayService) -> None:
+    add_dead_letters(service, "9.0", "8.0")
+    result = shell.run(
         *("deadletter", "discard", "--cause", "data", "--reason", "old", "--plan", "-o", "json")
     )
-    (kind,) = json.loads(said.stdout)["items"]
+    (kind,) = json.loads(result.stdout)["items"]
     assert (kind["process"], kind["step"], kind["letters"]) == ("echo", "tell", 2)
-    assert acted(service) == []
+    assert sent_actions(service) == []
 
 
 def test_a_plan_asks_for_one_letter_of_each_kind_where_it_would_begin(
-    shell: Shell, service: FakeDoor
+    shell: Shell, service: FakeGatewayService
 ) -> None:
-    letters(service, "9.0", "8.0", action="redrive")
+    add_dead_letters(service, "9.0", "8.0", action="redrive")
     service.resources["redrive/8.0"]["plan"] = {"refused": "", "begins_at": "tell", "version": "ab"}
-    said = shell.run("deadletter", "redrive", "--process", "echo", "--plan", "-o", "json")
-    (kind,) = json.loads(said.stdout)["items"]
+    result = shell.run("deadletter", "redrive", "--process", "echo", "--plan", "-o", "json")
+    (kind,) = json.loads(result.stdout)["items"]
     assert (kind["letters"], kind["begins_at"], kind["refused"]) == (2, "tell", "")
-    assert acted(service) == [("redrive", "8.0", {"plan": True})]
+    assert sent_actions(service) == [("redrive", "8.0", {"plan": True})]
 
 
-def test_many_ask_first_and_need_a_filter(shell: Shell, service: FakeDoor) -> None:
+def test_many_ask_first_and_need_a_filter(shell: Shell, service: FakeGatewayService) -> None:
     service.resources["begin_bulk/"] = {"action": "redrive", "items": 1, "effects": []}
     assert "add --yes" in shell.run("deadletter", "redrive", "--process", "echo").stderr
     assert shell.run("deadletter", "redrive", "--yes").code == 2
     assert shell.run("deadletter", "redrive", "--process", "echo", "--input", "1").code == 2
-    assert all(fields["plan"] for _, _, fields in acted(service))
+    assert all(fields["plan"] for _, _, fields in sent_actions(service))
 
 
-def test_a_refusal_tells_what_to_agree_to(shell: Shell, service: FakeDoor) -> None:
+def test_a_refusal_tells_what_to_agree_to(shell: Shell, service: FakeGatewayService) -> None:
     service.troubles.append(Conflict("it would happen again: pay", steps="pay"))
-    said = shell.run("deadletter", "redrive", "7.0")
-    assert said.code == 1
-    assert "it would happen again: pay" in said.stderr
+    result = shell.run("deadletter", "redrive", "7.0")
+    assert result.code == 1
+    assert "it would happen again: pay" in result.stderr

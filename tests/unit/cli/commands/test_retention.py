@@ -4,18 +4,18 @@ import pytest
 
 from molecule.cli.client.cluster_probe import ClusterSnapshot, NodeSnapshot
 from molecule.cli.commands import retention
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
 
 @pytest.mark.parametrize(("more", "asks"), [((), True), (("--yes",), False), (("--plan",), False)])
 def test_a_purge_asks_first(
-    shell: Shell, service: FakeDoor, more: tuple[str, ...], *, asks: bool
+    shell: Shell, service: FakeGatewayService, more: tuple[str, ...], *, asks: bool
 ) -> None:
     service.resources["retention"] = {}
-    said = shell.run("retention", "purge", "--class", "history", *more)
+    result = shell.run("retention", "purge", "--class", "history", *more)
     assert (not shell.nodes.requests) == asks
-    assert ("add --yes" in said.stderr) == asks
+    assert ("add --yes" in result.stderr) == asks
 
 
 def test_disks_are_those_that_any_node_knows() -> None:
@@ -30,9 +30,9 @@ def test_disks_are_those_that_any_node_knows() -> None:
 
 @pytest.mark.parametrize("option", ["--class", "--older-than"])
 def test_a_variable_that_was_not_set_purges_nothing(
-    shell: Shell, service: FakeDoor, option: str
+    shell: Shell, service: FakeGatewayService, option: str
 ) -> None:
-    said = shell.run("retention", "purge", option, "", "--yes")
+    result = shell.run("retention", "purge", option, "", "--yes")
 
-    assert (said.code, said.stderr.splitlines()[0]) == (2, f"error: {option} is empty")
+    assert (result.code, result.stderr.splitlines()[0]) == (2, f"error: {option} is empty")
     assert service.calls == []

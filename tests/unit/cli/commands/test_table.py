@@ -6,20 +6,22 @@ import sys
 
 import pytest
 
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
 
-def test_a_row_is_put_with_its_condition_and_taken_out(shell: Shell, service: FakeDoor) -> None:
+def test_a_row_is_put_with_its_condition_and_taken_out(
+    shell: Shell, service: FakeGatewayService
+) -> None:
     row = {"key": "a/1", "value": {"n": 1}, "unique": {"ref": "X"}, "changed_at_ms": 5}
     service.resources["table_put/dev/orders/a/1"] = service.resources[
         "table_delete/dev/orders/a/1"
     ] = row
-    said = shell.run(
+    result = shell.run(
         *("table", "put", "orders", "a/1", '{"n": 1}', "--if", "absent", "--unique", "ref=X"),
         *("-o", "json"),
     )
-    assert (said.code, json.loads(said.stdout)) == (0, row)
+    assert (result.code, json.loads(result.stdout)) == (0, row)
     asked = json.loads(service.calls[-1].json)
     assert (asked["value"], asked["if"], asked["unique"]) == ({"n": 1}, "absent", {"ref": "X"})
 
@@ -34,7 +36,7 @@ def test_a_row_without_a_value_or_with_a_wrong_unique_key_is_not_sent(shell: She
 
 
 def test_a_value_comes_from_stdin(
-    shell: Shell, service: FakeDoor, monkeypatch: pytest.MonkeyPatch
+    shell: Shell, service: FakeGatewayService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     service.resources["table_put/dev/orders/1"] = {"key": "1"}
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(b'{"n": 1}')))

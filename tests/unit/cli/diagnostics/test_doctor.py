@@ -8,24 +8,26 @@ import pytest
 from molecule.cli.client.doctor_finding import Finding
 from molecule.cli.diagnostics import doctor, top_frame
 from tests.unit.cli.conftest import Shell
-from tests.unit.cli.seen import DAY_MS, GB, NOW_MS, Healthy
+from tests.unit.cli.healthy_cluster import DAY_MS, GB, NOW_MS, HealthyCluster
 
 WELL = {"prod/shop": [{"node": "n1", "result": "ok", "error": ""}]}
 
 
-def found(healthy: Healthy, tests: Mapping[str, Any] = WELL) -> dict[str, Finding]:
+def findings_by_subject(
+    healthy: HealthyCluster, tests: Mapping[str, Any] = WELL
+) -> dict[str, Finding]:
     """By what they are about; what is well left out."""
     told = doctor.run_checks(healthy.snapshot(), tests)
     return {one.about: one for one in told if one.level != "ok"}
 
 
-def only(healthy: Healthy, tests: Mapping[str, Any] = WELL) -> Finding:
-    (one,) = found(healthy, tests).values()
+def only_finding(healthy: HealthyCluster, tests: Mapping[str, Any] = WELL) -> Finding:
+    (one,) = findings_by_subject(healthy, tests).values()
     return one
 
 
 def test_a_healthy_cluster_has_no_fault_and_says_what_was_looked_at() -> None:
-    told = doctor.run_checks(Healthy().snapshot(), WELL)
+    told = doctor.run_checks(HealthyCluster().snapshot(), WELL)
     assert {one.level for one in told} == {"ok"}
     assert {one.about for one in told} >= {
         *("leader", "links", "clocks", "certificates", "software", "n1", "growth"),
@@ -34,9 +36,9 @@ def test_a_healthy_cluster_has_no_fault_and_says_what_was_looked_at() -> None:
 
 
 def test_a_node_that_does_not_answer_is_named_with_the_reason() -> None:
-    healthy = Healthy()
+    healthy = HealthyCluster()
     healthy.probe_errors["n3"] = "Connection refused"
-    one = only(healthy)
+    one = only_finding(healthy)
     assert (one.level, one.about) == ("fault", "n3")
     assert "Connection refused" in one.told
 
@@ -48,19 +50,19 @@ def test_a_node_that_does_not_answer_is_named_with_the_reason() -> None:
 def test_few_voters_are_a_choice_and_few_that_are_left_a_fault(
     voters: list[str], level: str
 ) -> None:
-    healthy = Healthy()
+    healthy = HealthyCluster()
     healthy.cluster["cluster"] |= {"voters": voters, "may_lose_voters": 0}
-    one = only(healthy)
+    one = only_finding(healthy)
     assert (one.about, one.level) == ("leader", level)
     assert "can lose 0 voters" in one.told
     assert ("molecule cluster join" in one.then) is (level == "note")
 
 
 def test_without_a_leader_it_says_how_many_voters_are_needed() -> None:
-    healthy = Healthy()
+    healthy = HealthyCluster()
     healthy.probe_errors |= {"n2": "timed out", "n3": "timed out"}
     healthy.metrics["n1"] = "molecule_raft_has_leader 0.0\n"
-    one = found(healthy)["leader"]
+    one = findings_by_subject(healthy)["leader"]
     assert one.told == "no leader, so no work is accepted; 1 of 3 voters are reachable"
     assert one.then.startswith(
         "start voters until 2 of n1, n2, n3 are running; if their disks are lost"
@@ -68,40 +70,40 @@ def test_without_a_leader_it_says_how_many_voters_are_needed() -> None:
 
 
 def test_with_one_node_that_never_saw_a_cluster_it_still_answers() -> None:
-    healthy = Healthy()
+    healthy = HealthyCluster()
     healthy.probe_errors |= {"n1": "refused", "n2": "refused", "n3": "refused"}
     healthy.cluster = {"cluster": {}}
-    told = found(healthy, {})
+    told = findings_by_subject(healthy, {})
     assert set(told) == {"n1", "n2", "n3", "leader"}
 
 
 def test_a_gap_that_one_voter_alone_has_is_told_with_its_name() -> None:
-    healthy = Healthy()
+    healthy = HealthyCluster()
     healthy.metrics["n2"] += "molecule_conservation_gap 1.0\n"
-    one = only(healthy)
+    one = only_finding(healthy)
     assert (one.level, one.about) == ("fault", "n2")
     assert one.told == "unaccounted for in this node's state: 1 accepted execution"
 
 
 def test_workers_without_a_lease_are_told_apart_from_those_that_crashed() -> None:
-    healthy = Healthy()
+    healthy = HealthyCluster()
     healthy.metrics["n2"] += 'molecule_worker_restarts_total{reason="SIGALRM"} 4.0\n'
     healthy.metrics["n3"] += 'molecule_worker_restarts_total{reason="SIGSEGV"} 1.0\n'
-    told = found(healthy)
+    told = findings_by_subject(healthy)
     assert told["n2"].told.startswith("4 workers stopped themselves because their lease expired")
     assert told["n3"].told == "workers that died since the node started: 1 from SIGSEGV"
 
 
 def test_a_node_that_the_watchdog_emptied_waits_for_somebody() -> None:
-    healthy = Healthy()
+    healthy = HealthyCluster()
     healthy.cluster["cluster"]["nodes"][1]["drain_actor"] = "watchdog:n1"
-    assert "molecule node undrain n2" in only(healthy).then
+    assert "molecule node undrain n2" in only_finding(healthy).then
 
 
 def test_a_link_that_is_cut_one_way_is_found_where_it_is_cut() -> None:
-    healthy = Healthy()
+    healthy = HealthyCluster()
     healthy.nodes["n2"]["checkup"]["links"]["n3"] = False
-    one = only(healthy)
+    one = only_finding(healthy)
     assert one.about == "n2 → n3"
     assert "nc -vz n3 7400" in one.then
 
@@ -110,31 +112,31 @@ def test_a_link_that_is_cut_one_way_is_found_where_it_is_cut() -> None:
     ("left_days", "level"), [(2, "fault"), (20, "note")], ids=["at once", "soon"]
 )
 def test_a_certificate_that_ends(left_days: int, level: str) -> None:
-    healthy = Healthy()
+    healthy = HealthyCluster()
     (item,) = healthy.nodes["n2"]["certificates"]["items"]
     item["expires_at_ms"] = NOW_MS + left_days * DAY_MS
-    one = only(healthy)
+    one = only_finding(healthy)
     assert (one.level, one.about, one.then) == (level, "n2", "molecule ca status")
 
 
 def test_a_clock_that_is_off_and_files_that_run_out() -> None:
-    healthy = Healthy()
+    healthy = HealthyCluster()
     healthy.metrics["n1"] = healthy.metrics["n1"].replace("-0.004", "-3.2")
     healthy.nodes["n3"]["checkup"]["descriptors_max"] = 50
-    told = found(healthy)
+    told = findings_by_subject(healthy)
     assert told["n2"].told == "clock is 3.2 s behind"
     assert told["n3"].told == "the node process has 45 of 50 allowed files open"
 
 
 def test_whether_the_disk_lasts_the_night_and_which_process_fills_it() -> None:
-    healthy = Healthy()
+    healthy = HealthyCluster()
     (growth,) = [
         one for one in doctor.run_checks(healthy.snapshot(), WELL) if one.about == "growth"
     ]
     assert growth.told == "executions add 10.0 GB per day; prod/orders accounts for 90%"
     for name in healthy.nodes:
         healthy.metrics[name] = healthy.metrics[name].replace("8e+10", "9e+9")
-    told = found(healthy)["n1"]
+    told = findings_by_subject(healthy)["n1"]
     assert told.level == "fault"
     assert told.told == (
         "4.0 GB of disk space available, enough for 10 h at the current rate; "
@@ -154,15 +156,15 @@ def test_whether_the_disk_lasts_the_night_and_which_process_fills_it() -> None:
     ids=["dead", "paused", "held", "failing"],
 )
 def test_orders_stopped_arriving(change: dict[str, Any], level: str, words: str) -> None:
-    healthy = Healthy()
+    healthy = HealthyCluster()
     healthy.cluster["triggers"]["items"][0] |= change
-    one = only(healthy)
+    one = only_finding(healthy)
     assert (one.level, one.about) == (level, "trigger prod/orders")
     assert words in one.told
 
 
 def test_no_orders_is_no_fault_and_says_since_when() -> None:
-    healthy = Healthy()
+    healthy = HealthyCluster()
     healthy.cluster["triggers"]["items"][0]["last_success_at_ms"] = NOW_MS - 7_200_000
     told = {one.about: one for one in doctor.run_checks(healthy.snapshot(), WELL)}
     one = told["trigger prod/orders"]
@@ -173,7 +175,7 @@ def test_no_orders_is_no_fault_and_says_since_when() -> None:
     ("made_h", "proved_h", "level"), [(0, 0, "note"), (30, 30, "fault"), (2, 0, "note")]
 )
 def test_is_the_backup_good(made_h: int, proved_h: int, level: str) -> None:
-    healthy = Healthy()
+    healthy = HealthyCluster()
     at_s = {
         name: (NOW_MS / 1000 - hours * 3600) * bool(hours)
         for name, hours in (("success", made_h), ("verified", proved_h))
@@ -181,7 +183,7 @@ def test_is_the_backup_good(made_h: int, proved_h: int, level: str) -> None:
     healthy.metrics["n2"] = healthy.metrics["n2"].partition("molecule_backup")[0] + "".join(
         f"molecule_backup_last_{name}_timestamp_seconds {value}\n" for name, value in at_s.items()
     )
-    one = only(healthy)
+    one = only_finding(healthy)
     assert (one.about, one.level) == ("backup", level)
 
 
@@ -190,7 +192,7 @@ def test_is_the_backup_good(made_h: int, proved_h: int, level: str) -> None:
 )
 def test_how_much_would_be_lost_with_all_disks(minutes: int, every: int, level: str) -> None:
     """`every`: so many minutes, the log is archived."""
-    healthy = Healthy()
+    healthy = HealthyCluster()
     healthy.nodes["n2"]["checkup"]["log_every_ms"] = every * 60_000
     at_s = NOW_MS / 1000 - minutes * 60
     healthy.metrics["n3"] += f"molecule_backup_log_archived_timestamp_seconds {at_s}\n"
@@ -200,12 +202,12 @@ def test_how_much_would_be_lost_with_all_disks(minutes: int, every: int, level: 
 
 
 def test_what_waits_for_a_person() -> None:
-    healthy = Healthy()
+    healthy = HealthyCluster()
     healthy.cluster["cluster"]["counts"] |= {"IN_DOUBT": 400}
     healthy.cluster["deadletters?state=open&limit=1000"] = {
         "items": [{"process": "orders", "at_ms": NOW_MS - 1_000}] * 7
     }
-    told = found(healthy)
+    told = findings_by_subject(healthy)
     assert told["executions"].told.startswith("400 in doubt")
     assert told["process orders"].told == "7 new dead letters in the last hour"
 
@@ -217,29 +219,29 @@ def test_a_target_that_only_one_node_cannot_reach() -> None:
             {"node": "n2", "result": "failed", "error": "no route to host"},
         ]
     }
-    one = only(Healthy(), tests)
+    one = only_finding(HealthyCluster(), tests)
     assert one.told == "target system unreachable from n2: no route to host"
     assert one.then == "molecule connection test shop --environment prod"
 
 
 def test_an_open_breaker_and_a_lever() -> None:
-    healthy = Healthy()
+    healthy = HealthyCluster()
     (shop,) = healthy.cluster["connections"]["items"]
     healthy.cluster["connections"]["items"] = [
         shop | {"breaker_state": "open", "waiting": 5},
         shop | {"connection": "bank", "steered": "pause"},
     ]
-    told = found(healthy)
+    told = findings_by_subject(healthy)
     assert told["connection prod/shop"].told == "circuit breaker is open, 5 waiting"
     assert told["connection prod/bank"].level == "note"
 
 
 def test_a_node_lacks_a_library_that_a_deployed_process_needs() -> None:
-    healthy = Healthy()
+    healthy = HealthyCluster()
     files = {"processes/orders.yaml": "steps: [{id: a, type: kafka.publish}]"}
     healthy.cluster["environments/prod/files"] = {"files": files}
     healthy.nodes["n3"]["checkup"]["extras_missing"] = ["kafka", "redis"]
-    one = only(healthy)
+    one = only_finding(healthy)
     assert one.about == "n3"
     assert (
         one.then
@@ -249,13 +251,13 @@ def test_a_node_lacks_a_library_that_a_deployed_process_needs() -> None:
 
 
 def test_the_command_ends_with_1_when_nobody_answers(shell: Shell) -> None:
-    said = shell.run("doctor")
-    assert said.code == 1
-    assert "FAULT" in said.stdout
+    result = shell.run("doctor")
+    assert result.code == 1
+    assert "FAULT" in result.stdout
 
 
 def test_top_counts_executions_per_second_and_lists_trouble() -> None:
-    before, after = Healthy(), Healthy()
+    before, after = HealthyCluster(), HealthyCluster()
     after.metrics["n1"] = after.metrics["n1"].replace("100.0", "140.0").replace("} 10.0", "} 12.0")
     speeds = top_frame.rates(after.snapshot(at_ms=NOW_MS + 2_000), before.snapshot())
     assert speeds == {"orders": (21.0, 1.0)}
@@ -268,7 +270,7 @@ def test_top_counts_executions_per_second_and_lists_trouble() -> None:
 
 
 def test_is_the_partner_slow_or_are_we() -> None:
-    before, after = Healthy(), Healthy()
+    before, after = HealthyCluster(), HealthyCluster()
     of = '{environment="prod",connection="shop"}'
     for healthy, count, total in ((before, 10, 1.0), (after, 14, 9.0)):
         for name in ("n1", "n2"):
@@ -285,7 +287,7 @@ def test_is_the_partner_slow_or_are_we() -> None:
 
 
 def test_a_node_that_was_started_anew_makes_no_answer_come_before_its_request() -> None:
-    before, after = Healthy(), Healthy()
+    before, after = HealthyCluster(), HealthyCluster()
     of = '{environment="prod",connection="shop"}'
     counted = ((before, "n1", 50, 100.0), (before, "n2", 1, 1.0), (after, "n1", 2, 0.5))
     for healthy, name, count, total in (*counted, (after, "n2", 59, 6.5)):
@@ -299,19 +301,19 @@ def test_a_node_that_was_started_anew_makes_no_answer_come_before_its_request() 
 
 
 def test_a_leader_that_was_started_anew_has_no_speed_yet() -> None:
-    before, after = Healthy(), Healthy()
+    before, after = HealthyCluster(), HealthyCluster()
     after.metrics["n1"] = after.metrics["n1"].replace("100.0", "1.0")
     assert top_frame.rates(after.snapshot(at_ms=NOW_MS + 2_000), before.snapshot()) == {}
 
 
 def test_after_a_change_of_leader_there_is_no_speed_yet() -> None:
-    before, after = Healthy(), Healthy()
+    before, after = HealthyCluster(), HealthyCluster()
     before.metrics["n1"], before.metrics["n2"] = before.metrics["n2"], before.metrics["n1"]
     assert top_frame.rates(after.snapshot(at_ms=NOW_MS + 2_000), before.snapshot()) == {}
 
 
 def test_one_frame_without_a_terminal(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("molecule.cli.diagnostics.top.pause", lambda _seconds: None)
-    said = shell.run("top")
-    assert said.code == 0, said.stderr
-    assert "executions/s" in said.stdout
+    result = shell.run("top")
+    assert result.code == 0, result.stderr
+    assert "executions/s" in result.stdout

@@ -7,7 +7,7 @@ import pytest
 from molecule.cli.diagnostics import why
 from molecule.model import errors
 from molecule.model.runtime import failure_codes, reason_codes
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
 TOLD = {
@@ -42,19 +42,21 @@ LISTED = {
 """What waits is listed before what has ended, though it may be older."""
 
 
-def test_why_tells_each_answer_with_its_place_in_the_log(shell: Shell, service: FakeDoor) -> None:
+def test_why_tells_each_answer_with_its_place_in_the_log(
+    shell: Shell, service: FakeGatewayService
+) -> None:
     service.resources["why/e1"] = TOLD
-    said = shell.run("why", "e1")
-    assert said.stdout == (
+    result = shell.run("why", "e1")
+    assert result.stdout == (
         "e1 is ASSIGNED\n"
         "here      log 17       is on n2 (attempt 1): of the nodes that fit, the least loaded one\n"
         "slow      now 40       9 of 10 ms it was assigned\n"
     )
-    assert "purged" in said.stderr
+    assert "purged" in result.stderr
 
 
 def test_what_a_target_or_a_caller_said_does_not_steer_the_terminal(
-    shell: Shell, service: FakeDoor
+    shell: Shell, service: FakeGatewayService
 ) -> None:
     """It could set the clipboard, or hide lines, of whoever looks."""
     odd = "\x1b]52;c;eA==\x07 \x9b2J"
@@ -62,34 +64,36 @@ def test_what_a_target_or_a_caller_said_does_not_steer_the_terminal(
     service.resources["why/e1"] = {**TOLD, "answers": [answer]}
     service.resources["execution/e2"] = {"documents": [{"value": odd}], "track": {odd: odd}}
     for words in (("why", "e1"), ("execution", "show", "e2"), ("execution", "show", odd)):
-        said = shell.run(*words)
-        assert said.stdout + said.stderr
-        assert not {"\x1b", "\x07", "\x9b"} & {*said.stdout, *said.stderr}
+        result = shell.run(*words)
+        assert result.stdout + result.stderr
+        assert not {"\x1b", "\x07", "\x9b"} & {*result.stdout, *result.stderr}
 
 
-def test_why_as_json_is_the_answer_itself(shell: Shell, service: FakeDoor) -> None:
+def test_why_as_json_is_the_answer_itself(shell: Shell, service: FakeGatewayService) -> None:
     service.resources["why/e1"] = TOLD
     assert json.loads(shell.run("why", "e1", "-o", "json").stdout) == TOLD
 
 
-def test_why_of_an_empty_name_tells_of_no_other_execution(shell: Shell, service: FakeDoor) -> None:
+def test_why_of_an_empty_name_tells_of_no_other_execution(
+    shell: Shell, service: FakeGatewayService
+) -> None:
     service.resources |= {"executions": LISTED, "why/e1": TOLD}
 
     assert (shell.run("why", "").code, service.calls) == (2, [])
 
 
 def test_why_of_an_unknown_execution_fails_in_words(shell: Shell) -> None:
-    said = shell.run("why", "e9")
-    assert said.code == 1
-    assert "e9" in said.stderr
-    assert "and no process named" in said.stderr
+    result = shell.run("why", "e9")
+    assert result.code == 1
+    assert "e9" in result.stderr
+    assert "and no process named" in result.stderr
 
 
 def test_why_explains_an_error_code_without_a_cluster(shell: Shell) -> None:
-    said = shell.run("why", "too_old")
-    assert said.code == 0
-    assert "so it is not accepted" in said.stdout
-    assert errors.ADVICE["too_old"] in said.stdout
+    result = shell.run("why", "too_old")
+    assert result.code == 0
+    assert "so it is not accepted" in result.stdout
+    assert errors.ADVICE["too_old"] in result.stdout
     assert shell.nodes.requests == []
 
 
@@ -104,8 +108,8 @@ def test_why_explains_the_code_of_a_decision(shell: Shell) -> None:
 def test_why_explains_the_code_that_an_execution_shows(shell: Shell, code: str) -> None:
     told = failure_codes.explain(code)
     assert told is not None
-    said = shell.run("why", code, "--output", "json")
-    assert json.loads(said.stdout) == {"code": code, "means": told[0], "then": told[1]}
+    result = shell.run("why", code, "--output", "json")
+    assert json.loads(result.stdout) == {"code": code, "means": told[0], "then": told[1]}
     assert shell.nodes.requests == []
 
 
@@ -147,7 +151,7 @@ LOSS = {
 }
 
 
-def test_the_last_post_mortem_is_told_in_words(shell: Shell, service: FakeDoor) -> None:
+def test_the_last_post_mortem_is_told_in_words(shell: Shell, service: FakeGatewayService) -> None:
     service.resources["postmortems"] = {"items": [LOSS], "next": None}
     out = shell.run("cluster", "postmortem", "--last").stdout
     assert "2750 ms" in out
@@ -155,19 +159,21 @@ def test_the_last_post_mortem_is_told_in_words(shell: Shell, service: FakeDoor) 
     assert "execution=e1" in out
 
 
-def test_one_post_mortem_is_asked_for_by_its_id(shell: Shell, service: FakeDoor) -> None:
+def test_one_post_mortem_is_asked_for_by_its_id(shell: Shell, service: FakeGatewayService) -> None:
     service.resources["postmortem/n2.2"] = LOSS
     assert json.loads(shell.run("cluster", "postmortem", "n2.2", "-o", "json").stdout) == LOSS
 
 
-def test_without_losses_the_last_post_mortem_says_so(shell: Shell, service: FakeDoor) -> None:
+def test_without_losses_the_last_post_mortem_says_so(
+    shell: Shell, service: FakeGatewayService
+) -> None:
     service.resources["postmortems"] = {"items": [], "next": None}
-    said = shell.run("cluster", "postmortem", "--last")
-    assert said.code == 0
-    assert "no node has been lost" in said.stderr
+    result = shell.run("cluster", "postmortem", "--last")
+    assert result.code == 0
+    assert "no node has been lost" in result.stderr
 
 
-def test_timeline_prints_a_line_for_each_row(shell: Shell, service: FakeDoor) -> None:
+def test_timeline_prints_a_line_for_each_row(shell: Shell, service: FakeGatewayService) -> None:
     row = {
         "index": 5,
         "number": 0,
@@ -179,15 +185,17 @@ def test_timeline_prints_a_line_for_each_row(shell: Shell, service: FakeDoor) ->
         "facts": {"reason": "least loaded", "not_chosen": []},
     }
     service.resources["timeline/e1"] = {"items": [row], "next": None}
-    said = shell.run("execution", "timeline", "e1")
+    result = shell.run("execution", "timeline", "e1")
 
-    assert said.stdout == (
+    assert result.stdout == (
         "2025-10-09 08:53:20.000Z       5 n2#1 token=7       assigned     reason=least loaded"
         " not_chosen=-\n"
     )
 
 
-def test_why_of_a_process_is_that_of_its_latest_execution(shell: Shell, service: FakeDoor) -> None:
+def test_why_of_a_process_is_that_of_its_latest_execution(
+    shell: Shell, service: FakeGatewayService
+) -> None:
     service.resources["why/e1"] = TOLD
     service.resources["executions"] = LISTED
     assert json.loads(shell.run("why", "orders", "-o", "json").stdout) == TOLD
@@ -196,11 +204,11 @@ def test_why_of_a_process_is_that_of_its_latest_execution(shell: Shell, service:
 
 
 def test_a_process_that_is_called_like_a_code_can_be_asked_about(
-    shell: Shell, service: FakeDoor
+    shell: Shell, service: FakeGatewayService
 ) -> None:
     service.resources["why/e1"] = TOLD
     service.resources["executions"] = LISTED
-    said = shell.run("why", "labels", "-o", "json")
-    assert json.loads(said.stdout)["means"] == reason_codes.EXPLANATIONS["labels"]
-    assert "molecule why labels --process" in said.stderr
+    result = shell.run("why", "labels", "-o", "json")
+    assert json.loads(result.stdout)["means"] == reason_codes.EXPLANATIONS["labels"]
+    assert "molecule why labels --process" in result.stderr
     assert json.loads(shell.run("why", "labels", "--process", "-o", "json").stdout) == TOLD

@@ -18,7 +18,7 @@ from molecule.rpc import (
     certificate_signing,
     certificates,
 )
-from tests.fakes.door import FakeDoor
+from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
 OLD, NEW = "a" * 64, "b" * 64
@@ -62,8 +62,8 @@ def authority(shell: Shell) -> Path:
 def test_an_authority_is_made_once_and_its_key_is_private(shell: Shell, authority: Path) -> None:
     assert stat.S_IMODE((authority / "ca.key").stat().st_mode) == 0o600
     before = (authority / "ca.key").read_bytes()
-    said = shell.run("ca", "init", "--cluster", "local", "--into", "ca")
-    assert (said.code, "an existing CA is never overwritten" in said.stderr) == (1, True)
+    result = shell.run("ca", "init", "--cluster", "local", "--into", "ca")
+    assert (result.code, "an existing CA is never overwritten" in result.stderr) == (1, True)
     assert (authority / "ca.key").read_bytes() == before
 
 
@@ -82,8 +82,10 @@ def test_certificates_are_issued_without_a_cluster_for_a_node_or_for_a_request(
     )
     assert loaded.identity.uri == "spiffe://local/node/n1"
     Path("asked").write_bytes(certificate_signing.create_request("whatever").request_pem)
-    said = shell.run("ca", "issue", *common, *key, "--request", "asked", "--role", "gateway")
-    made = certificate_renewal.parse_leaf(said.stdout.encode(), (authority / "ca.pem").read_bytes())
+    result = shell.run("ca", "issue", *common, *key, "--request", "asked", "--role", "gateway")
+    made = certificate_renewal.parse_leaf(
+        result.stdout.encode(), (authority / "ca.pem").read_bytes()
+    )
     assert (made.holder.uri, made.addresses) == ("spiffe://local/gateway/n1", ("10.0.0.1",))
     assert shell.run("ca", "issue", *key).code == 2
     assert shell.run("ca", "issue", "--offline", *key).code == 2
@@ -133,8 +135,8 @@ def test_a_public_certificate_for_https_is_left_to_whom_it_is_from(
     made = certificates.create_authority("a public one")
     certificates.write(made, authority / "public.pem", authority / "public.key")
     named = ("--config", configured(authority, front="public"))
-    said = shell.run("ca", "issue", "--offline", *named, "--ca-key", str(authority / "ca.key"))
-    assert (said.code, "public.pem was issued by a different CA" in said.stderr) == (0, True)
+    result = shell.run("ca", "issue", "--offline", *named, "--ca-key", str(authority / "ca.key"))
+    assert (result.code, "public.pem was issued by a different CA" in result.stderr) == (0, True)
     assert (authority / "public.pem").read_bytes() == made.certificate_pem
     assert (authority / "node.pem").exists()
 
@@ -156,35 +158,37 @@ def test_what_root_writes_for_a_node_can_be_read_by_it(
     assert given == [(owner.st_uid, owner.st_gid)]
 
 
-def test_the_status_names_each_node_and_what_is_to_be_done(shell: Shell, service: FakeDoor) -> None:
+def test_the_status_names_each_node_and_what_is_to_be_done(
+    shell: Shell, service: FakeGatewayService
+) -> None:
     seen = {"node": "w1", "expires_at_ms": 1, "signed_by": OLD}
     service.resources |= {
         "certificates": view("n1", item={"state": "expired"}, problem="no key", seen=[seen]),
         "nodes": {"items": [member("n1", "n1:1"), member("w1")], "next": None},
     }
-    said = shell.run("ca", "status")
-    assert said.code == 0, said.stderr
-    assert [line.split()[:3] for line in said.stdout.splitlines()[2:]] == [
+    result = shell.run("ca", "status")
+    assert result.code == 0, result.stderr
+    assert [line.split()[:3] for line in result.stdout.splitlines()[2:]] == [
         ["n1", "node", "expired"],
         ["w1", "node", "expired"],
     ]
-    assert "n1: certificates_expired; on that node's machine" in said.stderr
-    assert "n1: no key" in said.stderr
+    assert "n1: certificates_expired; on that node's machine" in result.stderr
+    assert "n1: no key" in result.stderr
 
 
 @pytest.mark.parametrize("has_key", [True, False])
 def test_certificates_that_nobody_renews_have_no_time_of_renewal(
-    shell: Shell, service: FakeDoor, has_key: bool
+    shell: Shell, service: FakeGatewayService, has_key: bool
 ) -> None:
     service.resources["certificates"] = view("n1", has_authority_key=has_key)
     service.resources["nodes"] = {"items": [member("n1", "n1:1")], "next": None}
-    said = shell.run("ca", "status")
-    assert ("2029-11-22" in said.stdout) is has_key
-    assert ("install new ones before 2030-03-17" in said.stderr) is not has_key
+    result = shell.run("ca", "status")
+    assert ("2029-11-22" in result.stdout) is has_key
+    assert ("install new ones before 2030-03-17" in result.stderr) is not has_key
 
 
 def test_an_authority_is_changed_only_while_nobody_is_locked_out(
-    shell: Shell, service: FakeDoor, authority: Path
+    shell: Shell, service: FakeGatewayService, authority: Path
 ) -> None:
     ca, rotate = (
         authority / "ca.pem",
@@ -198,16 +202,16 @@ def test_an_authority_is_changed_only_while_nobody_is_locked_out(
         for one in certificate_authorities.parse(ca.read_bytes())
     )
     before = ca.read_bytes()
-    said = shell.run(*rotate)
-    assert (said.code, "n1 does not trust the same CAs yet" in said.stderr) == (1, True)
-    assert "no running node has `ca_key`" in said.stderr
+    result = shell.run(*rotate)
+    assert (result.code, "n1 does not trust the same CAs yet" in result.stderr) == (1, True)
+    assert "no running node has `ca_key`" in result.stderr
     assert ca.read_bytes() == before
     service.resources["certificates"] = view("n1", signed_by=old, trusted=(old, new))
     assert shell.run(*rotate).code == 0
     service.resources["certificates"] = view("n1", signed_by=old, trusted=(new, old))
-    said = shell.run(*rotate)
-    assert "n1 still presents a certificate from the old CA" in said.stderr
-    assert "worker node w1 has not presented a new certificate yet" in said.stderr
+    result = shell.run(*rotate)
+    assert "n1 still presents a certificate from the old CA" in result.stderr
+    assert "worker node w1 has not presented a new certificate yet" in result.stderr
     seen = {"node": "w1", "expires_at_ms": 1, "signed_by": new}
     service.resources["certificates"] = view("n1", signed_by=new, trusted=(new, old), seen=[seen])
     assert shell.run(*rotate).code == 0
@@ -215,14 +219,14 @@ def test_an_authority_is_changed_only_while_nobody_is_locked_out(
 
 
 def test_a_client_takes_over_the_authorities_of_its_cluster(
-    shell: Shell, service: FakeDoor
+    shell: Shell, service: FakeGatewayService
 ) -> None:
     trusted = shell.folder / ".molecule" / "ca.pem"
     trusted.write_bytes(certificates.create_authority("local").certificate_pem)
     told = certificates.create_authority("local").certificate_pem
     service.resources["authority/"] = {"cluster": "local", "ca": told.decode()}
-    said = shell.run("ca", "trust")
-    assert said.code == 0, said.stderr
+    result = shell.run("ca", "trust")
+    assert result.code == 0, result.stderr
     assert trusted.read_bytes() == told
     assert "is already up to date" in shell.run("ca", "trust").stderr
 

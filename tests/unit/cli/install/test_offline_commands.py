@@ -53,5 +53,5 @@ def test_what_root_recovers_belongs_to_the_user_of_the_node(
     monkeypatch.setattr(os, "stat", seen)
     monkeypatch.setattr(os, "chown", chown)
     words = ("--config", "node.yaml", "--survivor", "n1", "--lost", "n2", "n3")
-    said = shell.run("cluster", "recover", *words, "--i-know-writes-may-be-lost")
-    assert (said.code, given) == (0, dict.fromkeys(taken, (owner, owner)))
+    result = shell.run("cluster", "recover", *words, "--i-know-writes-may-be-lost")
+    assert (result.code, given) == (0, dict.fromkeys(taken, (owner, owner)))

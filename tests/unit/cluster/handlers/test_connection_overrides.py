@@ -126,7 +126,7 @@ def test_a_limit_counts_instead_of_the_written_rate_until_it_is_taken_back() -> 
     activate(replica, "v2")
     assert crm(replica).policy.rate_limit == 1
     steer(replica, "limit")
-    assert (crm(replica).policy.rate_limit, crm(replica).levers) == (2, {})
+    assert (crm(replica).policy.rate_limit, crm(replica).overrides) == (2, {})
 
 
 def test_a_version_that_comes_meanwhile_counts_when_the_limit_is_taken_back() -> None:
@@ -153,7 +153,7 @@ def test_a_lever_moved_twice_keeps_who_moved_it_first() -> None:
     steer(replica, "pause", reason="the desk moves")
     replica.at_ms += 5_000
     assert isinstance(steer(replica, "pause", reason="again"), Applied)
-    assert crm(replica).levers["pause"].reason == "the desk moves"
+    assert crm(replica).overrides["pause"].reason == "the desk moves"
 
 
 @pytest.mark.parametrize(
@@ -167,7 +167,7 @@ def test_a_lever_moved_twice_keeps_who_moved_it_first() -> None:
 def test_a_senseless_lever_is_refused(lever: str, fields: dict[str, int], code: str) -> None:
     replica = a_replica(FREE)
     assert reason(steer(replica, lever, **fields)) == code
-    assert crm(replica).levers == {}
+    assert crm(replica).overrides == {}
 
 
 def test_an_unknown_connection_has_no_levers() -> None:
@@ -181,7 +181,7 @@ def test_why_tells_who_holds_the_calls_back_and_that_few_go_first_afterwards() -
     hold(replica, "e1")
     held, _ = wait_causes.gate_causes(replica.state, "e1")
     assert "blocked by user:anna: the desk moves" in held.text
-    assert held.index == crm(replica).levers["pause"].index > 0
+    assert held.index == crm(replica).overrides["pause"].index > 0
     steer(replica, "resume")
     let_go, _ = wait_causes.gate_causes(replica.state, "e1")
     assert "resuming with a single call" in let_go.text
@@ -204,4 +204,4 @@ def test_levers_are_in_the_snapshot() -> None:
     twin = StateMachine.restore(machine.rows(), index=machine.index, term=1, rolling_hash=b"")
     assert twin.state_hash() == machine.state_hash()
     assert twin.state.connections == machine.state.connections
-    assert list(twin.state.connections[ENVIRONMENT, "crm"].levers) == ["trip", "pause", "limit"]
+    assert list(twin.state.connections[ENVIRONMENT, "crm"].overrides) == ["trip", "pause", "limit"]

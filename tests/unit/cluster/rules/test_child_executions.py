@@ -324,7 +324,7 @@ def test_a_copy_of_the_state_knows_the_parts() -> None:
     )
     progress = state.executions[ExecutionId("e1")].progress
     assert progress is not None
-    assert (progress.parts_begun, progress.parts_open) == (3, (1, 3))
+    assert (progress.parts_started, progress.parts_open) == (3, (1, 3))
 
 
 def test_a_caller_who_took_the_key_of_a_part_does_not_stop_the_voters() -> None:

@@ -40,7 +40,7 @@ def test_the_same_is_kept_once_and_what_was_told_of_it_stays_when_it_is_over() -
     assert tell(replica, a_notice()) == Applied(0)
     assert record(replica, told=[heard()]) == Applied(1)
     assert tell(replica, a_notice(state="resolved", at_ms=NOW_MS + 1)) == Applied(1)
-    assert kept(replica)["a1"].told == {"test/ops": RouteDelivery("firing", NOW_MS)}
+    assert kept(replica)["a1"].deliveries == {"test/ops": RouteDelivery("firing", NOW_MS)}
     # A message about the firing one that was under way says nothing of its end.
     assert record(replica, told=[heard()]) == Applied(0)
     assert record(replica, done=[heard(state="resolved", at_ms=NOW_MS + 1)]) == Applied(1)
@@ -59,7 +59,7 @@ def test_what_happens_again_just_before_it_is_dropped_is_told_again() -> None:
     # The leader has seen that all have heard of it, and says so behind the next one.
     replica.end("e2", tokens["e2"])
     assert record(replica, done=[told]) == Applied(0)
-    assert kept(replica)[name].told == {}
+    assert kept(replica)[name].deliveries == {}
     assert "e2" in kept(replica)[name].notice.text
 
 

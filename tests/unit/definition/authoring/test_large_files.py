@@ -16,7 +16,7 @@ FAILS = "splitting a large file fails at run time unless the next step is a fore
 GATHERS = "this foreach keeps the output of all iterations over a large file in memory"
 
 
-def doubts(steps: str) -> list[tuple[int, str]]:
+def lint_warnings(steps: str) -> list[tuple[int, str]]:
     """Lines, counted from that of the first step as 0, with what is said there."""
     text = f"molecule: 1\nprocess: p\nowner: me\nsteps:\n{steps}"
     files = {"connections/f.yaml": b"connection: f\nconnector: file\n"}
@@ -26,27 +26,30 @@ def doubts(steps: str) -> list[tuple[int, str]]:
 
 
 def test_a_step_that_needs_the_whole_list_of_a_large_file_is_doubted() -> None:
-    assert doubts(LARGE + SPLIT + SORT) == [(1, FAILS)]
-    assert doubts(LARGE + SPLIT) == [(1, FAILS)]
-    assert doubts(READ % "" + SPLIT + SORT) == []
+    assert lint_warnings(LARGE + SPLIT + SORT) == [(1, FAILS)]
+    assert lint_warnings(LARGE + SPLIT) == [(1, FAILS)]
+    assert lint_warnings(READ % "" + SPLIT + SORT) == []
 
 
 def test_rounds_that_hand_on_the_records_of_a_large_file_are_doubted() -> None:
-    assert doubts(LARGE + SPLIT + EACH % ("", "") + SORT) == [(2, GATHERS)]
-    assert doubts(READ % "" + SPLIT + EACH % ("", "") + SORT) == []
+    assert lint_warnings(LARGE + SPLIT + EACH % ("", "") + SORT) == [(2, GATHERS)]
+    assert lint_warnings(READ % "" + SPLIT + EACH % ("", "") + SORT) == []
 
 
 @pytest.mark.parametrize("written", [", hand_on: false", ", hand_on: true"])
 def test_who_has_decided_what_rounds_hand_on_is_not_asked(written: str) -> None:
-    assert doubts(LARGE + SPLIT + EACH % (written, "")) == []
+    assert lint_warnings(LARGE + SPLIT + EACH % (written, "")) == []
 
 
 def test_rounds_that_aggregate_hand_on_little() -> None:
-    assert doubts(LARGE + SPLIT + EACH % ("", ", {id: t, type: aggregate, count: n}") + SORT) == []
+    assert (
+        lint_warnings(LARGE + SPLIT + EACH % ("", ", {id: t, type: aggregate, count: n}") + SORT)
+        == []
+    )
 
 
 def test_what_stands_in_a_block_is_looked_at_once() -> None:
     steps = "".join(f"    {line}\n" for line in (LARGE + SPLIT + SORT).splitlines())
     caught = "  catch: [{steps: [{id: l, type: log, message: a}]}]\n"
     block = f"- id: b\n  type: try\n{caught}  body:\n{steps}"
-    assert doubts(block) == [(5, FAILS)]
+    assert lint_warnings(block) == [(5, FAILS)]

@@ -22,7 +22,7 @@ def linted(**files: str) -> LintResult:
     return lint(given, REGISTRY, Limits())
 
 
-def warned(steps: str, *, cases: str = CASES, head: str = HEAD) -> list[str]:
+def lint_warnings(steps: str, *, cases: str = CASES, head: str = HEAD) -> list[str]:
     found = linted(processes=f"{head}steps:\n{steps}", connections=DESK, tests=cases)
     assert found.faults == ()
     return [f"{one.line}:{one.column} {one.what} ({one.hint})" for one in found.warnings]
@@ -35,19 +35,19 @@ def test_a_name_that_no_document_has_is_doubted_where_fields_are_known() -> None
 - {id: c, type: log, message: "${double} ${amount}"}
 """
     told = "no test case or earlier step provides the field %s, so this expression returns nothing"
-    assert warned(steps) == [
+    assert lint_warnings(steps) == [
         f"6:48 {told % 'totl'} (did you mean total?)",
         f"7:31 {told % 'amount'} (available: all, double, lines, total)",
     ]
 
 
 def test_a_name_inside_of_a_new_object_is_doubted_too() -> None:
-    (told,) = warned("- {id: a, type: map, to: {all: amount, bill: {total: amuont}}}")
+    (told,) = lint_warnings("- {id: a, type: map, to: {all: amount, bill: {total: amuont}}}")
     assert "5:54 no test case or earlier step provides the field amuont" in told
 
 
 def test_a_text_without_quotes_is_told_how_to_be_one() -> None:
-    (told,) = warned("- {id: a, type: map, to: {state: accepted}}")
+    (told,) = lint_warnings("- {id: a, type: map, to: {state: accepted}}")
     assert "(to use a literal string, write '\"accepted\"'; available: amount, order-id)" in told
 
 
@@ -56,13 +56,16 @@ def test_nothing_is_said_where_any_field_may_be() -> None:
 - {id: a, type: map, to: "$"}
 - {id: b, type: log, message: "${whatever}"}
 """
-    assert warned(steps) == []
-    assert warned("- {id: b, type: map, to: {a: whatever}}", cases="process: q\ncases: []") == []
+    assert lint_warnings(steps) == []
+    assert (
+        lint_warnings("- {id: b, type: map, to: {a: whatever}}", cases="process: q\ncases: []")
+        == []
+    )
 
 
 def test_expressions_over_an_answer_are_not_taken_for_ones_over_the_document() -> None:
     get = "{id: a, type: http.paginate, connection: desk, items: orders, path: '/${amont}'}"
-    (told,) = warned(f"- {get}")
+    (told,) = lint_warnings(f"- {get}")
     assert "no test case or earlier step provides the field amont" in told
 
 
@@ -87,7 +90,10 @@ def test_fields_of_all_paths_are_known_behind_them_and_rows_where_they_match(mat
 
 
 def test_what_others_of_the_list_match_may_have_any_field() -> None:
-    assert warned("- {id: a, type: join, others: amount > 1, by: amount, set: {b: whatever}}") == []
+    assert (
+        lint_warnings("- {id: a, type: join, others: amount > 1, by: amount, set: {b: whatever}}")
+        == []
+    )
 
 
 def test_what_a_path_of_parallel_found_is_gone_behind_it() -> None:
@@ -99,20 +105,20 @@ def test_what_a_path_of_parallel_found_is_gone_behind_it() -> None:
     two: [{id: b, type: map, to: {left: amount}}]
 - {id: end, type: map, to: {all: price, same: amount}}
 """
-    (told,) = warned(steps)
+    (told,) = lint_warnings(steps)
     assert "provides the field price, so this expression returns nothing" in told
 
 
 def test_a_minus_in_the_name_of_a_field_is_a_subtraction() -> None:
     what = "order-id is parsed as a subtraction, but the document has a field with that name"
-    assert warned(
+    assert lint_warnings(
         "- {id: a, type: map, to: {id: order-id, same: '`order-id`', no: '\"order-id\"'}}"
     ) == [f"5:31 {what} (put the field name in backticks: `order-id`)"]
 
 
 def test_an_effect_wants_a_timeout_and_a_verify() -> None:
     step = "- {id: tell, type: http.request, connection: desk, method: POST%s}"
-    assert [told.split(" (")[0] for told in warned(step % "")] == [
+    assert [told.split(" (")[0] for told in lint_warnings(step % "")] == [
         (
             "5:3 this step has effect once but no `verify`, so an unknown outcome must be "
             "resolved by an operator"
@@ -122,8 +128,8 @@ def test_an_effect_wants_a_timeout_and_a_verify() -> None:
             "the default of 30 seconds"
         ),
     ]
-    assert len(warned(step % ", timeout: 5s")) == 1
-    assert warned("- {id: ask, type: http.request, connection: desk}") == []
+    assert len(lint_warnings(step % ", timeout: 5s")) == 1
+    assert lint_warnings("- {id: ask, type: http.request, connection: desk}") == []
 
 
 def test_what_a_step_takes_no_notice_of_is_told() -> None:
@@ -137,7 +143,7 @@ def test_what_a_step_takes_no_notice_of_is_told() -> None:
 - {id: d, type: dedup, key: amount, retry: {max: 3}, output: keep, under_way: fail}
 - {id: e, type: decision, if: amount > 1, output: keep, then: [{id: f, type: stop}]}
 """
-    assert warned(steps) == [
+    assert lint_warnings(steps) == [
         (
             "7:10 `retry` has no effect on this step (set it on the nested steps that call "
             "external systems)"
@@ -160,19 +166,19 @@ def test_what_a_step_takes_no_notice_of_is_told() -> None:
 
 def test_a_post_that_only_asks_wants_its_answer_to_go_somewhere() -> None:
     step = "- {id: ask, type: http.request, connection: desk, method: POST, effect: pure%s}"
-    (told,) = warned(step % "")
+    (told,) = lint_warnings(step % "")
     assert told.startswith(
         "5:3 this step only reads data, but its result is discarded (set `output"
     )
-    assert warned(step % ", output: replace") == []
+    assert lint_warnings(step % ", output: replace") == []
 
 
 def test_dedup_wants_to_know_what_becomes_of_the_second_while_the_first_may_fail() -> None:
-    (told,) = warned("- {id: once, type: dedup, key: amount}")
+    (told,) = lint_warnings("- {id: once, type: dedup, key: amount}")
     assert told.startswith(
         "5:3 a duplicate that arrives while the first execution is running is dropped"
     )
-    assert warned("- {id: once, type: dedup, key: amount, under_way: duplicate}") == []
+    assert lint_warnings("- {id: once, type: dedup, key: amount, under_way: duplicate}") == []
 
 
 def test_what_the_paths_made_is_a_field_behind_them() -> None:
@@ -180,13 +186,13 @@ def test_what_the_paths_made_is_a_field_behind_them() -> None:
     steps = (
         f"- {{id: all, type: parallel, into: found, {paths}}}\n- {{id: d, type: filter, if: %s}}"
     )
-    assert warned(steps % "found") == []
-    assert len(warned(steps % "lost")) == 1
+    assert lint_warnings(steps % "found") == []
+    assert len(lint_warnings(steps % "lost")) == 1
 
 
 def test_a_process_wants_an_owner() -> None:
     head = HEAD.replace("owner: me\n", "")
-    assert warned("- {id: a, type: stop}", head=head) == [
+    assert lint_warnings("- {id: a, type: stop}", head=head) == [
         "1:1 the process has no owner to contact when it fails (add `owner: NAME`)"
     ]
 
@@ -218,7 +224,7 @@ def test_an_address_in_a_process_is_told_and_the_name_of_a_schema_is_not() -> No
 - {id: a, type: http.request, connection: desk, path: "/x", headers: {to: "https://a.example.com"}}
 - {id: b, type: validate, schema: {$schema: "http://json-schema.org/draft-07/schema#"}}
 """
-    (told,) = warned(steps)
+    (told,) = lint_warnings(steps)
     assert told.startswith("5:75 this address is outside environments/")
 
 
@@ -259,7 +265,7 @@ def test_the_field_of_a_decision_is_known_behind_it() -> None:
 - {id: ok, type: approval, show: {what: amount}}
 - {id: a, type: map, to: {all: decision, none: decide}}
 """
-    (told,) = warned(steps)
+    (told,) = lint_warnings(steps)
     assert "provides the field decide" in told
 
 
@@ -278,10 +284,14 @@ def test_a_try_for_several_documents_wants_to_know_whether_each_is_caught_alone(
 ) -> None:
     safe = "{id: t, type: try, %sbody: [{id: a, type: raise, code: X}], catch: [{steps: %s}]}"
     safe %= (each, "[{id: l, type: log, message: no}]")
-    told = [one for one in warned(f"- {before}\n- {safe}") if "all documents go to `catch`" in one]
+    told = [
+        one
+        for one in lint_warnings(f"- {before}\n- {safe}")
+        if "all documents go to `catch`" in one
+    ]
     assert bool(told) is is_asked
     inside = f"- {before}\n- {{id: f, type: foreach, steps: [{safe}]}}"
-    assert not any("all documents go to `catch`" in one for one in warned(inside))
+    assert not any("all documents go to `catch`" in one for one in lint_warnings(inside))
 
 
 def test_a_query_into_a_field_wants_to_know_whether_that_is_a_list() -> None:
@@ -308,7 +318,7 @@ def test_a_repeat_is_done_by_what_its_round_hands_on() -> None:
   max: 3
   steps: [{id: a, type: map, merge: true, to: {done: amount = 2}}]
 """
-    assert warned(steps) == []
+    assert lint_warnings(steps) == []
 
 
 @pytest.mark.parametrize(
@@ -328,15 +338,15 @@ def test_a_minus_in_a_comment_a_pattern_or_a_text_is_no_subtraction(source: str)
 
 def test_the_name_of_an_xml_namespace_is_no_address() -> None:
     layout = "{record: r, namespace: 'http://a.example/1', namespaces: {b: 'http://b.example/1'}}"
-    assert warned(f"- {{id: a, type: combine, format: xml, layout: {layout}}}") == []
+    assert lint_warnings(f"- {{id: a, type: combine, format: xml, layout: {layout}}}") == []
 
 
 def test_a_secret_is_told_wherever_it_stands() -> None:
     head = f'{HEAD}description: "https://ann:hunter2@crm.example.com"\n'
-    (told,) = warned("- {id: a, type: stop}", head=head)
+    (told,) = lint_warnings("- {id: a, type: stop}", head=head)
     assert told.startswith("4:14 this value looks like a plaintext secret")
 
 
 def test_a_case_without_documents_says_nothing_of_their_fields() -> None:
     empty = "process: p\ncases: [{name: a, input: [], expect: {}}]\n"
-    assert warned("- {id: a, type: map, to: {all: amount}}", cases=empty) == []
+    assert lint_warnings("- {id: a, type: map, to: {all: amount}}", cases=empty) == []

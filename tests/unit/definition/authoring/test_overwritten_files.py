@@ -26,7 +26,7 @@ WATCH = """trigger:
 """
 
 
-def doubted(steps: str, trigger: str = "trigger: {type: manual}\n") -> bool:
+def is_warned_about(steps: str, trigger: str = "trigger: {type: manual}\n") -> bool:
     text = f"molecule: 1\nprocess: p\nowner: me\n{trigger}steps:\n{steps}"
     found = lint({**FILES, "processes/p.yaml": text.encode()}, REGISTRY, Limits())
     assert found.faults == ()
@@ -37,40 +37,42 @@ def doubted(steps: str, trigger: str = "trigger: {type: manual}\n") -> bool:
 
 @pytest.mark.parametrize("path", ["out.csv", "${$trigger.date}/${$environment.values.desk}.csv"])
 def test_records_that_all_go_to_one_file_are_doubted(path: str) -> None:
-    assert doubted(SPLIT + WRITE % path)
-    assert doubted(QUERY % "each" + WRITE % path)
-    assert doubted(WRITE % path, WATCH % "event")
+    assert is_warned_about(SPLIT + WRITE % path)
+    assert is_warned_about(QUERY % "each" + WRITE % path)
+    assert is_warned_about(WRITE % path, WATCH % "event")
 
 
 def test_objects_are_doubted_like_files() -> None:
     watch = (WATCH % "event").replace("file.watch", "object.watch").replace(": f", ": o")
     put = WRITE.replace("file.write, connection: f", "object.put, connection: o")
     get = "- {id: r, type: object.get, connection: o, timeout: 5s, path: a.csv, format: csv}\n"
-    assert doubted(put % "out.csv", watch)
-    assert doubted(get + put % "out.csv")
-    assert not doubted(get + put % "${number}.json")
+    assert is_warned_about(put % "out.csv", watch)
+    assert is_warned_about(get + put % "out.csv")
+    assert not is_warned_about(get + put % "${number}.json")
 
 
 def test_records_with_files_of_their_own_are_not() -> None:
-    assert not doubted(SPLIT + WRITE % "${number}.json")
-    assert not doubted(SPLIT + WRITE % "${$properties.name}.json")
+    assert not is_warned_about(SPLIT + WRITE % "${number}.json")
+    assert not is_warned_about(SPLIT + WRITE % "${$properties.name}.json")
 
 
 def test_one_document_may_have_any_name() -> None:
-    assert not doubted(WRITE % "out.csv")
-    assert not doubted(WRITE % "out.csv", WATCH % "document")
-    assert not doubted(QUERY % "all" + WRITE % "out.csv")
-    assert not doubted(SPLIT + "- {id: c, type: combine, format: csv}\n" + WRITE % "out.csv")
+    assert not is_warned_about(WRITE % "out.csv")
+    assert not is_warned_about(WRITE % "out.csv", WATCH % "document")
+    assert not is_warned_about(QUERY % "all" + WRITE % "out.csv")
+    assert not is_warned_about(
+        SPLIT + "- {id: c, type: combine, format: csv}\n" + WRITE % "out.csv"
+    )
 
 
 def test_blocks_hand_on_one_or_many() -> None:
     each = "- id: e\n  type: foreach\n  steps: [{id: l, type: log, message: a}]\n"
-    assert doubted(SPLIT + each + WRITE % "out.csv")
+    assert is_warned_about(SPLIT + each + WRITE % "out.csv")
     inside = f"- id: e\n  type: foreach\n  steps:\n  {WRITE % 'out.csv'}"
-    assert doubted(SPLIT + inside)
-    assert not doubted(inside)
+    assert is_warned_about(SPLIT + inside)
+    assert not is_warned_about(inside)
     finish = "finally: [{id: l, type: log, message: a}]"
     whole = f"- id: t\n  type: try\n  body: [{{id: c, type: combine}}]\n  {finish}\n"
-    assert not doubted(SPLIT + whole + WRITE % "out.csv")
+    assert not is_warned_about(SPLIT + whole + WRITE % "out.csv")
     ways = "- id: t\n  type: branch\n  paths:\n    a:\n    - {id: x, type: split, path: lines}\n"
-    assert not doubted(ways + WRITE % "out.csv")
+    assert not is_warned_about(ways + WRITE % "out.csv")

@@ -7,7 +7,7 @@ import pytest
 from molecule.config import Limits
 from molecule.definition.process.parser import parse_process
 from molecule.definition.process.subprocess_calls import ProcessIndex
-from tests.components.calls import REGISTRY
+from tests.components.builders import REGISTRY
 
 COLLECT = "{id: gather, type: collect, by: id, timeout: 2h}"
 CALLED = f"molecule: 1\nprocess: inner\ntrigger: {{type: called}}\nsteps: [{COLLECT}]\n"

@@ -4,7 +4,7 @@ import pytest
 
 from molecule.definition.package import build, open_package
 from molecule.model.settings.gate_policy import GatePolicy
-from tests.unit.definition.builders import REGISTRY, told
+from tests.unit.definition.builders import REGISTRY, format_findings
 from tests.unit.definition.late_flights import FILES
 
 _FILE = "connections/airline-desk.yaml"
@@ -21,7 +21,7 @@ def test_a_gate_is_told_to_the_cluster_and_to_the_worker() -> None:
         "at_once: 20\n"
     )
     built = build(files, "dev", REGISTRY)
-    assert told(built.findings) == []
+    assert format_findings(built.findings) == []
     policy = GatePolicy("airline-desk", 5, 30_000, 60_000, 50, 1_000, 10, 20)
     version = built.versions[0]
     assert policy in version.options.gates
@@ -52,6 +52,6 @@ def test_a_connection_without_a_gate_is_told_too_so_that_an_old_one_ends() -> No
     ],
 )
 def test_a_gate_that_is_not_whole_is_a_finding(text: str, what: str) -> None:
-    findings = "\n".join(told(build(with_gate(f"{text}\n"), "dev", REGISTRY).findings))
+    findings = "\n".join(format_findings(build(with_gate(f"{text}\n"), "dev", REGISTRY).findings))
     assert what in findings
     assert _FILE in findings

@@ -4,7 +4,7 @@ import pytest
 
 from molecule.definition.package import build
 from molecule.model.settings.gate_policy import GatePolicy
-from tests.unit.definition.builders import REGISTRY, told
+from tests.unit.definition.builders import REGISTRY, format_findings
 
 ASK = "{id: ask, type: http.request, connection: d, path: /}"
 
@@ -27,7 +27,7 @@ def built(steps: str, gate: str = "", options: str = "{}") -> tuple[list[str], l
     }
     found = build({path: text.encode() for path, text in files.items()}, "dev", REGISTRY)
     gates = [gate for one in found.versions if one.process == "a" for gate in one.options.gates]
-    return told(found.findings), gates
+    return format_findings(found.findings), gates
 
 
 @pytest.mark.parametrize("inside", [ASK, "{id: open, type: call, process: c}"])

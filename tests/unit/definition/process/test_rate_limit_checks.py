@@ -3,7 +3,7 @@
 import pytest
 
 from molecule.definition.package import build
-from tests.unit.definition.builders import REGISTRY, told
+from tests.unit.definition.builders import REGISTRY, format_findings
 
 STEP = "{id: all, type: http.paginate, connection: d}"
 
@@ -23,6 +23,6 @@ def test_pages_behind_a_rate_are_refused(steps: str, gate: str, faults: int) -> 
         "environments/dev.yaml": "environment: dev\nconnections: {d: {base_url: 'http://d'}}\n",
     }
     encoded = {path: text.encode() for path, text in files.items()}
-    found = told(build(encoded, "dev", REGISTRY).findings)
+    found = format_findings(build(encoded, "dev", REGISTRY).findings)
     assert len(found) == faults, found
     assert all("sends several requests per call, so the `rate` of" in each for each in found)

@@ -3,7 +3,13 @@
 import pytest
 
 from molecule.definition.package import build
-from tests.unit.definition.builders import REGISTRY, parse, sound, told, with_steps
+from tests.unit.definition.builders import (
+    REGISTRY,
+    assert_valid,
+    format_findings,
+    parse,
+    with_steps,
+)
 
 EACH = "{id: each, type: foreach, at_once: 2, spread: true, steps: [%s]}"
 LOG = "{id: l, type: log, message: a}"
@@ -15,10 +21,10 @@ UNDONE = (
 
 
 def test_rounds_are_spread_when_several_may_run_at_once() -> None:
-    definition = sound(with_steps(f"  [{EACH % LOG}]"))
+    definition = assert_valid(with_steps(f"  [{EACH % LOG}]"))
     assert definition.steps[0].component.spread
     alone = with_steps(f"  [{{id: each, type: foreach, spread: true, steps: [{LOG}]}}]")
-    assert "set concurrency to 2 or more" in told(alone.findings)[0]
+    assert "set concurrency to 2 or more" in format_findings(alone.findings)[0]
 
 
 @pytest.mark.parametrize(
@@ -38,7 +44,7 @@ def test_rounds_are_spread_when_several_may_run_at_once() -> None:
 )
 def test_a_step_of_the_whole_execution_is_refused_however_deep(step: str, why: str) -> None:
     inner = f"{{id: t, type: try, body: [{step}], catch: [{{steps: [{LOG}]}}]}}"
-    found = told(with_steps(f"  [{EACH % inner}]").findings)
+    found = format_findings(with_steps(f"  [{EACH % inner}]").findings)
     expected = (
         f"{why}, but each uses `spread`, which runs each iteration as a separate execution "
         "(move this step after the foreach, or remove `spread`)"
@@ -55,7 +61,7 @@ def test_it_is_refused_in_a_called_process_too() -> None:
         "environments/dev.yaml": "environment: dev\n",
     }
     encoded = {path: text.encode() for path, text in files.items()}
-    found = told(build(encoded, "dev", REGISTRY).findings)
+    found = format_findings(build(encoded, "dev", REGISTRY).findings)
     assert len(found) == 1, found
     assert found[0].startswith("processes/p.yaml:")
     assert "step each/c/x (await)" in found[0]
@@ -66,26 +72,26 @@ def test_nothing_is_spread_in_verify_nor_in_a_volatile_process() -> None:
         "{id: x, type: http.request, connection: desk, method: POST, path: /a, "
         f"verify: {{steps: [{EACH % LOG}], done_if: a}}}}"
     )
-    assert "must be read-only" in told(with_steps(f"  [{verify}]").findings)[0]
+    assert "must be read-only" in format_findings(with_steps(f"  [{verify}]").findings)[0]
     options = "{durability: volatile, timeout: 5s}"
     assert (
         "`spread` starts child executions"
-        in told(with_steps(f"  [{EACH % LOG}]", options).findings)[0]
+        in format_findings(with_steps(f"  [{EACH % LOG}]", options).findings)[0]
     )
 
 
 def test_a_try_whose_documents_fail_alone_stands_inside() -> None:
     caught = f"catch: [{{steps: [{LOG}]}}]"
     around = f"{{id: t, type: try, each: true, body: [{EACH % LOG.replace('l,', 'k,')}], {caught}}}"
-    (found,) = told(with_steps(f"  [{around}]").findings)
+    (found,) = format_findings(with_steps(f"  [{around}]").findings)
     assert "a foreach with `spread` cannot be inside t, which has `each: true`" in found
     inner = f"{{id: t, type: try, each: true, body: [{LOG.replace('l,', 'k,')}], {caught}}}"
-    sound(with_steps(f"  [{EACH % inner}]"))
+    assert_valid(with_steps(f"  [{EACH % inner}]"))
 
 
 def test_a_failover_that_ends_executions_is_refused() -> None:
     text = f"molecule: 1\nprocess: p\noptions: {{failover: fail}}\nsteps: [{EACH % LOG}]\n"
     assert (
         "fail cannot be used with `spread`: the execution would end"
-        in told(parse(text).findings)[0]
+        in format_findings(parse(text).findings)[0]
     )

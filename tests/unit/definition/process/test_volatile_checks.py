@@ -3,7 +3,13 @@
 import pytest
 
 from molecule.definition.package import build
-from tests.unit.definition.builders import REGISTRY, parse, sound, told, with_steps
+from tests.unit.definition.builders import (
+    REGISTRY,
+    assert_valid,
+    format_findings,
+    parse,
+    with_steps,
+)
 
 HAS_EFFECT = "steps must be read-only with `durability: volatile`, but this step has effect"
 OPTIONS = "{durability: volatile, timeout: 5s}"
@@ -12,13 +18,13 @@ READS = "  [{id: ask, type: http.request, connection: desk, path: /a}]"
 
 def built(files: dict[str, str]) -> list[str]:
     encoded = {path: text.encode() for path, text in files.items()}
-    return told(build(encoded, "dev", REGISTRY).findings)
+    return format_findings(build(encoded, "dev", REGISTRY).findings)
 
 
 def test_a_process_that_only_reads_may_be_volatile() -> None:
-    definition = sound(with_steps(READS, OPTIONS))
+    definition = assert_valid(with_steps(READS, OPTIONS))
     assert definition.options.durability == "volatile"
-    assert sound(with_steps(READS)).options.durability == "durable"
+    assert assert_valid(with_steps(READS)).options.durability == "durable"
 
 
 @pytest.mark.parametrize(
@@ -45,7 +51,7 @@ def test_a_process_that_only_reads_may_be_volatile() -> None:
     ],
 )
 def test_a_step_that_leaves_or_keeps_something_is_refused(step: str, fault: str) -> None:
-    found = told(with_steps(f"  [{step}]", OPTIONS).findings)
+    found = format_findings(with_steps(f"  [{step}]", OPTIONS).findings)
     assert [fault in each for each in found] == [True], found
 
 
@@ -62,7 +68,7 @@ def test_a_step_that_leaves_or_keeps_something_is_refused(step: str, fault: str)
 )
 def test_a_step_is_refused_however_deep_it_stands(block: str) -> None:
     step = "{id: ask, type: http.request, connection: desk, method: POST, path: /a}"
-    found = told(with_steps(f"  [{block.replace('STEP', step)}]", OPTIONS).findings)
+    found = format_findings(with_steps(f"  [{block.replace('STEP', step)}]", OPTIONS).findings)
     assert any(f"step b/ask (http.request): {HAS_EFFECT} once" in each for each in found), found
 
 
@@ -79,7 +85,7 @@ def test_a_step_of_a_called_process_is_told_where_the_option_stands() -> None:
         "connections/d.yaml": "connection: d\nconnector: http\n",
         "environments/dev.yaml": "environment: dev\nconnections: {d: {base_url: 'http://d'}}\n",
     }
-    found = told(
+    found = format_findings(
         build({path: text.encode() for path, text in files.items()}, "dev", REGISTRY).findings
     )
     assert len(found) == 1
@@ -106,7 +112,7 @@ def test_a_step_of_a_called_process_is_told_where_the_option_stands() -> None:
     ],
 )
 def test_an_option_that_needs_a_record_is_refused(option: str) -> None:
-    found = told(with_steps(READS, f"{{durability: volatile, {option}}}").findings)
+    found = format_findings(with_steps(READS, f"{{durability: volatile, {option}}}").findings)
     name = option.partition(":")[0]
     assert any(f"options.{name}: has no effect with `durability: volatile`" in one for one in found)
 
@@ -121,7 +127,7 @@ def test_an_option_that_needs_a_record_is_refused(option: str) -> None:
 )
 def test_a_trigger_whose_caller_does_not_wait_is_refused(trigger: str, fault: str) -> None:
     text = f"molecule: 1\nprocess: p\ntrigger: {trigger}\noptions: {OPTIONS}\nsteps: {READS}\n"
-    found = told(parse(text).findings)
+    found = format_findings(parse(text).findings)
     assert any(fault in each for each in found), found
 
 
@@ -136,7 +142,7 @@ def test_a_connection_with_a_breaker_is_refused() -> None:
         ),
         "environments/dev.yaml": "environment: dev\nconnections: {d: {base_url: 'http://d'}}\n",
     }
-    found = told(
+    found = format_findings(
         build({path: text.encode() for path, text in files.items()}, "dev", REGISTRY).findings
     )
     assert len(found) == 1

@@ -17,7 +17,7 @@ from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId
-from tests.unit.definition.builders import REGISTRY, told
+from tests.unit.definition.builders import REGISTRY, format_findings
 
 GROSS = b"""/* price with tax */
 function($net, $country) {
@@ -49,7 +49,7 @@ steps:
 
 def mapped(made: BuildResult, value: Any, registry: Registry = REGISTRY) -> Any:
     """The value that the opened package's step makes."""
-    assert told(made.findings) == []
+    assert format_findings(made.findings) == []
     process = open_package(made.versions[0].package, made.environment_settings, registry)
     step = process.definition.steps[0]
     found = step.component.process(
@@ -116,7 +116,7 @@ def test_a_function_that_changes_gives_another_version_and_an_unused_one_does_no
 def test_a_fault_of_a_function_is_told_with_its_place(name: str, text: bytes, fault: str) -> None:
     made = built("1", REGISTRY, **{name: text})
     assert made.versions == ()
-    assert fault in "\n".join(told(made.findings))
+    assert fault in "\n".join(format_findings(made.findings))
 
 
 def test_a_faulty_function_is_told_once_and_not_by_who_calls_it() -> None:
@@ -125,7 +125,7 @@ def test_a_faulty_function_is_told_once_and_not_by_who_calls_it() -> None:
 
 
 def test_a_call_with_the_wrong_number_of_arguments_is_told_where_it_stands() -> None:
-    found = told(built("$gross(price)", gross=GROSS, tax=TAX).findings)
+    found = format_findings(built("$gross(price)", gross=GROSS, tax=TAX).findings)
     assert found == ["processes/prices.yaml:7:33 steps[0].to: $gross takes 2 arguments, but got 1"]
 
 
@@ -149,7 +149,7 @@ def test_a_function_that_only_a_called_process_uses_travels_too() -> None:
         b"trigger: {type: manual}\nsteps: [{id: a, type: call, process: inner}]\n",
     }
     made = build(files, "dev", REGISTRY)
-    assert told(made.findings) == []
+    assert format_findings(made.findings) == []
     assert open_package(made.versions[0].package, made.environment_settings, REGISTRY)
 
 

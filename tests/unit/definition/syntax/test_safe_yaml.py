@@ -10,7 +10,7 @@ from molecule.model.errors import Finding
 LIMITS = Limits()
 
 
-def faults(text: str | bytes, limits: Limits = LIMITS) -> tuple[Finding, ...]:
+def load_errors(text: str | bytes, limits: Limits = LIMITS) -> tuple[Finding, ...]:
     findings = Findings("a.yaml", limit=limits.findings_max)
     content = text if isinstance(text, bytes) else text.encode()
     assert load(content, findings, limits) is None
@@ -41,13 +41,13 @@ def test_an_alias_bomb_is_refused_at_its_first_anchor() -> None:
     bomb = "a: &a [x, x]\n" + "".join(
         f"{b}: &{b} [*{a}, *{a}]\n" for a, b in [("a", "b"), ("b", "c")]
     )
-    (fault,) = faults(bomb)
+    (fault,) = load_errors(bomb)
     assert (fault.line, fault.column) == (1, 4)
     assert "anchors are not supported" in fault.what
 
 
 def test_fifty_thousand_brackets_are_refused_not_crashed_on() -> None:
-    (fault,) = faults("[" * 50_000)
+    (fault,) = load_errors("[" * 50_000)
     limit = f"{LIMITS.yaml_depth_max} levels (yaml_depth_max)"
     assert fault.what == f"the YAML is nested deeper than the limit of {limit}"
 
@@ -55,11 +55,11 @@ def test_fifty_thousand_brackets_are_refused_not_crashed_on() -> None:
 def test_nesting_up_to_the_bound_is_taken() -> None:
     depth = LIMITS.yaml_depth_max
     assert value("[" * depth + "]" * depth) is not None
-    assert faults("[" * (depth + 1) + "]" * (depth + 1))
+    assert load_errors("[" * (depth + 1) + "]" * (depth + 1))
 
 
 def test_a_key_that_stands_twice_names_both_lines_and_all_are_found() -> None:
-    first, second = faults("a: 1\nb:\n  c: 1\n  c: 2\na: 3\n")
+    first, second = load_errors("a: 1\nb:\n  c: 1\n  c: 2\na: 3\n")
     assert (first.line, first.column, first.what) == (
         4, 3, "duplicate key 'c', first used on line 3",
     )  # fmt: skip
@@ -79,11 +79,11 @@ def test_a_key_that_stands_twice_names_both_lines_and_all_are_found() -> None:
     ],
 )
 def test_what_is_refused_says_why(text: str | bytes, what: str) -> None:
-    assert what in faults(text)[0].what
+    assert what in load_errors(text)[0].what
 
 
 def test_an_expression_without_quotes_is_told_to_need_them() -> None:
-    (told,) = faults('to: {price: $add(price, "1")}')
+    (told,) = load_errors('to: {price: $add(price, "1")}')
     assert (told.line, told.hint) == (
         1,
         "check the indentation, and put quotes around strings that contain , : # [ ] { or }",
@@ -103,18 +103,20 @@ def test_an_expression_without_quotes_is_told_to_need_them() -> None:
 def test_characters_that_yaml_refuses_are_told_with_their_place_and_what_to_do(
     text: str, place: tuple[int, int], hint: str
 ) -> None:
-    (told,) = faults(text)
+    (told,) = load_errors(text)
     assert ((told.line, told.column), told.hint) == (place, hint)
 
 
 def test_size_and_events_are_bounded() -> None:
     small = Limits(yaml_bytes_max=100, yaml_events_max=20)
-    assert "yaml_bytes_max" in faults("a" * 101, small)[0].what
-    assert "yaml_events_max" in faults("[1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1]", small)[0].what
+    assert "yaml_bytes_max" in load_errors("a" * 101, small)[0].what
+    assert (
+        "yaml_events_max" in load_errors("[1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1]", small)[0].what
+    )
 
 
 def test_more_faults_than_the_bound_end_with_a_word_about_it() -> None:
     text = "".join(f"a{n}: 1\na{n}: 1\n" for n in range(20))
-    found = faults(text, Limits(findings_max=5))
+    found = load_errors(text, Limits(findings_max=5))
     assert len(found) == 6
     assert "too many findings; the rest are not shown" in [fault.what for fault in found]

@@ -58,10 +58,10 @@ def test_full_blocks_of_a_list_are_encoded_and_stored_once() -> None:
     stored: list[str] = []
 
     class Watched(Execution):
-        def _obey(self, instruction: Instruction):  # type: ignore[no-untyped-def]
+        def _carry_out(self, instruction: Instruction):  # type: ignore[no-untyped-def]
             if isinstance(instruction, Commit):
                 stored.extend(blob.digest for blob in instruction.checkpoint.blobs)
-            return super()._obey(instruction)
+            return super()._carry_out(instruction)
 
     process = a_process("steps: [{id: put, type: target.put}]")
     limits = Execution(process, ()).limits.model_copy(update={"effects_per_checkpoint_max": 100})

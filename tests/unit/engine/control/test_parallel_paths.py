@@ -20,14 +20,15 @@ VERIFY = (
 )
 
 
-def tell(name: str) -> str:
+def effect_step(name: str) -> str:
     return f"{{id: {name}, type: target.tell, {VERIFY % (name, name)}}}"
 
 
 def two(kind: str, *, more: str = "", verify: bool = True) -> str:
     """Two `once` effects per path, then one behind the block."""
     steps = {
-        name: tell(name) if verify else f"{{id: {name}, type: target.tell}}" for name in "abcd"
+        name: effect_step(name) if verify else f"{{id: {name}, type: target.tell}}"
+        for name in "abcd"
     }
     return f"""
 steps:

@@ -35,7 +35,7 @@ SHAPES = {
 LAST = "\n  - {id: last, type: target.tell}\n"
 
 
-def again(
+def redriven(
     former: Execution, letter: FailedDocument, *, at: str = "", crash: Crash = never
 ) -> Execution:
     """The execution that is accepted instead of a letter."""
@@ -44,7 +44,7 @@ def again(
     return made
 
 
-def asked_for(letter: FailedDocument, ended_as: str = "") -> RedriveRequest:
+def redrive_request(letter: FailedDocument, ended_as: str = "") -> RedriveRequest:
     """It is to go on where it stood, and nobody agreed to a repeat."""
     at, failure = letter.stood_at, letter.failure
     error = (failure.error_class, failure.code)
@@ -67,7 +67,7 @@ def test_each_effect_happens_once_with_the_key_of_the_first_time(shape: str) -> 
     (letter,) = execution.letters
     assert letter.stood_at.endswith("bad")
     before = len(execution.target.keys())
-    finish = again(execution, letter).run()
+    finish = redriven(execution, letter).run()
     assert (finish.state, [item.value for item in finish.documents]) == (COMPLETED, [{"n": 1}])
     keys = execution.target.keys()
     assert len(set(keys)) == len(keys) == 8
@@ -79,7 +79,7 @@ def test_each_effect_happens_once_with_the_key_of_the_first_time(shape: str) -> 
 @pytest.mark.parametrize("point", range(8))
 def test_so_it_is_when_its_owner_dies_in_between(shape: str, point: int) -> None:
     execution = failed_once(SHAPES[shape])
-    made = again(execution, execution.letters[0], crash=at_points([point]))
+    made = redriven(execution, execution.letters[0], crash=at_points([point]))
     finish = made.run()
     if finish.state is ExecutionState.IN_DOUBT:
         (key,) = made.kept.intents
@@ -115,7 +115,7 @@ steps:
     given = documents({"order": 7, "lines": [1]})
     execution = Execution(a_process(steps), given, target=target)
     execution.run()
-    finish = again(execution, execution.letters[0]).run()
+    finish = redriven(execution, execution.letters[0]).run()
     assert finish.failure is not None
     assert (finish.state, finish.failure.code) == (ExecutionState.FAILED, "not_kept")
 
@@ -142,7 +142,7 @@ steps:
 """).definition
 
 
-def ask(
+def request_redrive(
     begins_at: str, stood_at: str, failed_at: str = "", *, error: tuple[str, str] = ("data", "")
 ) -> None:
     asked = RedriveRequest(begins_at, stood_at, failed_at or stood_at, *error, may_repeat=False)
@@ -154,13 +154,13 @@ def ask(
 )
 def test_where_it_cannot_begin_is_said_with_where_it_can(step: str, whole: str) -> None:
     with pytest.raises(InvalidInput, match=whole):
-        ask(step, step)
+        request_redrive(step, step)
 
 
 def test_going_on_behind_what_was_done_needs_no_agreement() -> None:
-    ask("loop/put", "loop/put")
-    ask("loop/mail", "loop/mail")
-    ask("both", "loop/mail", error=("transient.unknown", "given_up"))
+    request_redrive("loop/put", "loop/put")
+    request_redrive("loop/mail", "loop/mail")
+    request_redrive("both", "loop/mail", error=("transient.unknown", "given_up"))
 
 
 @pytest.mark.parametrize(
@@ -176,7 +176,7 @@ def test_effects_that_would_happen_again_ask_for_agreement(
     begins_at: str, stood_at: str, failed_at: str, steps: str
 ) -> None:
     with pytest.raises(Conflict) as refused:
-        ask(begins_at, stood_at, failed_at)
+        request_redrive(begins_at, stood_at, failed_at)
     assert refused.value.facts["steps"] == steps
     agreed = RedriveRequest(begins_at, stood_at, failed_at, "data", "", may_repeat=True)
     start_at_step.check_redrive(PROCESS, agreed)
@@ -196,7 +196,7 @@ steps:
     assert execution.run().state is COMPLETED
     (letter,) = execution.letters
     with pytest.raises(Conflict, match="poll/book"):
-        start_at_step.check_redrive(process.definition, asked_for(letter))
+        start_at_step.check_redrive(process.definition, redrive_request(letter))
 
 
 def test_what_ran_at_last_for_a_document_that_failed_is_not_repeated_unasked() -> None:
@@ -218,7 +218,7 @@ def test_what_ran_at_last_for_a_document_that_failed_is_not_repeated_unasked() -
 )
 def test_an_effect_that_failed_and_may_have_happened_asks_too(error: tuple[str, str]) -> None:
     with pytest.raises(Conflict, match="pay"):
-        ask("pay", "pay", error=error)
+        request_redrive("pay", "pay", error=error)
 
 
 def test_a_result_without_a_place_is_told_of_an_effect_that_is_done() -> None:
@@ -228,7 +228,7 @@ def test_a_result_without_a_place_is_told_of_an_effect_that_is_done() -> None:
     (letter,) = execution.letters
     assert execution.target.step_counts() == {"bad": 1}
     with pytest.raises(Conflict, match="bad"):
-        start_at_step.check_redrive(execution.process.definition, asked_for(letter))
+        start_at_step.check_redrive(execution.process.definition, redrive_request(letter))
 
 
 TRIP = """
@@ -254,9 +254,11 @@ def test_a_document_does_not_go_on_behind_what_was_taken_back(shape: str) -> Non
     flight = path.replace("bad", "flight")
     assert execution.target.step_counts()[f"{flight}/cancel"] == 2
     with pytest.raises(Conflict, match="may have been compensated") as refused:
-        start_at_step.check_redrive(process.definition, asked_for(letter, finish.state))
+        start_at_step.check_redrive(process.definition, redrive_request(letter, finish.state))
     assert refused.value.facts["steps"] == flight
-    start_at_step.check_redrive(process.definition, asked_for(letter))  # somebody named the step
+    start_at_step.check_redrive(
+        process.definition, redrive_request(letter)
+    )  # somebody named the step
 
 
 def test_a_caught_failure_may_have_taken_back_what_a_letter_inside_needs() -> None:
@@ -276,10 +278,10 @@ steps:
     inside, behind = execution.letters
     assert execution.target.step_counts()["safe/flight/cancel"] == 2
     with pytest.raises(Conflict, match="may have been compensated") as refused:
-        start_at_step.check_redrive(process.definition, asked_for(inside, COMPLETED))
+        start_at_step.check_redrive(process.definition, redrive_request(inside, COMPLETED))
     assert refused.value.facts["steps"] == "safe/flight"
     # What was caught before it is as the process wants it.
-    start_at_step.check_redrive(process.definition, asked_for(behind, COMPLETED))
+    start_at_step.check_redrive(process.definition, redrive_request(behind, COMPLETED))
 
 
 def test_an_error_that_was_raised_again_hides_no_effect_of_its_catch() -> None:

@@ -32,12 +32,12 @@ def an_execution(steps: str, *values: Any, crash: Crash = never, **limits: int) 
     return Execution(a_process(f"steps:\n{steps}"), given, crash=crash, limits=bounds)
 
 
-def asked(finish: Finish) -> dict[str, kept.OpenApproval]:
+def pending_approvals(finish: Finish) -> dict[str, kept.OpenApproval]:
     assert finish.checkpoint is not None
     return kept.open_approvals(finish.checkpoint.position)
 
 
-def until_asked(execution: Execution) -> Finish:
+def run_until_approval(execution: Execution) -> Finish:
     """Owner after owner, until one says how the execution stands."""
     while True:
         with contextlib.suppress(Crashed):
@@ -53,9 +53,9 @@ def decide(execution: Execution, finish: Finish, *choices: str) -> None:
 
 def test_the_question_stands_in_the_position_and_the_decision_goes_into_the_document() -> None:
     execution = an_execution(ASK % ", timeout: 1d")
-    finish = until_asked(execution)
+    finish = run_until_approval(execution)
     assert (finish.state, finish.reason) == (WAITING, "approval")
-    ((correlation, one),) = asked(finish).items()
+    ((correlation, one),) = pending_approvals(finish).items()
     assert finish.awaited[0].correlation == correlation
     assert (one.step, one.question.show) == ("ok", '{"total":2}')
     assert one.question.choices == ("approve", "reject")
@@ -74,7 +74,10 @@ def test_output_may_put_the_decision_elsewhere() -> None:
 def test_each_document_is_asked_about_by_itself() -> None:
     execution = an_execution(ASK % "", {"n": 1}, {"n": 2})
     finish = execution.run()
-    assert [one.question.show for one in asked(finish).values()] == ['{"total":2}', '{"total":4}']
+    assert [one.question.show for one in pending_approvals(finish).values()] == [
+        '{"total":2}',
+        '{"total":4}',
+    ]
     decide(execution, finish, "approve", "reject")
     values = [document.value["decision"]["choice"] for document in execution.run().documents]
     assert values == ["approve", "reject"]
@@ -120,9 +123,9 @@ def test_killed_at_every_single_point_it_is_asked_the_same_and_decided_once(
             return False
 
         execution = an_execution(AROUND, crash=crash)
-        finish = until_asked(execution)
+        finish = run_until_approval(execution)
         if finish.state is WAITING:
-            questions.add(tuple(asked(finish)))
+            questions.add(tuple(pending_approvals(finish)))
             if is_decided:
                 decide(execution, finish, "approve")
             finish = execution.run()

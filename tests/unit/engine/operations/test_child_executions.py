@@ -11,9 +11,9 @@ from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as c
-from tests.fakes.dispatching import Keeping
+from tests.fakes.dispatching_execution import PayloadReplica
+from tests.fakes.distributed_execution import DistributedExecution
 from tests.fakes.executions import Execution, a_process, documents
-from tests.fakes.spreading import Spreading
 
 COMPLETED, FAILED, WAITING = (
     ExecutionState.COMPLETED,
@@ -27,11 +27,11 @@ def spread(steps: str, **options: Any) -> RunnableProcess:
     return a_process(steps.replace("SPREAD", "spread: true"), **options)
 
 
-def told(execution: Execution) -> Any:
+def outcome_of(execution: Execution) -> Any:
     """All that users can tell apart."""
     finish = execution.run()
     letters = [*execution.kept.dead_letters]
-    if isinstance(execution, Spreading):
+    if isinstance(execution, DistributedExecution):
         assert execution.parts, "nothing was spread"
         letters += [one for part in execution.parts.values() for one in part.kept.dead_letters]
     return (
@@ -44,15 +44,20 @@ def told(execution: Execution) -> Any:
     )
 
 
-def same(steps: str, *values: Any, **options: Any) -> Any:
+def assert_same_with_spread(steps: str, *values: Any, **options: Any) -> Any:
     """What comes of these steps, in their place and as parts."""
     plain = a_process(steps.replace("SPREAD", "spread: false"), **options)
-    found = told(Execution(plain, documents(*values)))
-    assert told(Spreading(Keeping(), spread(steps, **options), documents(*values))) == found
+    found = outcome_of(Execution(plain, documents(*values)))
+    assert (
+        outcome_of(
+            DistributedExecution(PayloadReplica(), spread(steps, **options), documents(*values))
+        )
+        == found
+    )
     return found
 
 
-def each(inner: str, more: str = "") -> str:
+def foreach_step(inner: str, more: str = "") -> str:
     return f"{{id: each, type: foreach, size: 2, at_once: 3, SPREAD, steps: [{inner}]{more}}}"
 
 
@@ -62,7 +67,7 @@ PUT = "{id: put, type: target.put}"
 
 def test_results_stand_in_input_order_and_effects_have_the_same_keys() -> None:
     double = "{id: double, type: map, to: {n: n * 2}}"
-    found = same(f"steps: [{each(f'{double}, {PUT}')}]", *NUMBERS)
+    found = assert_same_with_spread(f"steps: [{foreach_step(f'{double}, {PUT}')}]", *NUMBERS)
     assert [one.value["n"] for one in found[2]] == [0, 2, 4, 6, 8, 10, 12]
     assert ("e1/each/put/3", b'{"n":6}') in found[3]
 
@@ -80,7 +85,9 @@ def test_results_stand_in_input_order_and_effects_have_the_same_keys() -> None:
     ],
 )
 def test_steps_see_and_do_the_same(inner: str) -> None:
-    same(f"steps: [{each(inner)}, {{id: last, type: target.put}}]", *NUMBERS)
+    assert_same_with_spread(
+        f"steps: [{foreach_step(inner)}, {{id: last, type: target.put}}]", *NUMBERS
+    )
 
 
 def test_documents_that_were_split_before_and_inside_are_parents() -> None:
@@ -89,17 +96,19 @@ def test_documents_that_were_split_before_and_inside_are_parents() -> None:
     deeper = "{id: cut2, type: split, path: '[n, n]'}"
     last = "{id: last, type: map, to: {n: $, of: $parent.of}}"
     value = {"name": "order", "items": [{"n": n} for n in range(5)]}
-    found = same(f"steps: [{cut}, {each(f'{inner}, {deeper}')}, {last}]", value)
+    found = assert_same_with_spread(
+        f"steps: [{cut}, {foreach_step(f'{inner}, {deeper}')}, {last}]", value
+    )
     assert found[2][0].value == {"n": 0, "of": "order"}
 
 
 def test_the_round_of_a_repeat_and_a_caught_error_are_known_inside() -> None:
     inner = "{id: put, type: target.put, body: '[n, $execution.round, $error.code]'}"
     raised = "{id: no, type: raise, code: X}"
-    caught = f"catch: [{{errors: [X], steps: [{each(inner)}]}}]"
+    caught = f"catch: [{{errors: [X], steps: [{foreach_step(inner)}]}}]"
     again = f"{{id: again, type: try, body: [{raised}], {caught}}}"
     repeat = f"{{id: r, type: repeat, until: '$execution.round = 2', max: 3, steps: [{again}]}}"
-    found = same(f"steps: [{repeat}]", *NUMBERS)
+    found = assert_same_with_spread(f"steps: [{repeat}]", *NUMBERS)
     assert ("e1/r/again/each/put/0~2", b'[0,2,"X"]') in found[3]
 
 
@@ -107,16 +116,18 @@ BAD = "{id: no, type: raise, code: X, when: n = 3%s}"
 
 
 def test_a_document_that_fails_alone_is_a_dead_letter_and_counts() -> None:
-    steps = f"steps: [{each(BAD % '')}, {{id: last, type: target.put}}]"
-    found = same(steps, *NUMBERS, max_failed=MaxFailed(count=1))
+    steps = f"steps: [{foreach_step(BAD % '')}, {{id: last, type: target.put}}]"
+    found = assert_same_with_spread(steps, *NUMBERS, max_failed=MaxFailed(count=1))
     assert (found[0], len(found[2]), found[4], found[5]) == (COMPLETED, 6, [({"n": 3}, "X")], 1)
-    found = same(steps, *NUMBERS)
+    found = assert_same_with_spread(steps, *NUMBERS)
     assert (found[0], found[1].code) == (FAILED, "max_failed")
 
 
 @pytest.mark.parametrize("more", ["", ", on_error: drop", ", on_error: continue"])
 def test_an_error_of_a_round_is_that_of_the_foreach(more: str) -> None:
-    found = same(f"steps: [{each(BAD % ', on_error: fail', more)}]", *NUMBERS)
+    found = assert_same_with_spread(
+        f"steps: [{foreach_step(BAD % ', on_error: fail', more)}]", *NUMBERS
+    )
     assert found[0] is (COMPLETED if more else FAILED)
     if not more:
         assert (found[1].error_class, found[1].step) == (ErrorClass.RAISED, "each/no")
@@ -124,8 +135,8 @@ def test_an_error_of_a_round_is_that_of_the_foreach(more: str) -> None:
 
 def test_an_error_of_a_round_is_caught_by_its_class_around_the_foreach() -> None:
     caught = "catch: [{errors: [raised], steps: [{id: last, type: map, to: $error}]}]"
-    body = f"body: [{each(BAD % ', on_error: fail')}]"
-    found = same(f"steps: [{{id: t, type: try, {body}, {caught}}}]", *NUMBERS)
+    body = f"body: [{foreach_step(BAD % ', on_error: fail')}]"
+    found = assert_same_with_spread(f"steps: [{{id: t, type: try, {body}, {caught}}}]", *NUMBERS)
     assert found[2][0].value["step"] == "t/each/no"
 
 
@@ -134,8 +145,8 @@ def test_nothing_goes_on_behind_an_error_before_each_part_has_ended() -> None:
         "{id: no, type: raise, code: X, when: n = 0, on_error: fail}, {id: put, type: target.put}"
     )
     caught = "catch: [{steps: [{id: late, type: target.put}]}]"
-    process = spread(f"steps: [{{id: t, type: try, body: [{each(inner)}], {caught}}}]")
-    execution = Spreading(Keeping(), process, documents(*NUMBERS[:6]))
+    process = spread(f"steps: [{{id: t, type: try, body: [{foreach_step(inner)}], {caught}}}]")
+    execution = DistributedExecution(PayloadReplica(), process, documents(*NUMBERS[:6]))
     execution.attempt()
     execution.run_part("e1~1")
     assert execution.attempt().state is WAITING
@@ -148,9 +159,9 @@ def test_nothing_goes_on_behind_an_error_before_each_part_has_ended() -> None:
 
 
 def test_a_cancelled_part_is_an_error() -> None:
-    process = spread(f"steps: [{each(PUT)}]")
-    replica = Keeping()
-    execution = Spreading(replica, process, documents(*NUMBERS))
+    process = spread(f"steps: [{foreach_step(PUT)}]")
+    replica = PayloadReplica()
+    execution = DistributedExecution(replica, process, documents(*NUMBERS))
     execution.attempt()
     replica.say(cancel_execution=c.CancelExecution(execution="e1~2"))
     finish = execution.run()
@@ -159,15 +170,17 @@ def test_a_cancelled_part_is_an_error() -> None:
 
 
 def test_one_round_needs_no_part() -> None:
-    process = spread(f"steps: [{each(PUT)}]")
-    execution = Spreading(Keeping(), process, documents(*NUMBERS[:2]))
+    process = spread(f"steps: [{foreach_step(PUT)}]")
+    execution = DistributedExecution(PayloadReplica(), process, documents(*NUMBERS[:2]))
     assert execution.run().state is COMPLETED
     assert (execution.attempts, execution.parts) == (1, {})
 
 
 def test_a_full_cluster_makes_it_slower_and_lets_nothing_fail() -> None:
-    process = spread(f"steps: [{each(PUT)}]")
-    execution = Spreading(Keeping(pending_executions_max=1), process, documents(*NUMBERS))
+    process = spread(f"steps: [{foreach_step(PUT)}]")
+    execution = DistributedExecution(
+        PayloadReplica(pending_executions_max=1), process, documents(*NUMBERS)
+    )
     assert execution.run().state is COMPLETED
     assert len(execution.parts) == 4
 
@@ -175,8 +188,8 @@ def test_a_full_cluster_makes_it_slower_and_lets_nothing_fail() -> None:
 def test_a_part_does_not_carry_what_nobody_asks_for() -> None:
     cut = "{id: cut, type: split, path: items}"
     large = {"items": [{"n": n} for n in range(4)], "text": "x" * 1_000}
-    process = spread(f"steps: [{cut}, {each(PUT)}]")
-    execution = Spreading(Keeping(), process, documents(large))
+    process = spread(f"steps: [{cut}, {foreach_step(PUT)}]")
+    execution = DistributedExecution(PayloadReplica(), process, documents(large))
     execution.attempt()
     given = execution.replica.rows["e1~1", "input"].inline
     assert given is not None
@@ -185,9 +198,9 @@ def test_a_part_does_not_carry_what_nobody_asks_for() -> None:
 
 
 def test_parts_may_not_leave_more_dead_letters_together_than_their_execution_may() -> None:
-    process = spread(f"steps: [{each(BAD % ' or n < 5')}]", max_failed=MaxFailed(count=9))
+    process = spread(f"steps: [{foreach_step(BAD % ' or n < 5')}]", max_failed=MaxFailed(count=9))
     limits = Limits(dead_letters_per_execution_max=2)
-    execution = Spreading(Keeping(), process, documents(*NUMBERS), limits=limits)
+    execution = DistributedExecution(PayloadReplica(), process, documents(*NUMBERS), limits=limits)
     finish = execution.run()
     assert finish.failure is not None
     assert (finish.state, finish.failure.code) == (FAILED, "dead_letters")

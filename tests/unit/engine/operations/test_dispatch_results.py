@@ -7,7 +7,7 @@ import pytest
 from molecule.config import Limits
 from molecule.engine.protocol.instructions import Finish, Instruction
 from molecule.model.runtime.execution_states import ExecutionState
-from tests.fakes.dispatching import Dispatching, Keeping
+from tests.fakes.dispatching_execution import DispatchingExecution, PayloadReplica
 from tests.fakes.executions import Crash, a_process, documents, never
 
 WAITING, COMPLETED, FAILED = (
@@ -25,15 +25,15 @@ steps:
 
 
 def an_execution(
-    steps: str, *values: Any, crash: Crash = never, replica: Keeping | None = None
-) -> Dispatching:
+    steps: str, *values: Any, crash: Crash = never, replica: PayloadReplica | None = None
+) -> DispatchingExecution:
     if replica is None:
-        replica = Keeping()
+        replica = PayloadReplica()
         replica.deploy("prices")
     # A checkpoint behind each document, so that an owner may die with some of them started.
     limits = Limits().model_copy(update={"effects_per_checkpoint_max": 1})
     given = documents(*values)
-    return Dispatching(replica, "e1", a_process(steps), given, crash=crash, limits=limits)
+    return DispatchingExecution(replica, "e1", a_process(steps), given, crash=crash, limits=limits)
 
 
 def values_of(finish: Finish) -> list[Any]:

@@ -26,7 +26,7 @@ DEFINITE, UNKNOWN = ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN
 class Watched(Execution):
     """Remembers the order of commits and sends."""
 
-    def _obey(self, instruction: Instruction):  # type: ignore[no-untyped-def]
+    def _carry_out(self, instruction: Instruction):  # type: ignore[no-untyped-def]
         if not hasattr(self, "order"):
             self.order: list[str] = []
         match instruction:
@@ -36,7 +36,7 @@ class Watched(Execution):
                 self.order.append(f"send {instruction.step.path}")
             case _:
                 pass
-        return super()._obey(instruction)
+        return super()._carry_out(instruction)
 
 
 def test_an_execution_without_effects_says_only_its_end() -> None:

@@ -30,7 +30,7 @@ class Nothing:
     async def get(self, _digest: Digest) -> bytes | None:
         return None
 
-    async def collect(self, _is_referenced: object) -> int:
+    async def collect_garbage(self, _is_referenced: object) -> int:
         return 0
 
 
@@ -285,7 +285,7 @@ async def test_what_was_purged_goes_soon_while_room_is_scarce(
     looked, collected = asyncio.Semaphore(0), []
 
     class Collected(Nothing):
-        async def collect(self, _is_referenced: object) -> int:
+        async def collect_garbage(self, _is_referenced: object) -> int:
             collected.append(1)
             return 0
 
@@ -304,7 +304,7 @@ async def test_what_was_purged_goes_soon_while_room_is_scarce(
         get_from=nobody,
         limits=Limits(),
     )
-    collecting = asyncio.ensure_future(kept.collect(lambda _: False, look))
+    collecting = asyncio.ensure_future(kept.collect_garbage(lambda _: False, look))
     for _ in range(3):
         await looked.acquire()
     collecting.cancel()

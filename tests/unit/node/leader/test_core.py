@@ -14,7 +14,7 @@ from molecule.scheduler.planner import PlannedCommand
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from tests.unit.cluster.builders import Replica
-from tests.unit.node.beats import a_beat
+from tests.unit.node.heartbeats import make_heartbeat
 
 N1 = NodeId("n1")
 TIMING = Timing()
@@ -29,7 +29,7 @@ def hear(
     leader: LeaderCore, replica: Replica, beat: p.Heartbeat | None = None, *, at_us: int = 0
 ) -> HeartbeatResponse:
     return leader.handle_heartbeat(
-        replica.state, beat or a_beat(), node=N1, at_us=at_us, cluster_time_ms=1_234
+        replica.state, beat or make_heartbeat(), node=N1, at_us=at_us, cluster_time_ms=1_234
     )
 
 
@@ -39,7 +39,7 @@ def delivery(execution: str, token: int) -> Delivery:
 
 def test_heartbeat_of_the_registered_life_is_answered_with_its_incarnation() -> None:
     replica = Replica()
-    (said,) = hear(a_leader(), replica, a_beat(7)).messages
+    (said,) = hear(a_leader(), replica, make_heartbeat(7)).messages
     assert said.heartbeat == p.HeartbeatReply(
         number=7,
         epoch=1,
@@ -56,7 +56,7 @@ def test_nodes_are_told_what_was_set_of_the_time_until_the_log_has_it(
     replica = Replica()
     replica.state.set_forward_ms = logged_ms
     answer = a_leader().handle_heartbeat(
-        replica.state, a_beat(), node=N1, at_us=0, cluster_time_ms=1_234, set_forward_ms=900
+        replica.state, make_heartbeat(), node=N1, at_us=0, cluster_time_ms=1_234, set_forward_ms=900
     )
     assert answer.messages[0].heartbeat.set_forward_ms == told_ms
 
@@ -64,7 +64,7 @@ def test_nodes_are_told_what_was_set_of_the_time_until_the_log_has_it(
 def test_heartbeat_of_an_unknown_life_gets_no_incarnation_and_keeps_nobody_alive() -> None:
     replica, leader = Replica(), a_leader()
     replica.start("e1")
-    answer = hear(leader, replica, a_beat(life="stranger"))
+    answer = hear(leader, replica, make_heartbeat(life="stranger"))
     assert [said.heartbeat.incarnation for said in answer.messages] == [0]
     assert answer.deliver == []
     assert leader.liveness.heartbeats == {}
@@ -72,11 +72,11 @@ def test_heartbeat_of_an_unknown_life_gets_no_incarnation_and_keeps_nobody_alive
 
 def test_what_a_node_tells_of_its_triggers_is_kept_until_it_tells_otherwise() -> None:
     replica, leader = Replica(), a_leader()
-    beat = a_beat()
+    beat = make_heartbeat()
     beat.triggers.add(environment="test", process="files", token=4, health={"failures": 2})
     hear(leader, replica, beat)
     assert [one.health.failures for one in leader.triggers[N1]] == [2]
-    hear(leader, replica, a_beat(2))
+    hear(leader, replica, make_heartbeat(2))
     assert list(leader.triggers[N1]) == []
 
 
@@ -87,7 +87,7 @@ def test_of_a_node_that_was_forgotten_nothing_is_kept() -> None:
     replica.commit(c.Command(version=1, report_node_death=c.ReportNodeDeath(node=N1, life="1")))
     forget = c.ForgetNode(node=N1, actor=c.Actor(kind="token", name="admin"))
     result = replica.commit(c.Command(version=1, forget_node=forget))
-    leader.applied(replica.state, result.changes)
+    leader.handle_entry(replica.state, result.changes)
     assert (leader.disks, leader.triggers) == ({}, {})
 
 
@@ -101,7 +101,7 @@ def test_a_node_may_be_forgotten_while_its_end_finds_no_way_into_the_log() -> No
         replica.commit(c.Command(version=1, report_node_death=death))
         forget = c.ForgetNode(node=N1, actor=c.Actor(kind="token", name="admin"))
         result = replica.commit(c.Command(version=1, forget_node=forget))
-        leader.applied(replica.state, result.changes)
+        leader.handle_entry(replica.state, result.changes)
         raise StorageFull("no room for another entry")
 
     with pytest.raises(StorageFull), leader.proposing(planned):
@@ -111,7 +111,7 @@ def test_a_node_may_be_forgotten_while_its_end_finds_no_way_into_the_log() -> No
 def test_heartbeat_of_a_replaced_life_learns_that_it_is_superseded() -> None:
     replica = Replica()
     replica.register("n1", life="2")
-    (said,) = hear(a_leader(), replica, a_beat(life="1")).messages
+    (said,) = hear(a_leader(), replica, make_heartbeat(life="1")).messages
     assert (said.heartbeat.superseded, said.heartbeat.incarnation) == (True, 0)
 
 
@@ -128,29 +128,35 @@ def lease_of(answer: HeartbeatResponse) -> int:
 def test_a_node_that_no_answer_reaches_gets_no_lease_and_counts_as_silent() -> None:
     replica, leader = Replica(), a_leader()
     deaf_us = 4 * TIMING.heartbeat_ms * 1000
-    hear(leader, replica, a_beat(1, heard=0))
-    assert lease_of(hear(leader, replica, a_beat(2, heard=0), at_us=deaf_us)) == TIMING.lease_ms
+    hear(leader, replica, make_heartbeat(1, heard=0))
+    assert (
+        lease_of(hear(leader, replica, make_heartbeat(2, heard=0), at_us=deaf_us))
+        == TIMING.lease_ms
+    )
     # What was renewed last may have reached it: the silence begins there and no sooner.
-    assert lease_of(hear(leader, replica, a_beat(3, heard=0), at_us=deaf_us + 1)) == 0
-    assert lease_of(hear(leader, replica, a_beat(4, heard=0), at_us=2 * deaf_us)) == 0
+    assert lease_of(hear(leader, replica, make_heartbeat(3, heard=0), at_us=deaf_us + 1)) == 0
+    assert lease_of(hear(leader, replica, make_heartbeat(4, heard=0), at_us=2 * deaf_us)) == 0
     assert leader.liveness.silent_ms(N1, now_ms=2 * deaf_us // 1000) == deaf_us // 1000
-    assert lease_of(hear(leader, replica, a_beat(5, heard=4), at_us=2 * deaf_us)) == TIMING.lease_ms
+    assert (
+        lease_of(hear(leader, replica, make_heartbeat(5, heard=4), at_us=2 * deaf_us))
+        == TIMING.lease_ms
+    )
     assert leader.liveness.silent_ms(N1, now_ms=2 * deaf_us // 1000) == 0
 
 
 def test_a_node_that_hears_late_but_always_something_new_keeps_its_lease() -> None:
     replica, leader = Replica(), a_leader()
     for number in range(9, 20):
-        beat = a_beat(number, heard=number - 8)
+        beat = make_heartbeat(number, heard=number - 8)
         answer = hear(leader, replica, beat, at_us=number * TIMING.heartbeat_ms * 1000)
         assert lease_of(answer) == TIMING.lease_ms
 
 
 def test_a_session_that_is_opened_anew_begins_without_a_doubt() -> None:
     replica, leader = Replica(), a_leader()
-    hear(leader, replica, a_beat(1, heard=0))
+    hear(leader, replica, make_heartbeat(1, heard=0))
     leader.session_opened(N1)
-    beat = a_beat(9, heard=0)
+    beat = make_heartbeat(9, heard=0)
     assert lease_of(hear(leader, replica, beat, at_us=9_000_000)) == TIMING.lease_ms
 
 
@@ -158,7 +164,7 @@ def test_assignment_that_a_heartbeat_does_not_name_is_delivered() -> None:
     replica = Replica()
     token = replica.start("e1")
     assert hear(a_leader(), replica).deliver == [delivery("e1", token)]
-    assert hear(a_leader(), replica, a_beat(held={"e1": token})).deliver == []
+    assert hear(a_leader(), replica, make_heartbeat(held={"e1": token})).deliver == []
 
 
 def test_delivery_is_repeated_only_once_it_cannot_be_on_its_way() -> None:
@@ -179,7 +185,7 @@ def test_new_session_makes_every_delivery_due_again() -> None:
 
 def test_heartbeat_that_names_what_is_not_assigned_brings_a_stop() -> None:
     replica = Replica()
-    _, stop = hear(a_leader(), replica, a_beat(held={"e9": 4})).messages
+    _, stop = hear(a_leader(), replica, make_heartbeat(held={"e9": 4})).messages
     assert (stop.stop.execution, stop.stop.token) == ("e9", 4)
 
 
@@ -190,7 +196,7 @@ def test_heartbeat_that_names_what_waits_now_brings_a_stop_although_its_token_is
     token = replica.start("e1")
     replica.end("e1", token, "WAITING", until_released=True)
     assert replica.execution("e1").token == token
-    _, stop = hear(a_leader(), replica, a_beat(held={"e1": token})).messages
+    _, stop = hear(a_leader(), replica, make_heartbeat(held={"e1": token})).messages
     assert (stop.stop.execution, stop.stop.token) == ("e1", token)
 
 
@@ -203,7 +209,7 @@ def test_new_assignment_is_delivered_and_asks_for_a_plan() -> None:
             epoch=1, execution="e1", node="n1", incarnation=node.incarnation
         )
     )
-    told = a_leader().applied(replica.state, result.changes)
+    told = a_leader().handle_entry(replica.state, result.changes)
     assert told.plan_now
     assert told.deliver == [delivery("e1", replica.execution("e1").token)]
 
@@ -221,7 +227,7 @@ def test_holder_is_stopped_when_its_work_is_taken_not_when_it_ended_it(
         )
     else:
         result = replica.end("e1", token)
-    told = leader.applied(replica.state, result.changes)
+    told = leader.handle_entry(replica.state, result.changes)
     assert [(node, said.stop.token) for node, said in told.stops] == [(N1, token)] * stops
 
 
@@ -229,7 +235,7 @@ def test_holder_that_was_never_told_of_its_work_is_not_stopped() -> None:
     replica, leader = Replica(), a_leader()
     replica.start("e1")
     result = replica.result(cancel_execution=c.CancelExecution(execution="e1"))
-    assert leader.applied(replica.state, result.changes).stops == []
+    assert leader.handle_entry(replica.state, result.changes).stops == []
 
 
 def stops(messages: Iterable[p.ToAgent]) -> list[tuple[str, int, bool]]:
@@ -242,11 +248,11 @@ def test_for_a_key_the_last_word_is_asked_for_until_it_is_said_whatever_was_deli
     token = replica.start("e1", concurrency_key="k")
     result = replica.result(cancel_execution=c.CancelExecution(execution="e1"))
     asked = [("e1", token, True)]
-    told = leader.applied(replica.state, result.changes)
+    told = leader.handle_entry(replica.state, result.changes)
     assert [node for node, _ in told.stops] == [N1]
     assert stops(message for _, message in told.stops) == asked
     assert stops(hear(a_leader(), replica).messages) == asked
-    assert stops(hear(a_leader(), replica, a_beat(held={"e1": token})).messages) == asked
+    assert stops(hear(a_leader(), replica, make_heartbeat(held={"e1": token})).messages) == asked
     replica.end("e1", token, "PENDING")
     assert stops(hear(leader, replica).messages) == []
 
@@ -279,10 +285,10 @@ def test_holders_of_a_frozen_process_are_asked_at_once_and_with_each_heartbeat(
     other = replica.start("e2", process="other")
     said = c.PauseProcess(environment="test", process="orders", paused=True, mode=mode)
     changes = replica.result(pause_process=said).changes
-    ((node, asked),) = leader.applied(replica.state, changes).stops
+    ((node, asked),) = leader.handle_entry(replica.state, changes).stops
     assert (node, asked.stop.execution, asked.stop.token) == (N1, "e1", token)
     assert (asked.stop.gives_back, asked.stop.at_once) == (True, at_once)
-    beat = a_beat()
+    beat = make_heartbeat()
     beat.held.add(execution="e1", token=token)
     beat.held.add(execution="e2", token=other)
     assert hear(leader, replica, beat).messages[1:] == [asked]

@@ -12,7 +12,7 @@ from molecule.node.leader.trigger_health import TriggerHealthClient
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.monitoring.trigger_health import TriggerHealthTracker
-from tests.fakes.triggers import untold
+from tests.fakes.triggers import empty_trigger_health
 from tests.unit.node.agent.test_core import an_agent
 
 FAILING = w.TriggerHealth(succeeded_at_ms=5, failures=3, failed_at_ms=9, error="no such folder")
@@ -97,7 +97,7 @@ async def test_any_voter_asks_the_leader() -> None:
 
 @pytest.mark.parametrize("leader", ["n3", None])
 async def test_without_a_leader_the_rest_is_shown(leader: str | None) -> None:
-    (told,) = await untold().add_to([a_deployment()], leader)
+    (told,) = await empty_trigger_health().add_to([a_deployment()], leader)
     assert (told["trigger_state"], told["trigger_node"]) == ("unknown", "n2")
 
 

@@ -17,17 +17,17 @@ from molecule.node.replication.proposer import GroupResult
 from molecule.telemetry.notification_metrics import NotificationMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from tests.unit.cluster.builders import ENVIRONMENT, NOW_MS
-from tests.unit.node.told_people import Site, a_notice
+from tests.unit.node.notifications.notifier_fixture import Site, make_notification
 
 
 async def test_what_arrived_stands_in_the_log_so_the_next_leader_does_not_send_it_again() -> None:
     site = Site()
-    await site.notifier.notify(a_notice())
+    await site.notifier.notify(make_notification())
     assert await site.round() == [["a"]]
     assert site.sent[0].environment == ENVIRONMENT
     site.notifier = site.leader()
     assert await site.round() == []
-    await site.notifier.notify(a_notice(state="resolved"))
+    await site.notifier.notify(make_notification(state="resolved"))
     assert await site.round() == [["a"]]
     assert await site.round() == []
     assert site.kept == []
@@ -35,7 +35,7 @@ async def test_what_arrived_stands_in_the_log_so_the_next_leader_does_not_send_i
 
 async def test_a_route_that_only_newer_nodes_understand_hears_all_when_they_lead() -> None:
     site = Site(by_pigeon=True)
-    await site.notifier.notify(a_notice())
+    await site.notifier.notify(make_notification())
     assert await site.round() == []
     assert site.kept == ["a"]
     del site.route["by_pigeon"]
@@ -47,7 +47,7 @@ async def test_a_fault_that_nobody_thought_of_ends_no_leader(
 ) -> None:
     monkeypatch.setattr(notifier, "_EVERY_S", 0)
     site = Site()
-    await site.notifier.notify(a_notice())
+    await site.notifier.notify(make_notification())
     routes, faults = site.notifier._routes.all, [TypeError("a fault of ours")]
 
     async def first_fails(*, unread: list[str] | None = None) -> list[Route]:
@@ -77,8 +77,8 @@ async def test_an_environment_that_cannot_be_read_silences_no_other(
         return await settings(environment)
 
     monkeypatch.setattr(site.notifier._routes, "_settings", some)
-    await site.notifier.notify(a_notice())
-    await site.notifier.notify(a_notice(state="resolved"))
+    await site.notifier.notify(make_notification())
+    await site.notifier.notify(make_notification(state="resolved"))
     assert await site.round() == [["a"]]
     assert await site.round() == []
     assert site.kept == ["a"], "the other routes may still have to hear of it"
@@ -87,7 +87,7 @@ async def test_an_environment_that_cannot_be_read_silences_no_other(
 async def test_what_did_not_arrive_is_sent_again_later_under_the_same_key() -> None:
     site = Site()
     site.arrives = False
-    await site.notifier.notify(a_notice())
+    await site.notifier.notify(make_notification())
     assert [await site.round(), await site.round()] == [[["a"]], []]
     site.now_s += 5
     assert await site.round() == [["a"]]
@@ -98,12 +98,12 @@ async def test_what_did_not_arrive_is_sent_again_later_under_the_same_key() -> N
     assert await site.round() == [["a"]]
     assert len({order.delivery.key for order in site.sent}) == 1
     # The next leader would have tried at once.
-    assert site.replica.state.controls.notices["a"].told
+    assert site.replica.state.controls.notices["a"].deliveries
 
 
 async def test_one_message_of_a_route_is_under_way_at_a_time() -> None:
     site = Site()
-    await site.notifier.notify(a_notice())
+    await site.notifier.notify(make_notification())
     first = await site.notifier.tick()
     assert await site.notifier.tick() == []
     await asyncio.gather(*first)
@@ -113,12 +113,12 @@ async def test_one_message_of_a_route_is_under_way_at_a_time() -> None:
 async def test_a_rate_holds_tickets_back_and_no_page() -> None:
     site = Site(alerts=["page", "ticket"], rate_limit=1, rate_per_ms=60_000)
     for id_ in ("t1", "t2"):
-        await site.notifier.notify(a_notice(id_, severity="ticket"))
+        await site.notifier.notify(make_notification(id_, severity="ticket"))
         await site.round()
     assert len(site.sent) == 1
-    await site.notifier.notify(a_notice("p"))
+    await site.notifier.notify(make_notification("p"))
     assert await site.round() == [["t2", "p"]]
-    await site.notifier.notify(a_notice("t3", severity="ticket"))
+    await site.notifier.notify(make_notification("t3", severity="ticket"))
     assert await site.round() == []
     site.now_s += 60
     assert await site.round() == [["t3"]]
@@ -143,8 +143,8 @@ async def test_what_no_route_takes_is_counted_once_and_told_when_one_does() -> N
     site = Site(alerts=[])
     registry = CollectorRegistry()
     site.notifier._metrics = NotificationMetrics(registry)
-    await site.notifier.notify(a_notice())
-    await site.notifier.notify(a_notice("late", kind="deadline"))
+    await site.notifier.notify(make_notification())
+    await site.notifier.notify(make_notification("late", kind="deadline"))
     assert [await site.round() for _ in range(3)] == [[], [], []]
     labels = {"route": "", "outcome": "unheard"}
     assert registry.get_sample_value("molecule_notifications_total", labels) == 2
@@ -156,9 +156,9 @@ async def test_what_no_route_takes_is_counted_once_and_told_when_one_does() -> N
 
 async def test_what_no_route_takes_is_dropped_when_it_is_over() -> None:
     site = Site(alerts=[])
-    await site.notifier.notify(a_notice())
+    await site.notifier.notify(make_notification())
     await site.round()
-    await site.notifier.notify(a_notice(state="resolved"))
+    await site.notifier.notify(make_notification(state="resolved"))
     await site.round()
     assert site.kept == []
 
@@ -173,7 +173,7 @@ async def test_messages_are_counted_by_route_and_outcome_from_nothing_on() -> No
 
     await site.round()
     assert (counted("sent"), counted("failed")) == (0, 0)
-    await site.notifier.notify(a_notice())
+    await site.notifier.notify(make_notification())
     site.arrives = False
     await site.round()
     site.arrives, site.now_s = True, site.now_s + 5
@@ -189,19 +189,19 @@ async def test_a_leader_that_was_replaced_does_not_take_a_notice_into_its_hands(
     site = Site()
     site.notifier._epoch = lambda: None
     with pytest.raises(NoLeader):
-        await site.notifier.notify(a_notice())
+        await site.notifier.notify(make_notification())
     assert await site.notifier.tick() == []
 
 
 async def test_a_restored_cluster_tells_nobody_until_something_is_let_go() -> None:
     """It may be a sandbox, whose routes lead to people who look after the real one."""
     site = Site(heartbeat_ms=60_000)
-    await site.notifier.notify(a_notice("before"))
+    await site.notifier.notify(make_notification("before"))
     begin = c.BeginGeneration(generation=NOW_MS, cause="restore")
     site.replica.say(begin_generation=begin)
     assert site.kept == []
     site.replica.say(claim_leadership=c.ClaimLeadership(node="n1", rules_version=RULES_VERSION))
-    await site.notifier.notify(a_notice())
+    await site.notifier.notify(make_notification())
     assert await site.round() == []
     site.replica.at_ms += 600_000
     released = c.ReleaseProcess(environment=ENVIRONMENT, process="orders", assume="verify")
@@ -233,7 +233,7 @@ async def test_what_happens_all_the_time_is_told_once_in_each_window() -> None:
     site = Site(group_ms=10_000)
     sent: list[int] = []
     for second in range(33):
-        happened = a_notice("late", kind="deadline", title=f"late ({second + 1} times)")
+        happened = make_notification("late", kind="deadline", title=f"late ({second + 1} times)")
         site.replica.at_ms = NOW_MS + second * 1_000
         await site.notifier.notify(replace(happened, at_ms=site.replica.at_ms))
         sent += [second for _ in await site.round()]
@@ -242,11 +242,11 @@ async def test_what_happens_all_the_time_is_told_once_in_each_window() -> None:
 
 async def test_what_happens_again_while_it_is_told_waits_for_the_next_window() -> None:
     site = Site(group_ms=10_000)
-    await site.notifier.notify(a_notice("late", kind="deadline"))
+    await site.notifier.notify(make_notification("late", kind="deadline"))
     site.replica.at_ms = NOW_MS + 10_000
     site.replica.say(record_alerts=c.RecordAlerts(epoch=site.replica.state.epoch))
     (message,) = await site.notifier.tick()
-    again = a_notice("late", kind="deadline", title="late (2 times)")
+    again = make_notification("late", kind="deadline", title="late (2 times)")
     await site.notifier.notify(replace(again, at_ms=NOW_MS + 10_000))
     await message
     assert await site.round() == []
@@ -257,7 +257,7 @@ async def test_what_happens_again_while_it_is_told_waits_for_the_next_window() -
 
 async def test_while_the_log_takes_nothing_people_are_not_told_the_same_each_second() -> None:
     site = Site()
-    await site.notifier.notify(a_notice())
+    await site.notifier.notify(make_notification())
     site.has_majority = False
     assert [await site.round() for _ in range(3)] == [[["a"]], [], []]
     site.now_s += 5
@@ -293,16 +293,16 @@ async def _rounds(site: Site, count: int) -> set[str]:
         await site.round()
         site.now_s += 5
     notices = site.replica.state.controls.notices.values()
-    return {one.notice.id for one in notices if one.told}
+    return {one.notice.id for one in notices if one.deliveries}
 
 
 async def test_a_notice_that_its_receiver_refuses_holds_no_other_one_up() -> None:
     site = Site()
     site.refuses = lambda said: "http_400" if any(n.id == "bad" for n in said.notices) else ""
     for id_ in ("bad", *"abcdefg"):
-        await site.notifier.notify(a_notice(id_))
+        await site.notifier.notify(make_notification(id_))
     assert await _rounds(site, 8) == set("abcdefg")
-    await site.notifier.notify(a_notice("new"))
+    await site.notifier.notify(make_notification("new"))
     assert "new" in await _rounds(site, 4)
     asked = sum(any(n.id == "bad" for n in one.delivery.notices) for one in site.sent)
     site.refuses = lambda _: ""
@@ -314,7 +314,7 @@ async def test_a_message_that_is_too_large_for_its_receiver_is_divided() -> None
     site = Site()
     site.refuses = lambda said: "http_413" if len(said.notices) > 30 else ""
     for number in range(100):
-        await site.notifier.notify(a_notice(f"a{number}"))
+        await site.notifier.notify(make_notification(f"a{number}"))
     assert len(await _rounds(site, 12)) == 100
     assert len(site.sent) < 12
 
@@ -323,9 +323,9 @@ async def test_a_message_that_arrives_while_the_next_ones_are_planned_is_not_sen
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     site = Site()
-    await site.notifier.notify(a_notice())
+    await site.notifier.notify(make_notification())
     (first,) = await site.notifier.tick()
-    await site.notifier.notify(a_notice("over", severity="ticket", state="resolved"))
+    await site.notifier.notify(make_notification("over", severity="ticket", state="resolved"))
     propose = site._propose
 
     async def slowly(commands: Sequence[c.Command]) -> GroupResult:

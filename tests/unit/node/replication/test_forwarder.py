@@ -11,7 +11,7 @@ from molecule.model.errors import LimitExceeded, MoleculeError, NoLeader, Outcom
 from molecule.node.replication.forwarder import Commands, Forwarder
 from molecule.node.replication.proposer import GroupResult, Proposer
 from molecule.wire.v1 import commands_pb2 as c
-from tests.fakes.cluster_time import GivenTime
+from tests.fakes.cluster_time import FakeClusterTime
 
 
 class Cluster:
@@ -25,7 +25,7 @@ class Cluster:
         self.frozen = False
         self.asked = asyncio.Event()
         self.proposer = Proposer(
-            commit=self._commit, clock=GivenTime(), has_time=lambda: True, limits=Limits()
+            commit=self._commit, clock=FakeClusterTime(), has_time=lambda: True, limits=Limits()
         )
         self.forwarder = Forwarder(
             me="n1",

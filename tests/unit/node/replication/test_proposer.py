@@ -13,7 +13,7 @@ from molecule.node.replication.proposer import Proposer, check_size
 from molecule.raft.model.settings import RaftLimits
 from molecule.raft.persistence.memory_log import COMMAND
 from molecule.wire.v1 import commands_pb2 as c
-from tests.fakes.cluster_time import GivenTime
+from tests.fakes.cluster_time import FakeClusterTime
 
 
 class Log:
@@ -41,7 +41,10 @@ def a_command(name: str = "e") -> c.Command:
 
 def a_proposer(log: Log, limits: Limits | None = None) -> Proposer:
     return Proposer(
-        commit=log.commit, clock=GivenTime(42), has_time=lambda: True, limits=limits or Limits()
+        commit=log.commit,
+        clock=FakeClusterTime(42),
+        has_time=lambda: True,
+        limits=limits or Limits(),
     )
 
 
@@ -169,7 +172,7 @@ async def test_nothing_but_a_claim_is_said_before_the_time_of_the_cluster_has_be
     log = Log()
     begun = False
     proposer = Proposer(
-        commit=log.commit, clock=GivenTime(42), has_time=lambda: begun, limits=Limits()
+        commit=log.commit, clock=FakeClusterTime(42), has_time=lambda: begun, limits=Limits()
     )
     claim = c.Command(version=1, claim_leadership=c.ClaimLeadership(node="n1"))
     async with asyncio.TaskGroup() as group:

@@ -5,7 +5,7 @@ from typing import Any
 from molecule.config import Limits
 from molecule.model.errors import NoLeader
 from molecule.wire.v1 import commands_pb2 as c
-from tests.unit.node.volatile_node import Node
+from tests.unit.node.volatile.fake_node import Node
 
 
 def a_record(process: str = "quotes", state: str = "COMPLETED", **fields: Any) -> c.VolatileRecord:
@@ -29,7 +29,7 @@ async def test_records_are_one_entry_bounded_in_number_and_size_and_never_wait()
         node.records.add(a_record(steps=steps))
     kept = await node.read_trace()
     assert [len(one.steps) for one in kept] == [0, 0]
-    assert len(node.forwarder.said) == 1
+    assert len(node.forwarder.commands) == 1
     assert node.counts("records_dropped") == {"molecule_volatile_records_dropped_total": 1.0}
 
 
@@ -56,4 +56,4 @@ async def test_no_sample_means_no_entry() -> None:
     node.records._limits = Limits(volatile_sample_every=0)
     node.records.add(a_record(state="FAILED"))
     assert await node.read_trace() == []
-    assert node.forwarder.said == []
+    assert node.forwarder.commands == []

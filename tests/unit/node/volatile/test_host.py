@@ -10,7 +10,7 @@ from molecule.node.clocks.cluster_clock import boottime_us
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w
-from tests.unit.node.volatile_node import ANSWER, Node, Worker
+from tests.unit.node.volatile.fake_node import ANSWER, Node, Worker
 
 
 async def test_it_runs_on_the_node_that_was_asked_and_nothing_is_proposed() -> None:
@@ -111,14 +111,14 @@ async def test_rules_of_the_listener_refuse_before_anything_runs() -> None:
 
 async def test_beyond_the_bound_of_every_node_it_is_refused_with_429() -> None:
     node = Node(volatile_executions_max=1)
-    node.worker.go_on.clear()
+    node.worker.resume.clear()
     for name in ("n2", "n3"):
         node.others.script[name] = [Overloaded("full")]
     asked = asyncio.create_task(node.ask(count=2))
-    await node.worker.begun.wait()
+    await node.worker.started.wait()
     for _ in range(20):
         await asyncio.sleep(0)
-    node.worker.go_on.set()
+    node.worker.resume.set()
     results = await asked
     assert sorted(result.state or result.refused_code for result in results) == [
         "COMPLETED",
@@ -167,7 +167,7 @@ async def test_the_caller_s_wait_is_the_deadline_and_its_end_is_told_as_that() -
 
 async def test_a_worker_that_is_stuck_is_given_up_at_the_deadline() -> None:
     node = Node(volatile_grace_ms=0)
-    node.worker.go_on.clear()
+    node.worker.resume.clear()
     (result,) = await node.ask(wait_ms=20)
     assert (result.state, result.error_code) == ("FAILED", "deadline_exceeded")
     assert node.host.running == 0
@@ -175,13 +175,13 @@ async def test_a_worker_that_is_stuck_is_given_up_at_the_deadline() -> None:
 
 async def test_a_node_is_empty_when_the_last_one_ended() -> None:
     node = Node()
-    node.worker.go_on.clear()
+    node.worker.resume.clear()
     asked = asyncio.create_task(node.ask())
-    await node.worker.begun.wait()
+    await node.worker.started.wait()
     emptied = asyncio.create_task(node.host.drain())
     await asyncio.sleep(0)
     assert not emptied.done()
-    node.worker.go_on.set()
+    node.worker.resume.set()
     await asked
     await emptied
 

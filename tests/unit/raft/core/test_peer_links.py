@@ -8,7 +8,7 @@ def a_frame() -> RaftFrame:
     return RaftFrame(term_too_low=TermTooLow())
 
 
-def a_heard_frame(sequence: int, *, connection: int = 70, sender: str = "b") -> RaftFrame:
+def a_received_frame(sequence: int, *, connection: int = 70, sender: str = "b") -> RaftFrame:
     return RaftFrame(sender=sender, connection=connection, sequence=sequence)
 
 
@@ -60,27 +60,27 @@ def test_a_waiting_frame_is_dropped_with_its_link() -> None:
 def test_a_frame_is_heard_once() -> None:
     opened = links()
 
-    assert opened.accepts("b", 7, a_heard_frame(1))
-    assert not opened.accepts("b", 7, a_heard_frame(1))
-    assert opened.accepts("b", 7, a_heard_frame(2))
+    assert opened.accepts("b", 7, a_received_frame(1))
+    assert not opened.accepts("b", 7, a_received_frame(1))
+    assert opened.accepts("b", 7, a_received_frame(2))
 
 
 def test_a_frame_of_an_old_link_is_not_heard() -> None:
     opened = links()
     opened.up("b", 8)
 
-    assert not opened.accepts("b", 7, a_heard_frame(1))
+    assert not opened.accepts("b", 7, a_received_frame(1))
 
 
 def test_a_frame_of_another_link_of_the_peer_is_not_heard() -> None:
     opened = links()
-    opened.accepts("b", 7, a_heard_frame(1, connection=70))
+    opened.accepts("b", 7, a_received_frame(1, connection=70))
 
-    assert not opened.accepts("b", 7, a_heard_frame(2, connection=69))
+    assert not opened.accepts("b", 7, a_received_frame(2, connection=69))
 
 
 def test_a_frame_in_another_name_is_not_heard() -> None:
-    assert not links().accepts("b", 7, a_heard_frame(1, sender="c"))
+    assert not links().accepts("b", 7, a_received_frame(1, sender="c"))
 
 
 def test_closing_an_old_link_leaves_the_new_one_open() -> None:

@@ -8,7 +8,7 @@ from molecule.model.errors import BrokenInvariant
 from molecule.raft.model.outbox import SnapshotMark
 from molecule.raft.persistence.journal import Journal, segment_name
 from molecule.raft.persistence.recovery import open_journal
-from tests.unit.raft.disk import MemoryFiles
+from tests.unit.raft.memory_files import MemoryFiles
 from tests.unit.raft.voters import SMALL
 
 
@@ -19,11 +19,11 @@ def a_journal(files: MemoryFiles | None = None) -> Journal:
 def fill(journal: Journal, count: int, *, term: int = 1, size_bytes: int = 10) -> None:
     for _ in range(count):
         if not journal.has_space(size_bytes, 1):
-            make_room(journal)
+            allocate_space(journal)
         journal.add((b"\0" + bytes(size_bytes - 1), journal.last_index + 1, term))
 
 
-def make_room(journal: Journal) -> None:
+def allocate_space(journal: Journal) -> None:
     allocation = journal.take_allocation()
     assert allocation is not None
     allocation.run()
@@ -114,7 +114,7 @@ def test_entries_that_were_cut_stay_cut_after_a_restart() -> None:
 def test_a_journal_goes_on_in_the_spare_segment() -> None:
     files = MemoryFiles()
     journal = a_journal(files)
-    make_room(journal)
+    allocate_space(journal)
     journal.set_term(1, "a")
     fill(journal, 1000, size_bytes=100)
     sync(journal)
@@ -160,7 +160,7 @@ def test_a_failed_allocation_can_be_tried_again() -> None:
     journal.allocation_failed()
     files.full = False
 
-    make_room(journal)
+    allocate_space(journal)
 
     assert not journal.wants_allocation
 
@@ -168,13 +168,13 @@ def test_a_failed_allocation_can_be_tried_again() -> None:
 def test_a_saved_snapshot_lets_old_segments_go_but_keeps_recent_entries() -> None:
     files = MemoryFiles()
     journal = a_journal(files)
-    make_room(journal)
+    allocate_space(journal)
     fill(journal, 1500, size_bytes=100)
     sync(journal)
     count = len(files.names())
 
     journal.compact(SnapshotMark(1400, 1))
-    make_room(journal)
+    allocate_space(journal)
 
     assert journal.head.index == 1400 - SMALL.entries_kept
     assert len(files.names()) < count
@@ -187,7 +187,7 @@ def test_a_saved_snapshot_lets_old_segments_go_but_keeps_recent_entries() -> Non
 def test_entries_are_kept_up_to_a_size_too() -> None:
     bounds = replace(SMALL, bytes_kept=1_000)
     journal = Journal.create(MemoryFiles(), bounds=bounds)
-    make_room(journal)
+    allocate_space(journal)
     fill(journal, 60, size_bytes=300)
 
     journal.compact(SnapshotMark(50, 1))
@@ -213,7 +213,7 @@ def test_the_last_segment_is_never_removed() -> None:
     fill(journal, 5)
     sync(journal)
     journal.compact(SnapshotMark(6, 1))
-    make_room(journal)
+    allocate_space(journal)
 
     assert segment_name(1) in files.names()
 
@@ -255,7 +255,7 @@ def test_an_installed_journal_drops_entries_that_contradict_the_snapshot() -> No
 def test_what_is_to_be_archived_stays_over_a_restart_and_is_handed_out_once() -> None:
     files = MemoryFiles()
     journal = a_journal(files)
-    make_room(journal)
+    allocate_space(journal)
     journal.archive_buffer.retain_after(10)
     fill(journal, 1500, size_bytes=100)
     sync(journal)
@@ -266,7 +266,7 @@ def test_what_is_to_be_archived_stays_over_a_restart_and_is_handed_out_once() ->
     after = open_journal(files, bounds=SMALL)
     assert after.start_at_snapshot(SnapshotMark(1400, 1))
     after.archive_buffer.retain_after(10)
-    make_room(after)
+    allocate_space(after)
     fill(after, 200, size_bytes=100)
     sync(after)
     after.compact(SnapshotMark(1600, 1))
@@ -289,7 +289,7 @@ def test_whoever_archives_too_slowly_is_told_that_the_log_has_gone() -> None:
     fill(journal, 20)
     journal.compact(SnapshotMark(20, 1))
     assert journal.archive_buffer.has_entries_after(5)
-    make_room(journal)
+    allocate_space(journal)
     fill(journal, 60, size_bytes=300)
     journal.compact(SnapshotMark(80, 1))
     assert not journal.archive_buffer.has_entries_after(5)
@@ -306,7 +306,7 @@ def test_what_nobody_archives_does_not_grow_with_each_restart() -> None:
         mark = SnapshotMark(journal.last_index, 1)
         journal.compact(mark)
         if journal.wants_allocation:
-            make_room(journal)
+            allocate_space(journal)
         journal = open_journal(files, bounds=bounds)
         assert journal.start_at_snapshot(mark)
     assert not journal.archive_buffer.has_entries_after(mark.index - 1_000)

@@ -13,8 +13,8 @@ from molecule.raft.persistence import record_format
 from molecule.raft.persistence.journal import INITIAL_HEAD, Journal, segment_name
 from molecule.raft.persistence.record_format import HEADER_BYTES
 from molecule.raft.persistence.recovery import open_journal
-from tests.unit.raft.disk import MemoryFiles
-from tests.unit.raft.persistence.test_journal import a_journal, fill, make_room, sync
+from tests.unit.raft.memory_files import MemoryFiles
+from tests.unit.raft.persistence.test_journal import a_journal, allocate_space, fill, sync
 from tests.unit.raft.voters import SMALL
 
 FIRST = segment_name(1)
@@ -95,7 +95,7 @@ def a_full_segment(files: MemoryFiles, journal: Journal | None = None) -> Journa
     """With room for no other record in its first segment, and a spare one behind it."""
     journal = journal or a_journal(files)
     fill(journal, 3)
-    make_room(journal)
+    allocate_space(journal)
     free = SMALL.segment_bytes - journal.position
     journal.add((bytes(free - record_format.RECORD_BYTES - 16), journal.last_index + 1, 1))
     sync(journal)
@@ -205,7 +205,7 @@ def test_a_header_before_a_later_write_was_durable() -> None:
     files = MemoryFiles()
     journal = a_journal(files)
     fill(journal, 3)
-    make_room(journal)
+    allocate_space(journal)
     free = SMALL.segment_bytes - journal.position
     # One write fills a segment and begins the next one; a mark there is of the write behind it.
     journal.add((bytes(free - record_format.RECORD_BYTES - 16), journal.last_index + 1, 1))
@@ -322,7 +322,7 @@ def test_a_newer_format_is_refused_with_both_versions(monkeypatch: pytest.Monkey
 def test_half_of_a_second_segment_is_a_torn_tail() -> None:
     files = MemoryFiles()
     journal = a_journal(files)
-    make_room(journal)
+    allocate_space(journal)
     fill(journal, 100)
     sync(journal)
     fill(journal, 80, size_bytes=1000)
@@ -371,7 +371,7 @@ def test_no_power_cut_loses_what_was_synced(seed: int) -> None:
     chance = random.Random(seed)
     files = MemoryFiles()
     journal = a_journal(files)
-    make_room(journal)
+    allocate_space(journal)
     durable = (0, 1)
     for _ in range(chance.randrange(1, 30)):
         fill(journal, chance.randrange(1, 40), size_bytes=chance.randrange(1, 300))
@@ -383,7 +383,7 @@ def test_no_power_cut_loses_what_was_synced(seed: int) -> None:
             sync(journal)
             durable = (journal.term, journal.last_index)
             if journal.wants_allocation:
-                make_room(journal)
+                allocate_space(journal)
     write = journal.take_write()
     if write is not None:
         write.write()

@@ -3,7 +3,7 @@
 from molecule.raft.model.configuration import Configuration, Member
 from molecule.raft.protocol.cluster_formation import Formation
 
-NOBODY = Configuration()
+NO_MEMBERS = Configuration()
 NAMES = ("a", "b", "c")
 
 
@@ -20,7 +20,7 @@ class Forming:
 
     def tell(self, sender: str, receiver: str) -> None:
         self.members[receiver].handle_message(
-            sender, self.members[sender].frame(NOBODY, NOBODY).formation
+            sender, self.members[sender].frame(NO_MEMBERS, NO_MEMBERS).formation
         )
 
     def tell_all(self) -> None:
@@ -67,11 +67,11 @@ def test_a_newcomer_that_is_there_first_keeps_nobody_from_forming() -> None:
 
 def test_founders_that_name_different_peers_are_told_so() -> None:
     two = {name: Formation("test", name, ("a", "b"), f"{name}1") for name in "ab"}
-    two["a"].handle_message("b", two["b"].frame(NOBODY, NOBODY).formation)
+    two["a"].handle_message("b", two["b"].frame(NO_MEMBERS, NO_MEMBERS).formation)
     two["a"].saved()
     third = a_formation("c")
 
-    third.handle_message("a", two["a"].frame(NOBODY, NOBODY).formation)
+    third.handle_message("a", two["a"].frame(NO_MEMBERS, NO_MEMBERS).formation)
 
     assert "is forming a cluster of a, b, without c" in (third.refusal or "")
 
@@ -81,7 +81,7 @@ def test_a_founder_of_a_cluster_that_exists_is_told_to_join() -> None:
     alone = Formation("test", "a", ("a",), "a1", {"a": "a1"}, is_formed=True)
     second = a_formation("b")
 
-    second.handle_message("a", alone.frame(NOBODY, NOBODY).formation)
+    second.handle_message("a", alone.frame(NO_MEMBERS, NO_MEMBERS).formation)
 
     assert "`join: true`" in (second.refusal or "")
     assert "emptied" not in (second.refusal or "")
@@ -92,12 +92,16 @@ def test_a_promise_is_told_only_after_it_is_durable() -> None:
     forming.tell("b", "a")
     forming.tell("c", "a")
     member = forming.members["a"]
-    assert not member.frame(NOBODY, NOBODY).formation.births
+    assert not member.frame(NO_MEMBERS, NO_MEMBERS).formation.births
 
     assert member.take_unsaved()
     member.saved()
 
-    assert dict(member.frame(NOBODY, NOBODY).formation.births) == {"a": "a1", "b": "b1", "c": "c1"}
+    assert dict(member.frame(NO_MEMBERS, NO_MEMBERS).formation.births) == {
+        "a": "a1",
+        "b": "b1",
+        "c": "c1",
+    }
 
 
 def test_a_voter_that_missed_the_end_forms_with_those_who_did_not() -> None:
@@ -167,7 +171,9 @@ def test_a_promise_survives_a_restart() -> None:
 def test_a_voter_of_another_cluster_is_refused_by_name() -> None:
     member = a_formation("a")
 
-    member.handle_message("b", a_formation("b", cluster="other").frame(NOBODY, NOBODY).formation)
+    member.handle_message(
+        "b", a_formation("b", cluster="other").frame(NO_MEMBERS, NO_MEMBERS).formation
+    )
 
     assert "'other'" in (member.refusal or "")
 
@@ -185,7 +191,7 @@ def test_a_single_voter_forms_alone() -> None:
 GROWN = Configuration((Member("a", "a:1", "a1"),), index=7).with_learner(Member("d", "d:1", "d1"))
 
 
-def a_newcomer(birth: str = "d1") -> Formation:
+def a_joining_node(birth: str = "d1") -> Formation:
     return Formation(cluster="test", me="d", voters=("a",), birth=birth)
 
 
@@ -194,12 +200,12 @@ def a_member() -> Formation:
 
 
 def test_a_newcomer_forms_nothing_and_waits_until_a_member_knows_it() -> None:
-    newcomer = a_newcomer()
-    newcomer.handle_message("a", a_member().frame(NOBODY, NOBODY).formation)
+    newcomer = a_joining_node()
+    newcomer.handle_message("a", a_member().frame(NO_MEMBERS, NO_MEMBERS).formation)
     assert not newcomer.take_unsaved()
     assert "does not list this node" in (newcomer.join_wait_reason or "")
 
-    newcomer.handle_message("a", a_member().frame(GROWN, NOBODY).formation)
+    newcomer.handle_message("a", a_member().frame(GROWN, NO_MEMBERS).formation)
     assert newcomer.take_unsaved()
     newcomer.saved()
 
@@ -209,7 +215,7 @@ def test_a_newcomer_forms_nothing_and_waits_until_a_member_knows_it() -> None:
 
 def test_a_newcomer_that_a_member_knows_with_another_folder_waits_and_says_why() -> None:
     # The member may have missed that the old one was replaced, so this is no refusal.
-    newcomer = a_newcomer("d2")
+    newcomer = a_joining_node("d2")
 
     newcomer.handle_message("a", a_member().frame(GROWN, GROWN).formation)
 
@@ -218,7 +224,7 @@ def test_a_newcomer_that_a_member_knows_with_another_folder_waits_and_says_why()
 
 
 def test_whoever_was_removed_stops_however_long_it_took_part() -> None:
-    newcomer = a_newcomer()
+    newcomer = a_joining_node()
     newcomer.handle_message("a", a_member().frame(GROWN, GROWN).formation)
     newcomer.saved()
     shrunk = GROWN.without("d", removed_kept=9)
@@ -233,7 +239,7 @@ def test_whoever_was_removed_stops_however_long_it_took_part() -> None:
 def test_the_same_node_returns_with_another_folder() -> None:
     shrunk = GROWN.without("d", removed_kept=9)
     again = shrunk.with_learner(Member("d", "d:1", "d2"))
-    newcomer = a_newcomer("d2")
+    newcomer = a_joining_node("d2")
 
     newcomer.handle_message("a", a_member().frame(again, again).formation)
     newcomer.saved()
@@ -284,7 +290,7 @@ def test_a_member_that_is_itself_again_contradicts_no_more() -> None:
     forming = formed()
     member = forming.members["a"]
     for name, knows in (("b", of_another_cluster("b")), ("b", forming.members["b"])):
-        member.handle_message(name, knows.frame(NOBODY, NOBODY).formation)
-    member.handle_message("c", of_another_cluster("c").frame(NOBODY, NOBODY).formation)
+        member.handle_message(name, knows.frame(NO_MEMBERS, NO_MEMBERS).formation)
+    member.handle_message("c", of_another_cluster("c").frame(NO_MEMBERS, NO_MEMBERS).formation)
 
     assert not member.stop_reason

@@ -30,7 +30,7 @@ LIMITS = Limits()
 _ONCE = (Effect.ONCE, 1_000, 9_000)
 
 
-class Heard:
+class RecordingChannel:
     """Applies everything."""
 
     size_bytes = 0
@@ -44,7 +44,7 @@ class Heard:
 
 async def test_a_word_with_many_long_lines_fits_into_an_entry() -> None:
     """One that does not would end the execution as FAILED, although all of it was done."""
-    heard = Heard()
+    heard = RecordingChannel()
     text = "x" * LIMITS.timeline_text_length_max
     note = StepNote("each/told", "log", 1, 1, 1, 1, error=text, detail=text)
     notes = (note,) * LIMITS.timeline_rows_per_execution_max
@@ -54,7 +54,7 @@ async def test_a_word_with_many_long_lines_fits_into_an_entry() -> None:
 
 
 async def test_many_intents_with_long_addresses_fit_into_an_entry() -> None:
-    heard = Heard()
+    heard = RecordingChannel()
     target = "https://desk/" + "🛫" * LIMITS.timeline_text_length_max
     planned = [
         PlannedIntent(
@@ -71,7 +71,7 @@ async def test_many_intents_with_long_addresses_fit_into_an_entry() -> None:
 
 
 async def test_the_end_tells_how_many_documents_came_out() -> None:
-    heard = Heard()
+    heard = RecordingChannel()
     end = Finish(ExecutionState.COMPLETED, documents(1, 2, 3), None, (), (), ())
     await AssignmentClient(heard, "e1", 1, LIMITS).finish(end)
     assert heard.word.commands[0].end_attempt.documents == 3
@@ -79,7 +79,7 @@ async def test_the_end_tells_how_many_documents_came_out() -> None:
 
 async def test_a_confirmation_names_the_checkpoint_that_is_said_with_it() -> None:
     """Held up behind that it would speak of a later try of the same effect."""
-    heard = Heard()
+    heard = RecordingChannel()
     confirmed = (Confirmed(EffectKey("a"), "failed_definitely"),)
     await AssignmentClient(heard, "e1", 1, LIMITS).commit(
         Commit(1, Checkpoint(7, b"", (), ()), confirmed, (), (), ())
@@ -89,7 +89,7 @@ async def test_a_confirmation_names_the_checkpoint_that_is_said_with_it() -> Non
 
 async def test_a_document_that_no_node_takes_is_refused_here() -> None:
     """Its message would end the stream, and with it the worker and all that runs there."""
-    heard = Heard()
+    heard = RecordingChannel()
     limits = LIMITS.model_copy(update={"document_bytes_max": 50_000})
     end = Finish(ExecutionState.COMPLETED, documents("x" * 60_000), None, (), (), ())
     with pytest.raises(LimitExceeded, match="document_bytes_max"):
@@ -101,13 +101,13 @@ async def test_a_result_that_is_too_large_says_what_to_do() -> None:
     limits = Limits(document_bytes_max=100_000)
     end = Finish(ExecutionState.COMPLETED, documents("x" * 100_001), None, (), (), ())
     with pytest.raises(LimitExceeded) as refused:
-        await AssignmentClient(Heard(), "e1", 1, limits).finish(end)
+        await AssignmentClient(RecordingChannel(), "e1", 1, limits).finish(end)
     assert "all steps finished" in refused.value.message
     assert "document_bytes_max" in refused.value.message
 
 
 async def test_an_input_that_no_door_takes_is_refused_here() -> None:
-    heard = Heard()
+    heard = RecordingChannel()
     asked = w.DispatchAsk(input=b"x" * (LIMITS.submission_body_bytes_max + 1))
     outcome = await AssignmentClient(heard, "e1", 1, LIMITS).dispatch(asked)
     assert (outcome.applied, outcome.code) == (False, "submission_body_bytes_max")
@@ -115,7 +115,7 @@ async def test_an_input_that_no_door_takes_is_refused_here() -> None:
 
 
 async def test_who_lost_its_execution_starts_no_other() -> None:
-    class Stale(Heard):
+    class Stale(RecordingChannel):
         async def call(self, message: w.FromWorker) -> w.CallAnswer:
             return w.CallAnswer(done=True, outcomes=[w.WordOutcome(code="stale_token")])
 
@@ -124,7 +124,7 @@ async def test_who_lost_its_execution_starts_no_other() -> None:
 
 
 async def test_a_notice_that_tells_a_whole_document_fits_into_an_entry() -> None:
-    heard, redactor = Heard(), Redactor()
+    heard, redactor = RecordingChannel(), Redactor()
     redactor.learn("chat", "aVerySecretWord")
     people = ClusterOperations(AssignmentClient(heard, "e1", 1, LIMITS, redactor), "e1", 1, 0)
     long = "x" * 10_000_000
@@ -142,7 +142,7 @@ async def test_a_notice_that_tells_a_whole_document_fits_into_an_entry() -> None
 
 async def test_a_value_that_no_entry_takes_is_a_limit_of_its_step() -> None:
     """Its message could end the stream, and with it the worker and all that runs there."""
-    heard = Heard()
+    heard = RecordingChannel()
     queues = ClusterOperations(AssignmentClient(heard, "e1", 1, LIMITS), "e1", 1, 0)
     with pytest.raises(StepError, match="entry_bytes_max was reached") as caught:
         await queues.put_item(
@@ -159,7 +159,7 @@ async def test_a_value_that_no_entry_takes_is_a_limit_of_its_step() -> None:
 async def test_bytes_that_a_library_kept_in_a_text_end_no_execution() -> None:
     """As in what an old mail server says of a mail that it took."""
     text = b"250 f\xfcr sp\xe4ter".decode(errors="surrogateescape")
-    heard = Heard()
+    heard = RecordingChannel()
     note = StepNote("send", "mail.send", 1, 1, 1, 1, error=text, detail=text)
     failure = Failure(ErrorClass.DATA, "odd", text)
     end = Finish(ExecutionState.FAILED, (), None, (), (note,), (), failure=failure)

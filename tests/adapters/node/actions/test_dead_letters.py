@@ -1,0 +1,262 @@
+"""Listing, showing, discarding, editing and redriving dead letters."""
+
+from typing import Any
+
+import pytest
+
+from molecule.model.document import Document
+from molecule.model.encoding import payload
+from molecule.model.errors import Conflict, InvalidInput, NotFound, Purged, WrongState
+from molecule.model.naming.ids import DocumentId, ExecutionId
+from molecule.model.runtime.disk_usage import DiskPressure
+from molecule.model.runtime.retention_classes import RetentionClass
+from molecule.node.replication import storage_rows
+from molecule.node.retention.purger import Purger
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
+from tests.adapters.node.gateway_fixture import GatewayFixture
+from tests.adapters.node.one_node import ENVIRONMENT, NOW_MS, OneNode
+
+KEY = "N14228"
+
+
+@pytest.fixture
+async def gateway(node: OneNode) -> GatewayFixture:
+    await node.deploy("ledger", keyed=True, on_dead_letter="hold_key")
+    return GatewayFixture(node)
+
+
+async def left(node: OneNode, name: str, *values: Any, **fields: Any) -> list[str]:
+    """An execution ends and leaves these documents, oldest first; the ids of the letters."""
+    token = await node.start(
+        name, process="ledger", concurrency_key=KEY, track={"plane": KEY}, **fields
+    )
+    said = [
+        c.DeadLetter(
+            document=f"0.{number}",
+            step="each/tell",
+            stood_at="each/tell",
+            error_class="data",
+            error_code="value",
+            payload=c.Payload(
+                inline=payload.encode_documents(
+                    [Document(DocumentId(f"0.{number}"), value, properties={"line": number})]
+                )
+            ),
+        )
+        for number, value in enumerate(values)
+    ]
+    await node.commit_command(
+        end_attempt=c.EndAttempt(execution=name, token=token, state="COMPLETED", dead_letters=said)
+    )
+    return [f"{node.state.index}.{number}" for number in range(len(values))]
+
+
+async def test_a_letter_shows_what_became_of_it(gateway: GatewayFixture) -> None:
+    first, second = await left(gateway.node, "e1", {"n": 1}, {"n": 2})
+    shown = await gateway.act("discard", first, reason="it is old")
+    assert (shown["state"], shown["settled_by"], shown["reason"]) == (
+        *("discarded", "token:admin", "it is old"),
+    )
+    assert shown["documents"][0]["value"] == {"n": 1}
+    assert (await gateway.read("deadletter", second))["state"] == "open"
+    assert await gateway.act("discard", first) == shown
+
+
+async def test_a_letter_of_what_came_again_after_a_restore_is_asked_about(
+    gateway: GatewayFixture,
+) -> None:
+    node = gateway.node
+    restored_ms = node.at_ms + 1_000
+    await node.commit_command(
+        begin_generation=c.BeginGeneration(generation=restored_ms, cause="restore")
+    )
+    node.at_ms = restored_ms + 1
+    await node.commit_command(
+        register_node=c.RegisterNode(node="n1", life="new", slots=9, voter=True)
+    )
+    said = c.ReleaseProcess(environment=ENVIRONMENT, process="ledger", assume="verify")
+    await node.commit_command(release_process=said)
+    found = []
+    for name, came_at_ms in (("old", restored_ms), ("new", restored_ms + 1)):
+        (letter,) = await left(node, name, {"n": 1}, came_at_ms=came_at_ms)
+        node.replies = [w.WorkerReply()]
+        shown = await gateway.act("redrive", letter)
+        progress = node.state.executions[ExecutionId(shown["redriven_as"])].progress
+        found.append(progress.assume if progress is not None else "")
+        await node.commit_command(
+            cancel_execution=c.CancelExecution(execution=shown["redriven_as"])
+        )
+    assert found == ["verify", ""]
+
+
+async def test_letters_are_found_by_state_key_and_time(gateway: GatewayFixture) -> None:
+    node = gateway.node
+    first, second = await left(node, "e1", 1, 2)
+    await gateway.act("discard", first)
+    await gateway.act("discard", second)
+    node.at_ms += 1_000
+    (third,) = await left(node, "e2", 3)
+
+    async def found(**query: str) -> list[str]:
+        names, cursor = [], ""
+        while True:
+            page = await gateway.read("deadletters", limit="1", cursor=cursor, **query)
+            names += [one["id"] for one in page["items"]]
+            cursor = page["next"]
+            if not cursor:
+                return names
+
+    assert await found() == [third, second, first]
+    assert await found(state="open") == [third]
+    assert await found(state="discarded") == [second, first]
+    assert await found(key=KEY, until=str(NOW_MS + 1_000)) == [second, first]
+    assert await found(key="other") == []
+    assert await found(since=str(NOW_MS + 1_000)) == [third]
+    with pytest.raises(InvalidInput, match="redriven"):
+        await found(state="gone")
+    with pytest.raises(InvalidInput, match="since must be"):
+        await found(since="yesterday")
+
+
+async def test_a_document_goes_on_where_it_stood_under_the_keys_of_its_execution(
+    gateway: GatewayFixture,
+) -> None:
+    node = gateway.node
+    (letter,) = await left(node, "e1", {"n": 1})
+    node.replies = [w.WorkerReply()]
+    shown = await gateway.act("redrive", letter, reason="the target is mended")
+    assert shown["state"] == "redriven"
+    assert node.worker_requests[-1].door.beginning.ended_as == "COMPLETED"
+    execution = node.state.executions[ExecutionId(shown["redriven_as"])]
+    assert (execution.origin, execution.begins_at) == ("e1", "each/tell")
+    assert (execution.concurrency_key, execution.track) == (KEY, (("plane", KEY),))
+    assert not node.state.key_holds
+    row = await node.store.payload(execution.id, "input")
+    assert row is not None
+    (document,) = payload.decode_documents(await node.payloads.read_row(row))
+    assert (document.id, document.value, document.properties) == ("0.0", {"n": 1}, {"line": 0})
+
+
+async def test_asked_again_it_is_the_same_execution(gateway: GatewayFixture) -> None:
+    (letter,) = await left(gateway.node, "e1", 1)
+    gateway.node.replies = [w.WorkerReply()]
+    first = await gateway.act("redrive", letter)
+    assert await gateway.act("redrive", letter) == first
+    assert len(gateway.node.state.executions) == 1
+    with pytest.raises(Conflict, match=first["redriven_as"]):
+        await gateway.act("redrive", letter, document=2)
+    with pytest.raises(Conflict, match=first["redriven_as"]):
+        await gateway.act("discard", letter)
+
+
+async def test_an_edit_is_kept_beside_the_document_that_failed(gateway: GatewayFixture) -> None:
+    node = gateway.node
+    (letter,) = await left(node, "e1", {"n": "x"})
+    node.replies = [w.WorkerReply()]
+    shown = await gateway.act("redrive", letter, document={"n": 1, "raw": {"$bytes": "AA=="}})
+    assert shown["documents"][0]["value"] == {"n": "x"}
+    (edited,) = shown["edited_documents"]
+    assert (edited["id"], edited["properties"]) == ("0.0", {"line": 0})
+    assert edited["value"] == {"n": 1, "raw": {"$bytes": "AA=="}}
+
+
+async def test_the_worker_judges_where_it_may_begin(gateway: GatewayFixture) -> None:
+    node = gateway.node
+    (letter,) = await left(node, "e1", 1)
+    for code, kind in (("invalid_input", InvalidInput), ("conflict", Conflict)):
+        node.replies = [w.WorkerReply(code=code, message="begin elsewhere")]
+        with pytest.raises(kind, match="begin elsewhere"):
+            await gateway.act("redrive", letter, **{"from": "/"}, repeat=True)
+    told = node.worker_requests[-1].door.beginning
+    assert (told.begins_at, told.stood_at, told.may_repeat) == ("", "each/tell", True)
+    assert told.ended_as == "", "who names a step knows what was undone before it"
+    assert (await gateway.read("deadletter", letter))["state"] == "open"
+
+
+async def test_a_plan_tells_where_it_would_begin_and_changes_nothing(
+    gateway: GatewayFixture,
+) -> None:
+    node = gateway.node
+    (letter,) = await left(node, "e1", 1)
+    index = node.state.index
+    node.replies = [w.WorkerReply(), w.WorkerReply(code="conflict", message="pay: again")]
+    planned = await gateway.act("redrive", letter, plan=True)
+    assert planned["plan"] == {"refused": "", "version": "v1", "begins_at": "each/tell"}
+    refused = await gateway.act("redrive", letter, plan=True)
+    assert refused["plan"] == {"refused": "pay: again"}
+    assert (refused["state"], node.state.index) == ("open", index)
+
+
+async def test_a_retry_of_what_began_in_the_middle_begins_there_too(
+    gateway: GatewayFixture,
+) -> None:
+    node = gateway.node
+    (letter,) = await left(node, "e1", 1)
+    node.replies = [w.WorkerReply()]
+    name = (await gateway.act("redrive", letter))["redriven_as"]
+    await node.commit_command(cancel_execution=c.CancelExecution(execution=name))
+    again = await gateway.retry(name)
+    execution = node.state.executions[ExecutionId(again)]
+    assert (execution.begins_at, execution.concurrency_key) == ("each/tell", KEY)
+    assert execution.origin == "e1"
+
+
+async def test_what_cannot_be_re_driven_says_why(gateway: GatewayFixture) -> None:
+    node = gateway.node
+    with pytest.raises(NotFound, match="no dead letter"):
+        await gateway.act("redrive", "7.7")
+    token = await node.start("e1", process="ledger")
+    said = c.DeadLetter(document="0", step="tell", payload=c.Payload(inline=b"[]"))
+    checkpoint = c.RecordCheckpoint(execution="e1", token=token, sequence=1, dead_letters=[said])
+    await node.commit_command(record_checkpoint=checkpoint)
+    letter = f"{node.state.index}.0"
+    with pytest.raises(WrongState, match="e1 is ASSIGNED"):
+        await gateway.act("discard", letter)
+    with pytest.raises(InvalidInput, match="specify the step to start from"):
+        await gateway.act("redrive", letter)
+
+
+async def test_a_letter_whose_execution_is_forgotten_can_only_be_discarded(
+    gateway: GatewayFixture,
+) -> None:
+    node = gateway.node
+    (letter,) = await left(node, "e1", 1)
+    node.at_ms += 10
+    horizon = c.Horizon(retention_class=RetentionClass.HISTORY, before_ms=node.at_ms)
+    await node.commit_command(
+        purge_ended=c.PurgeEnded(epoch=node.state.epoch, slice_max=9, horizons=[horizon])
+    )
+    node.store.stage(
+        storage_rows.snapshot_batch(node.replica._machine.take_dirty())
+    )  # a flush by hand
+    await node.store.flush()
+    await node.store.sweep(node.state.horizons, limit=9)
+    with pytest.raises(Purged, match="submit the document as a new execution"):
+        await gateway.act("redrive", letter)
+    assert (await gateway.act("discard", letter))["state"] == "discarded"
+
+
+async def test_settled_letters_alone_make_a_purge_due(gateway: GatewayFixture) -> None:
+    node = gateway.node
+    (letter,) = await left(node, "e1", 1)
+    purges = Purger(
+        state=lambda: node.state,
+        store=node.store,
+        propose=lambda _: pytest.fail("nothing is proposed here"),
+        now_ms=node.now_ms,
+        settings=node.config.retention,
+        limits=node.limits,
+    )
+    await gateway.act("discard", letter)
+    name = RetentionClass.FAILED_DOCUMENTS
+    node.at_ms += node.config.retention.kept_ms(name)
+    assert name not in await purges.due_cutoffs(DiskPressure.ROOMY)
+    node.at_ms += 1
+    assert name in await purges.due_cutoffs(DiskPressure.ROOMY)
+    horizon = c.Horizon(retention_class=name, before_ms=node.at_ms)
+    await node.commit_command(
+        purge_ended=c.PurgeEnded(epoch=node.state.epoch, slice_max=9, horizons=[horizon])
+    )
+    with pytest.raises(NotFound):
+        await gateway.read("deadletter", letter)

@@ -1,0 +1,85 @@
+"""The metrics of triggers, as the leader shows them."""
+
+import pytest
+
+from molecule.model.naming.ids import NodeId
+from molecule.node.leader import trigger_health
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import peer_pb2 as p
+from molecule.wire.v1 import worker_pb2 as w
+from tests.adapters.node.monitoring.test_node_metrics import S, Watched
+from tests.adapters.node.one_node import ENVIRONMENT, OneNode
+
+
+@pytest.fixture
+def watched(node: OneNode) -> Watched:
+    return Watched(node)
+
+
+async def test_triggers_are_shown_as_their_nodes_told_and_moves_are_counted(
+    watched: Watched,
+) -> None:
+    node = watched.node
+    await node.deploy("files", has_trigger=True)
+    await node.commit_command(
+        register_node=c.RegisterNode(node="n2", life="1", slots=4, voter=True)
+    )
+    on = c.ActivateVersion(environment=ENVIRONMENT, process="files", version="v1", trigger_on=True)
+    await node.commit_command(activate_version=on)
+    await watched.cluster.update()
+    assert watched.figure("trigger_state", process="files", state="waiting") == 1
+    for name in ("n1", "n2", ""):
+        incarnation = node.state.nodes[NodeId(name)].incarnation if name else 0
+        token = await node.commit_command(
+            assign_trigger=c.AssignTrigger(
+                epoch=node.state.epoch,
+                environment=ENVIRONMENT,
+                process="files",
+                node=name,
+                incarnation=incarnation,
+            )
+        )
+        if name == "n2":
+            health = w.TriggerHealth(
+                failures=2, lag=9, lags_since_ms=node.at_ms - S, succeeded_at_ms=5 * S
+            )
+            held = p.Heartbeat.HeldTrigger(
+                environment=ENVIRONMENT,
+                process="files",
+                token=getattr(token, "value", 0),
+                health=health,
+            )
+            watched.heard = trigger_health.health_reply({NodeId("n2"): [held]})
+            await watched.cluster.update()
+    assert watched.figure("trigger_moves_total", process="files") == 1
+    assert watched.figure("trigger_state", process="files", state="failing") == 1
+    assert watched.figure("trigger_failures", process="files") == 2
+    assert watched.figure("trigger_lag_messages", process="files") == 9
+    assert watched.figure("trigger_lag_seconds", process="files") == 1
+    assert watched.figure("trigger_last_success_timestamp_seconds", process="files") == 5
+
+
+async def test_a_trigger_that_a_restore_holds_does_not_wait_for_a_node(watched: Watched) -> None:
+    """Else `TriggerUnplaced` pages somebody for each process of a cluster that was restored."""
+    node = watched.node
+    await node.deploy("files", has_trigger=True)
+    on = c.ActivateVersion(environment=ENVIRONMENT, process="files", version="v1", trigger_on=True)
+    await node.commit_command(activate_version=on)
+    restored = c.BeginGeneration(generation=node.state.time_ms + 1, cause="restore")
+    await node.commit_command(begin_generation=restored)
+    await watched.cluster.update()
+    assert watched.figure("trigger_state", process="files", state="held") == 1
+    assert watched.figure("trigger_state", process="files", state="waiting") is None
+
+
+async def test_a_trigger_that_a_person_paused_does_not_wait_for_a_node(watched: Watched) -> None:
+    """`TriggerUnplaced` pages somebody for one that waits."""
+    node = watched.node
+    await node.deploy("files", has_trigger=True)
+    on = c.ActivateVersion(environment=ENVIRONMENT, process="files", version="v1", trigger_on=True)
+    await node.commit_command(activate_version=on)
+    pause = c.PauseTrigger(environment=ENVIRONMENT, process="files", paused=True)
+    await node.commit_command(pause_trigger=pause)
+    await watched.cluster.update()
+    assert watched.figure("trigger_state", process="files", state="paused") == 1
+    assert watched.figure("trigger_state", process="files", state="waiting") is None

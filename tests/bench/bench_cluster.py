@@ -1,0 +1,255 @@
+"""The cluster being measured: three real nodes, started in the same way as by `molecule up`.
+
+Invariant: an unexpected leader change or process exit fails the run, because the results would then
+measure a failover.
+"""
+
+import asyncio
+import json
+import os
+import signal
+import sys
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any, Self
+
+import httpx2
+
+from molecule.cli.client.polling import poll_until
+from molecule.cli.local import cluster_folder, process_sessions
+from molecule.cli.local.cluster_folder import Layout, LocalNode
+from molecule.cli.local.local_cluster import LocalCluster
+from tests.bench import machine, processes
+from tests.bench.load import Job, LoadResult
+from tests.bench.target import Target
+from tests.tidy.source import ROOT
+
+_NODES = 3
+_EXTENSION = "[molecule.components]\nbench = tests.bench.touch\n"
+
+
+class Disturbed(Exception):
+    """The run is invalid, for example because a process died or the leader changed unexpectedly."""
+
+
+@dataclass(frozen=True, slots=True)
+class LoadUsage:
+    """The result of a load job, with the CPU seconds by role, including the client's."""
+
+    found: LoadResult
+    cpu_s: Mapping[str, float]
+
+    @property
+    def rate(self) -> float:
+        """Executions per second."""
+        return self.found.done / self.found.seconds
+
+    @property
+    def client_share(self) -> float:
+        """The client's share of the total CPU time."""
+        return self.cpu_s["client"] / sum(self.cpu_s.values())
+
+    def us_each(self) -> dict[str, int]:
+        """Return CPU microseconds per execution by role."""
+        return {
+            role: round(seconds * 1e6 / self.found.done)
+            for role, seconds in sorted(self.cpu_s.items())
+            if self.found.done
+        }
+
+
+class BenchCluster:
+    """An async context manager that runs the cluster. Its folder cannot be reused."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.target = Target()
+
+    async def __aenter__(self) -> Self:
+        install_extension(self.folder / "extension")
+        await self.target.start()
+        place = cluster_folder.create((self.folder / "cluster").resolve(), Layout(nodes=_NODES))
+        self.local = LocalCluster(place)
+        self._client = self.local.client(timeout_s=90.0)
+        self.nodes = {node.id: node for node in place.nodes}
+        try:
+            await self.start_all()
+            await self._apply()
+        except BaseException:
+            await self._close()
+            raise
+        return self
+
+    async def __aexit__(self, *_error: object) -> None:
+        await self._close()
+
+    async def _close(self) -> None:
+        for node in self.nodes.values():
+            mark = self.local.running_supervisor(node)
+            if mark is not None:
+                process_sessions.signal_all(mark, signal.SIGKILL)
+                await process_sessions.wait_until_exited(mark, within_s=20)
+        await self._client.aclose()
+        await self.target.stop()
+
+    # ---- nodes
+
+    async def start_all(self) -> None:
+        """Start all stopped nodes and wait until every node is ready."""
+        for node in self.nodes.values():
+            self.local.start(node)
+        async with asyncio.TaskGroup() as group:
+            for node in self.nodes.values():
+                group.create_task(self.local.wait_until_ready(node, within_s=60))
+
+    async def start(self, node: str) -> None:
+        """Start one node and wait until it is ready."""
+        self.local.start(self.nodes[node])
+        await self.local.wait_until_ready(self.nodes[node], within_s=60)
+
+    def kill(self, node: str) -> None:
+        """Kill a whole node with SIGKILL, supervisor first so that it cannot report the death."""
+        mark = self.local.running_supervisor(self.nodes[node])
+        if mark is None:
+            raise Disturbed(f"{node} is not running")
+        process_sessions.signal_all(mark, signal.SIGKILL)
+
+    async def until_gone(self, node: str) -> None:
+        """Wait until all processes of a killed node have exited."""
+        mark = self.local.running_supervisor(self.nodes[node])
+        if mark is not None:
+            await process_sessions.wait_until_exited(mark, within_s=20)
+
+    async def until_calm(self) -> None:
+        """Restart killed nodes, and wait until all are up and no execution is assigned."""
+        await self.start_all()
+
+        async def look() -> bool | None:
+            status = await self.status(self.nodes[await self.leader()])
+            if any(not node["up"] for node in status.get("nodes", [{"up": False}])):
+                return None
+            counts = status["counts"]
+            return True if counts["ASSIGNED"] == 0 else None
+
+        await poll_until(look, what="the cluster to become idle", within_s=60)
+
+    def kill_role(self, node: str, role: str) -> None:
+        """Kill a node's processes of one role with SIGKILL."""
+        for pid, found in self.pids(node).items():
+            if found == role:
+                os.kill(pid, signal.SIGKILL)
+
+    def pids(self, *nodes: str) -> dict[int, str]:
+        """Return the role of each process of these nodes (default: all), by process ID."""
+        found = {}
+        for node in nodes or tuple(self.nodes):
+            mark = self.local.running_supervisor(self.nodes[node])
+            members = process_sessions.members(mark) if mark is not None else []
+            found.update({each.pid: machine.role_of(each.command) for each in members})
+        return found
+
+    async def leader(self) -> str:
+        """Wait for a leader and return its ID."""
+
+        async def look() -> str | None:
+            for node in self.nodes.values():
+                try:
+                    status = await self.status(node)
+                except httpx2.TransportError:
+                    continue
+                if status["leader"]:
+                    return str(status["leader"])
+            return None
+
+        return await poll_until(look, what="a leader", within_s=60)
+
+    async def followers(self) -> list[str]:
+        """Return the IDs of all nodes except the leader."""
+        leader = await self.leader()
+        return [node for node in self.nodes if node != leader]
+
+    # ---- API calls
+
+    async def status(self, node: LocalNode) -> dict[str, Any]:
+        """Return the cluster status as reported by a node."""
+        answer = await self._client.get(f"{node.url}/api/v1/cluster")
+        if not answer.is_success:
+            return {"leader": ""}
+        shown: dict[str, Any] = answer.json()
+        return shown
+
+    async def counts(self) -> dict[str, int]:
+        """Return the number of executions in each state."""
+        status = await self.status(self.nodes[await self.leader()])
+        return dict(status["counts"])
+
+    async def post(self, node: str, path: str, body: object, **query: str) -> Any:
+        """Send a POST request and return its JSON body. Raise `Disturbed` if it fails."""
+        answer = await self._client.post(
+            f"{self.nodes[node].url}/api/v1{path}", json=body, params=query
+        )
+        if not answer.is_success:
+            raise Disturbed(f"{path}: {answer.status_code} {answer.text[:500]}")
+        return answer.json()
+
+    async def get(self, node: str, path: str, **query: str) -> httpx2.Response:
+        """Send a GET request to a node."""
+        return await self._client.get(f"{self.nodes[node].url}{path}", params=query)
+
+    async def _apply(self) -> None:
+        files = processes.repository(target=self.target.url)
+        node = next(iter(self.nodes))
+        await self.post(node, "/apply", {"files": files}, environment=processes.ENVIRONMENT)
+
+    # ---- measuring
+
+    async def load(self, kind: str, *, at: list[str] | None = None, **settings: Any) -> LoadUsage:
+        """Run a job in the load generator, and return its result and the CPU time used."""
+        place = self.local.files
+        job = Job(
+            kind=kind,
+            ca=str(place.ca),
+            token=place.token,
+            addresses=[self.nodes[node].http for node in at or list(self.nodes)],
+            **settings,
+        )
+        roles = self.pids()
+        before = machine.cpu_seconds(roles)
+        client = await asyncio.create_subprocess_exec(
+            *(sys.executable, "-m", "tests.bench.load"),
+            cwd=ROOT,
+            stdin=asyncio.subprocess.PIPE,
+            stdout=asyncio.subprocess.PIPE,
+            stderr=asyncio.subprocess.PIPE,
+        )
+        output, errors = await client.communicate(json.dumps(asdict(job)).encode())
+        after = machine.cpu_seconds(roles)
+        if client.returncode:
+            raise Disturbed(f"the load generator failed: {errors.decode().strip()[-2000:]}")
+        found = LoadResult(**json.loads(output))
+        spent = Counter({role: after[role] - before[role] for role in after})
+        spent["client"] = found.cpu_seconds  # type: ignore[assignment]  # seconds, not counts
+        return LoadUsage(found, spent)
+
+    def check_alive(self, before: Mapping[int, str]) -> None:
+        """Raise `Disturbed` if a process in `before` has exited."""
+        after = self.pids()
+        gone = sorted(role for pid, role in before.items() if pid not in after and role != "other")
+        if gone:
+            raise Disturbed(f"processes exited although no fault was injected: {', '.join(gone)}")
+
+    async def epoch(self) -> int:
+        """Return the cluster's epoch, which increases with every new leader."""
+        return int((await self.status(self.nodes[await self.leader()]))["epoch"])
+
+
+def install_extension(folder: Path) -> None:
+    """Install the benchmark connector as an extension for all processes started later."""
+    named = folder / "molecule_bench-0.0.dist-info"
+    named.mkdir(parents=True)
+    (named / "METADATA").write_text("Metadata-Version: 2.1\nName: molecule-bench\nVersion: 0.0\n")
+    (named / "entry_points.txt").write_text(_EXTENSION)
+    before = os.environ.get("PYTHONPATH", "")
+    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(folder), str(ROOT), before]))

@@ -1,0 +1,203 @@
+"""`sql` on SQL Server: Microsoft's driver, and a server that is invented. None was ever seen."""
+
+import asyncio
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.dialects import keyword_checks
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import InvalidConfig, StepError
+from tests.components.builders import a_client, let_pass, performed
+from tests.components.fake_databases import Database, Rows, SqlServerConnection
+from tests.components.tds_server import refusing
+from tests.connectors import certificates
+
+mssql_python = pytest.importorskip("mssql_python", reason="the extra sqlserver is not installed")
+
+COLUMNS: Rows = [{"name": "flight", "kind": "nvarchar"}, {"name": "minutes", "kind": "int"}]
+UPSERT = """
+    type: sql.upsert
+    connection: c
+    table: late
+    match: [flight]
+    exactly_once: true
+"""
+SETTINGS = '{url: "sqlserver://u@h/d", password: "env:WORD"}'
+
+
+def answers(statement: str, values: Any) -> Rows | int | Exception | None:
+    """A table `late` without rows; all tables of keys are there."""
+    if "sys.columns" in statement:
+        return COLUMNS
+    if "sp_getapplock" in statement:
+        return [{"got": 0}]
+    if statement.startswith(("UPDATE", "SET")):
+        return 0
+    return [{"one": 1}] if statement.startswith("SELECT") else 1
+
+
+async def a_database(
+    monkeypatch: pytest.MonkeyPatch, answer: Any = answers
+) -> tuple[Sql, Database]:
+    """A client whose driver is told by `answer` what the server says."""
+    database = Database(answer)
+
+    def connect(words: str, **options: Any) -> SqlServerConnection:
+        database.connected.append({"words": words, **options})
+        return SqlServerConnection(database)
+
+    monkeypatch.setattr(mssql_python, "connect", connect)
+    client: Sql = a_client("sql", SETTINGS, {"env:WORD": "a;b}c-secret"})
+    await client.open()
+    return client, database
+
+
+async def test_a_row_is_written_behind_its_key_and_its_lock(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    client, database = await a_database(monkeypatch)
+    reply = await performed(client, UPSERT, {"flight": "A", "minutes": "12"})
+    assert reply.detail.endswith("inserted")
+    written = [each for each in database.sent if each.startswith(("INSERT", "UPDATE", "commit"))]
+    assert [each.split(" ")[0] for each in written[1:]] == ["INSERT", "UPDATE", "INSERT", "commit"]
+    assert "WHERE NOT EXISTS" in written[1]
+    assert database.values[-1] == {"flight": "A", "minutes": 12}, "as the column's type"
+    await client.close()
+    assert database.sent[-1] == "close"
+
+
+async def test_a_key_that_is_there_changes_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+    def known(statement: str, values: Any) -> Any:
+        is_key = statement.startswith("INSERT INTO molecule_effects")
+        return 0 if is_key else answers(statement, values)
+
+    client, database = await a_database(monkeypatch, known)
+    assert (await performed(client, UPSERT, {"flight": "A"})).detail.endswith("already done")
+    assert not database.sent_with_prefix("UPDATE")
+    await client.close()
+
+
+async def test_tables_of_keys_are_made_in_the_transaction(monkeypatch: pytest.MonkeyPatch) -> None:
+    def bare(statement: str, values: Any) -> Any:
+        if "sys.columns" in statement and "molecule" in str(values):
+            return []
+        return answers(statement, values)
+
+    client, database = await a_database(monkeypatch, bare)
+    await performed(client, UPSERT, {"flight": "A"})
+    await performed(client, UPSERT, {"flight": "A"})
+    assert len(database.sent_with_prefix("CREATE TABLE molecule_effects")) == 2, (
+        "the first might be undone"
+    )
+    assert len(database.sent_with_prefix("CREATE TABLE molecule_answers")) == 2
+    await client.close()
+
+
+async def test_a_query_is_looked_at_and_taken_back(monkeypatch: pytest.MonkeyPatch) -> None:
+    client, database = await a_database(monkeypatch)
+    query = "{type: sql.query, connection: c, statement: %s, rows: all}"
+    assert (await performed(client, query % "SELECT one FROM late", {})).values == ([{"one": 1}],)
+    assert database.sent[-1] == "rollback"
+    for written in ("DELETE FROM late", "SELECT 1 DELETE FROM late", "SELECT 1 COMMIT", "SET x"):
+        with pytest.raises(StepError, match="does not write"):
+            await performed(client, query % written, {})
+    assert not any("DELETE" in each or "COMMIT" in each for each in database.sent)
+    await client.close()
+
+
+async def test_the_test_of_a_connection_says_that_no_server_was_seen(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    client, database = await a_database(monkeypatch)
+    assert "experimental" in await client.test()
+    words = database.connected[0]["words"]
+    assert "PWD={a;b}}c-secret}" in words
+    assert "Encrypt={yes};TrustServerCertificate={no}" in words
+    await client.close()
+
+
+async def test_a_slow_answer_ends_the_call_and_its_connection(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    loop = asyncio.get_running_loop()
+    let_go = asyncio.Event()
+
+    def slow(statement: str, values: Any) -> Any:
+        if statement.startswith("UPDATE"):
+            loop.call_soon_threadsafe(let_pass, 60)
+            asyncio.run_coroutine_threadsafe(let_go.wait(), loop).result(60)
+        return answers(statement, values)
+
+    client, database = await a_database(monkeypatch, slow)
+    with pytest.raises(StepError) as raised:
+        await performed(client, UPSERT, {"flight": "A", "minutes": 1})
+    assert raised.value.error_class is ErrorClass.TRANSIENT_DEFINITE
+    let_go.set()
+    await client.close()
+    assert await asyncio.to_thread(database.closed.wait, 60), "by the thread of that connection"
+    assert database.sent.count("commit") == 1, "that of the session's settings"
+
+
+async def test_a_procedure_gives_its_outputs(monkeypatch: pytest.MonkeyPatch) -> None:
+    def stored(statement: str, values: Any) -> Any:
+        if "sys.objects" in statement:
+            return [
+                {"kind": "P", "name": "@amount", "is_output": False, "declared": "decimal"},
+                {"kind": "P", "name": "@booked", "is_output": True, "declared": "nvarchar"},
+            ]
+        return (
+            [{"booked": "B1"}] if "EXEC [pay].[book]" in statement else answers(statement, values)
+        )
+
+    client, database = await a_database(monkeypatch, stored)
+    call = "{type: sql.call, connection: c, routine: pay.book, parameters: {amount: paid}}"
+    assert (await performed(client, call, {"paid": "1.50"})).values == ({"booked": "B1"},)
+    assert database.sent_with_prefix("SET NOCOUNT ON; DECLARE @booked")[0] == (
+        "SET NOCOUNT ON; DECLARE @booked nvarchar(max); EXEC [pay].[book] @booked = @booked OUTPUT,"
+        " @amount = %(amount)s; SELECT @booked AS [booked];"
+    )
+    await client.close()
+
+
+@pytest.mark.server
+async def test_the_driver_itself_meets_tls_and_a_refused_login(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    files = certificates.create_files(tmp_path)
+    with refusing(files) as heard:
+
+        async def refused(tls: str) -> str:
+            url = f"sqlserver://u@localhost:{heard.port}/d"
+            client: Sql = a_client(
+                "sql",
+                f'{{url: "{url}", password: "env:WORD", tls: {tls}}}',
+                {"env:WORD": "sec-ret"},
+            )
+            await client.open()
+            with pytest.raises(StepError) as raised:
+                await client.test()
+            await client.close()
+            assert "sec-ret" not in str(raised.value)
+            if raised.value.error_code == "missing_library":
+                pytest.skip("the SQL Server driver lacks a system library (Debian: libltdl7)")
+            return raised.value.error_code
+
+        assert await refused("verify") == "certificate"
+        assert not heard.logins
+        assert await refused("require") == "credential"
+        monkeypatch.setenv("SSL_CERT_FILE", str(files.ca))
+        assert await refused("verify") == "credential"
+        assert len(heard.logins) == 2, "each was heard before it was refused"
+
+
+def test_an_authority_of_its_own_is_refused_openly() -> None:
+    with pytest.raises(InvalidConfig, match="uses only the system trust store"):
+        a_client("sql", '{url: "sqlserver://u@h/d", ca: /some.pem}')
+
+
+def test_words_are_those_outside_of_texts() -> None:
+    told = "SELECT 'DROP', [delete], \"insert\" /* exec */ FROM t -- commit"
+    assert keyword_checks.keywords(told) == ["SELECT", "FROM", "T"]

@@ -1,0 +1,146 @@
+"""`molecule up` refuses what cannot be a cluster before it makes any file."""
+
+import os
+import shutil
+import signal
+import threading
+from pathlib import Path
+
+import pytest
+
+from molecule.cli.local import cluster_folder, local_cluster, process_sessions
+from molecule.cli.local.cluster_folder import Layout, LocalNode
+from molecule.cli.local.local_cluster import LocalCluster, LocalClusterError
+from molecule.cli.local.process_sessions import ProcessIdentity
+from tests.unit.cli.conftest import Shell
+
+
+@pytest.mark.parametrize(
+    ("option", "number"),
+    [
+        *(("--nodes", number) for number in ("0", "2", "-3", "9")),
+        ("--worker-nodes", "-1"),
+        *(("--first-port", number) for number in ("0", "-1", "65531", "70000")),
+    ],
+)
+def test_what_cannot_be_a_cluster_leaves_no_folder(shell: Shell, option: str, number: str) -> None:
+    result = shell.run("up", "--folder", "new", option, number)
+    assert result.code == 2
+    assert result.stderr.startswith(f"error: invalid value {number} for {option}\n  next: ")
+    assert not (shell.folder / "new").exists()
+
+
+def test_folder_that_cannot_be_one_is_told_with_its_name(shell: Shell) -> None:
+    (shell.folder / "file").touch()
+    result = shell.run("up", "--folder", "file")
+    assert result.code == 1
+    assert f"  why:  {shell.folder / 'file'}: File exists\n" in result.stderr
+
+
+def test_ports_of_a_cluster_that_is_there_stay_as_they_are(
+    shell: Shell, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def up(*_arguments: object, **_settings: object) -> None: ...
+
+    monkeypatch.setattr(local_cluster, "up", up)
+    (shell.folder / ".molecule" / "cluster.json").write_text("[]")
+    result = shell.run("up", "--first-port", "7400")
+    assert result.stderr == (
+        "--first-port is ignored because a cluster already exists in .molecule; its "
+        "ports are set in each node's config.yaml\n"
+    )
+
+
+async def test_a_node_that_somebody_starts_again_as_it_is_stopped_is_found(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """`molecule up` in one window, `molecule down` in another."""
+    cluster = LocalCluster(cluster_folder.create((tmp_path / "c").resolve(), Layout(nodes=1)))
+    node = cluster.node("n1")
+    truly, begun = process_sessions.stop, list[ProcessIdentity]()
+
+    def start() -> None:
+        idle = [shutil.which("sleep") or "/bin/sleep", "600"]
+        begun.append(process_sessions.start(idle, log=node.log, environ=os.environ))
+        local_cluster.write_pid_file(node, begun[-1])
+
+    async def stop(mark: ProcessIdentity, *, grace_s: float) -> None:
+        await truly(mark, grace_s=grace_s)
+        start()
+
+    monkeypatch.setattr(process_sessions, "stop", stop)
+    start()
+    try:
+        assert await cluster.stop(node)
+        assert cluster.running_supervisor(node) == begun[1]
+    finally:
+        for mark in begun:
+            process_sessions.signal_all(mark, signal.SIGKILL)
+
+
+def test_who_starts_a_node_that_somebody_else_is_starting_finds_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """`molecule up` twice at once: `molecule down` would know one of two supervisors."""
+    cluster = LocalCluster(cluster_folder.create((tmp_path / "c").resolve(), Layout(nodes=1)))
+    node = cluster.node("n1")
+    idle = shutil.which("sleep") or "/bin/sleep"
+    truly, begun, found = process_sessions.start, list[ProcessIdentity](), list[ProcessIdentity]()
+    other = threading.Thread(target=lambda: found.append(cluster.start(node)))
+
+    def start(*_: object, log: Path, **__: object) -> ProcessIdentity:
+        if not begun:
+            begun.append(truly([idle, "600"], log=log, environ=os.environ))
+            other.start()
+            other.join(1)
+        else:
+            begun.append(truly([idle, "600"], log=log, environ=os.environ))
+        return begun[-1]
+
+    monkeypatch.setattr(process_sessions, "start", start)
+    try:
+        found.append(cluster.start(node))
+        other.join()
+        assert found == begun * 2
+    finally:
+        for mark in begun:
+            process_sessions.signal_all(mark, signal.SIGKILL)
+
+
+async def test_a_cluster_of_which_a_node_cannot_run_says_so_and_ends(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def not_ready(_: LocalCluster, node: LocalNode, **__: object) -> None:
+        raise LocalClusterError(f"node {node.id} cannot run.")
+
+    monkeypatch.setattr(LocalCluster, "start", lambda *_: None)
+    monkeypatch.setattr(LocalCluster, "wait_until_ready", not_ready)
+
+    with pytest.raises(LocalClusterError, match="node n1 cannot run"):
+        await local_cluster.up((tmp_path / "c").resolve())
+
+
+async def test_a_node_that_is_left_out_is_not_started_and_a_majority_has_to_be(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    started: list[str] = []
+    missed: list[str] = []
+
+    async def ready(*_: object) -> None:
+        """At once."""
+
+    async def miss(_: LocalCluster, node: LocalNode, **__: object) -> None:
+        missed.append(node.id)
+
+    monkeypatch.setattr(LocalCluster, "start", lambda _, node: started.append(node.id))
+    monkeypatch.setattr(LocalCluster, "wait_until_ready", ready)
+    monkeypatch.setattr(LocalCluster, "wait_until_lost", miss)
+    folder = (tmp_path / "c").resolve()
+
+    with pytest.raises(LocalClusterError, match="do not form a majority"):
+        await local_cluster.up(folder, without=("n1", "n2"))
+    with pytest.raises(LocalClusterError, match="there is no node n9"):
+        await local_cluster.up(folder, without=("n9",))
+    await local_cluster.up(folder, without=("n1",))
+
+    assert (started, missed) == (["n2", "n3"], ["n1"])

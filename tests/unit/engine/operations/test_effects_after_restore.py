@@ -1,0 +1,119 @@
+"""`once` effects that may have happened in the data-loss window of a restore."""
+
+import pytest
+
+from molecule.engine.protocol.instructions import Instruction, PerformRequest
+from molecule.model.effect import ErrorClass
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.wire.v1 import commands_pb2 as c
+from tests.fakes.executions import Execution, a_process, documents
+from tests.fakes.keyed_execution import KeyedExecution
+from tests.unit.cluster.builders import ENVIRONMENT, Replica
+from tests.unit.engine.operations.test_in_doubt import TELL, VERIFY
+
+
+def restored(verify: str, assume: str, *, happened: bool) -> Execution:
+    """Of the effect `tell` nothing is known here; the target may have it."""
+    execution = Execution(a_process(TELL % verify), documents({"n": 1}))
+    if happened:
+        before = Execution(a_process(TELL % verify), documents({"n": 1}), target=execution.target)
+        assert before.run().state is ExecutionState.COMPLETED
+    execution.assume = assume
+    return execution
+
+
+@pytest.mark.parametrize("happened", [True, False])
+def test_verify_asks_the_target_before_anything_is_sent(happened: bool) -> None:
+    execution = restored(VERIFY, "verify", happened=happened)
+    assert execution.run().state is ExecutionState.COMPLETED
+    assert execution.target.step_counts()["tell"] == 1
+
+
+@pytest.mark.parametrize(("answer", "told"), [("done", 0), ("not_done", 1)])
+def test_without_verify_a_person_is_asked_and_only_once(answer: str, told: int) -> None:
+    execution = restored("", "verify", happened=False)
+    assert execution.run().state is ExecutionState.IN_DOUBT
+    assert execution.target.received == []
+    execution.answer("e1/tell/0", answer)
+    assert execution.run().state is ExecutionState.COMPLETED
+    assert execution.target.step_counts().get("tell", 0) == told
+
+
+@pytest.mark.parametrize("assume", ["verify", "done"])
+def test_an_answer_still_counts_for_who_tries_again_much_later(assume: str) -> None:
+    """Else the effect would be taken for done, and never be sent, or the person asked once more."""
+    execution = restored(", retry: {max: 3, first: 1m, cap: 1m}", "verify", happened=False)
+    assert execution.run().state is ExecutionState.IN_DOUBT
+    execution.answer("e1/tell/0", "not_done")
+    execution.assume = assume
+    execution.target.failures["tell"] = [(ErrorClass.TRANSIENT_DEFINITE, False)]
+    assert execution.run().state is ExecutionState.COMPLETED
+    assert execution.attempts > 2
+    assert execution.target.step_counts()["tell"] == 1
+
+
+def test_done_sends_nothing_and_goes_on_behind_the_effect() -> None:
+    execution = restored("", "done", happened=False)
+    assert execution.run().state is ExecutionState.COMPLETED
+    assert execution.target.step_counts() == {"after": 1}
+    assert execution.kept.intents == {}
+
+
+def test_a_retry_of_what_certainly_failed_asks_nobody_again() -> None:
+    execution = restored(VERIFY, "verify", happened=False)
+    execution.target.failures["tell"] = [(ErrorClass.TRANSIENT_DEFINITE, False)]
+    sent: list[str] = []
+
+    def listen(point: str, instruction: Instruction) -> bool:
+        if point == "before" and isinstance(instruction, PerformRequest):
+            sent.append(instruction.step.type)
+        return False
+
+    execution.crash = listen
+    assert execution.run().state is ExecutionState.COMPLETED
+    assert sent == ["target.ask", "target.tell", "target.tell", "target.put"]
+
+
+FETCH = """
+steps:
+  - {id: fetch, type: queue.get, queue: parcels}
+  - {id: tell, type: target.tell}
+"""
+
+
+@pytest.mark.parametrize(
+    ("assume", "state", "sent"),
+    [("verify", ExecutionState.IN_DOUBT, 0), ("repeat", ExecutionState.COMPLETED, 1)],
+)
+def test_who_takes_an_item_of_before_out_of_a_queue_asks_about_what_it_does_with_it(
+    assume: str, state: ExecutionState, sent: int
+) -> None:
+    replica = Replica()
+    token = replica.start("first")
+    for number in (0, 1):
+        replica.put("first", token, f"first/put/{number}", '{"n":1}')
+    replica.end("first", token)
+    restored_ms = replica.at_ms + 1_000
+    replica.say(begin_generation=c.BeginGeneration(generation=restored_ms, cause="restore"))
+    replica.at_ms = restored_ms + 1
+    replica.register("n1", life="2", slots=4)
+    said = c.ReleaseProcess(environment=ENVIRONMENT, process="orders", assume=assume)
+    replica.say(release_process=said)
+
+    def took(name: str) -> KeyedExecution:
+        execution = KeyedExecution(replica, name, a_process(FETCH), documents({}))
+        execution.run()
+        return execution
+
+    old = took("old")
+    assert (old.finishes[-1].state, len(old.target.received)) == (state, sent)
+    # The next owner begins with it.
+    progress = replica.execution("old").progress if not sent else None
+    assert progress is None or progress.assume == "verify"
+    replica.say(cancel_execution=c.CancelExecution(execution="old"))
+    queue = c.PurgeQueue(environment=ENVIRONMENT, queue="parcels", through=1 << 40, items_max=9)
+    replica.say(purge_queue=queue)
+    token = replica.start("second")
+    replica.put("second", token, "second/put/0", '{"n":2}')
+    new = took("new")
+    assert (new.finishes[-1].state, len(new.target.received)) == (ExecutionState.COMPLETED, 1)

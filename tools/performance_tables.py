@@ -1,0 +1,53 @@
+"""Format benchmark results for the terminal and for docs/reference/performance.md."""
+
+import json
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+from tools.benchmark_labels import label
+from tools.repository import ROOT
+
+RESULTS: Final = ROOT / "docs" / "reference"
+_VERDICTS: Final = {True: "met", False: "missed", None: ""}
+
+
+def lines(result: Mapping[str, Any]) -> Iterator[str]:
+    """Yield one terminal line per figure."""
+    for each in result["figures"]:
+        yield (
+            f"{each['workload']} {label(each['name']):42} {each['median']:>9,} {each['unit']:13}"
+            f" {each['goal']:32} {_VERDICTS[each['met']]}"
+        )
+
+
+def performance(name: str = "performance") -> str:
+    """Return the generated section for the committed result file `name`."""
+    return table(json.loads((RESULTS / f"{name}.json").read_text(encoding="utf-8")))
+
+
+def table(result: Mapping[str, Any]) -> str:
+    """Return Markdown that describes the machine and compares each figure with its goal."""
+    machine = result["machine"]
+    caption = (
+        f"{result['taken']}, commit {machine['commit']}: {machine['cores']} cores of "
+        f"{machine['model']}, {machine['memory_gb']} GB, Linux {machine['kernel']}, Python "
+        f"{machine['python']}, initial load average {result['load_average_before']}."
+    )
+    if result["quick"]:
+        caption += " Shortened workloads, for a comparison only."
+    client_shares = [
+        note["client_cpu_share"]
+        for figure in result["figures"]
+        for note in figure["notes"][:1]
+        if "client_cpu_share" in note
+    ]
+    if client_shares:
+        caption += f" The client used up to {max(client_shares):.0%} of the CPU time."
+    rows = ["| Figure | Median (runs) | Goal |", "|---|---|---|"]
+    for figure in result["figures"]:
+        goal = f"{figure['goal']}: {_VERDICTS[figure['met']]} " if figure["goal"] else ""
+        rows.append(
+            f"| {figure['workload']}: {label(figure['name'])} "
+            f"| {figure['median']:,} {figure['unit']} ({len(figure['runs'])}) | {goal}|"
+        )
+    return "\n".join([caption, "", *rows])
