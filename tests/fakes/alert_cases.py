@@ -167,8 +167,8 @@ CASES: Final = (
     ),
     Case(
         "DeadLettersGrowing",
-        fires=(Line("dead_letters_created_total", "_x80 2x20", _ORDERS),),
-        quiet=(Line("dead_letters_created_total", "7x99", _ORDERS),),
+        fires=(Line("dead_letters_stored_total", "_x80 2x20", _ORDERS),),
+        quiet=(Line("dead_letters_stored_total", "7x99", _ORDERS),),
         labels=_ORDERS,
     ),
     Case(

@@ -157,7 +157,7 @@ def test_renamed_metrics_are_exported_under_both_names() -> None:
     metrics.notifications.set_stored_count(4)
     for name in ("stale_commands_rejected_total", "raft_stale_words_rejected_total"):
         assert figure(metrics.registry, name) == 2
-    for name in ("dead_letters_created_total", "dead_letters_kept_total"):
+    for name in ("dead_letters_stored_total", "dead_letters_kept_total"):
         assert figure(metrics.registry, name, process="orders") == 3
     for name in ("notifications_stored", "notices_kept"):
         assert figure(metrics.registry, name) == 4
