@@ -155,7 +155,7 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
     undo_per_execution_max: int = 1_000
     intent_age_ms_max: int = 1_000
     """If a `once` request has not been sent this long after its intent, the intent is committed
-    again first.
+    again before the request is sent.
     """
     flush_rows_max: int = 6_000
     flush_interval_ms: int = 300

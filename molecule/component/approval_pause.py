@@ -7,10 +7,11 @@ from molecule.component.contract import Pause
 
 @dataclass(frozen=True, slots=True)
 class Question(Pause):
-    """A pause until a user picks a choice. The decision is applied according to `output`.
+    """A step result that suspends a document until an approver picks one of `choices`.
 
-    `show` is a serialized JSON object that is displayed to the approver. On timeout, `on_timeout`
-    is used as the choice; if it is empty, the document fails.
+    The decision is applied to the document according to the step's `output`. `show` is a serialized
+    JSON object that is displayed to the approver. On timeout, `on_timeout` is used as the choice;
+    if it is empty, the document fails.
     """
 
     choices: tuple[str, ...] = ()

@@ -24,7 +24,9 @@ PART: Final = Spec(
         "transient.definite `overloaded`: the cluster is not accepting new executions right now."
     ),
 )
-"""Not in any registry, because users never write this step."""
+"""The spec of the operation that starts a child execution. It is in no registry, because users
+never write this step.
+"""
 
 
 class PartStarter(Protocol):

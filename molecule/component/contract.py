@@ -192,7 +192,7 @@ class KeyAnswer:
 
 
 class ClusterKeys(Protocol):
-    """The client of operations that target the cluster itself (see `Spec.inside`).
+    """The client through which operations use the cluster's key tables and claims.
 
     Calls are idempotent: repeating a call with the same effect key applies it once and returns the
     same result. Methods raise `StepError` if a limit is reached or the request is invalid.

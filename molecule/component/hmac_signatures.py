@@ -26,7 +26,9 @@ _HEADER: Final = re.compile(r"[a-z0-9!#$%&'*+.^_`|~-]+")
 _BODY: Final = "body"
 METHOD: Final = ":method"
 PATH: Final = ":path"
-"""The request path with its query string, as sent. Neither name is a valid header name."""
+"""The placeholder for the request path with its query string, as sent. Like `:method`, it cannot
+collide with a header name.
+"""
 _SIGNATURES_MAX: Final = 8
 """The maximum signatures in one header. During key rotation, some senders include one per key."""
 _DIGITS_MAX: Final = 16

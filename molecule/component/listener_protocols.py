@@ -8,8 +8,8 @@ from molecule.expression.names import Names
 from molecule.model.document import Document
 
 CHECKED_AUTHS: Final = frozenset({"hmac", "basic"})
-"""Authentication methods that a worker verifies, because it has the key. The node process verifies
-all others.
+"""Authentication methods that a worker verifies, because it has the secret key. The node process
+verifies all others.
 """
 
 
@@ -29,7 +29,7 @@ class ListenerSettings:
     rate_limit: int = 0
     """Requests allowed per `rate_per_ms` at each gateway; 0 means unlimited."""
     rate_each: int = 0
-    """Requests allowed from one client address in that period; 0 means unlimited."""
+    """Requests allowed per `rate_per_ms` from one client address; 0 means unlimited."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -74,18 +74,27 @@ class Queues(Protocol):
 
 
 class Collector(Protocol):
-    """The cluster client used by `collect`. It is idempotent in the same way as `Queues`."""
+    """The cluster client used by the `collect` step.
+
+    Repeating a call with the same effect key applies it once and returns the same result.
+    """
 
     async def collect(self, added: CollectedDocument, *, effect_key: EffectKey) -> str:
-        """Add a document to its list. Return the execution that continues with it, if any yet."""
+        """Add a document to the list that is being collected.
+
+        Return the ID of the execution that continues with the list; empty if there is none yet.
+        """
         ...
 
 
 class Comparer(Protocol):
-    """The cluster client used by `diff`. It is idempotent in the same way as `Queues`."""
+    """The cluster client used by the `diff` step.
+
+    Repeating a call with the same effect key applies it once and returns the same result.
+    """
 
     async def compare(self, step: str, new_set: bytes, *, effect_key: EffectKey) -> bytes:
-        """Return the step's previous set, or empty bytes if it has none.
+        """Return the `diff` step's previous set of documents, or empty bytes if it has none.
 
         `new_set` replaces the previous set when the execution completes.
         """

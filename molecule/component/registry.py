@@ -210,7 +210,9 @@ def _walk(package: str, *, skip_private: bool) -> Iterator[str]:
 
 
 _names_built_in: Final = cache(_names)
-"""Cached, because a process forked after an upgrade would list the new version's modules."""
+"""Lists the modules of a built-in package. The result is cached, because a process forked after an
+upgrade would otherwise list the new version's modules.
+"""
 
 
 def _load_extension(point: EntryPoint) -> Any:

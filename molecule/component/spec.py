@@ -303,7 +303,9 @@ class Spec:
     guards: bool = False
     """True for a block that throttles or blocks the requests of its nested steps (`guard`)."""
     at_top: bool = False
-    """True if the step must be at the top level of a process, because executions start after it."""
+    """True if the step must be at the top level of a process, because new executions start at the
+    step that follows it, as with `collect`.
+    """
     of_whole: bool = False
     """True if the step affects the whole execution, so it cannot run in a `foreach` with
     `spread`.
@@ -317,7 +319,7 @@ class Spec:
     streams: bool = False
     """True if a plain step can split stored bytes incrementally (see `streaming_split.py`)."""
     runs_always: bool = False
-    """True if a trigger without a connection still needs to run, on exactly one node."""
+    """True if a trigger has no connection but still needs a running task, on exactly one node."""
     errors: str = ""
     """Documentation of how the component's errors map to error classes. Required for operations."""
     across_failover: str = (

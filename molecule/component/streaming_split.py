@@ -20,7 +20,7 @@ _BATCH_BYTES: Final = 2 * 1024 * 1024
 
 @dataclass(frozen=True, slots=True)
 class Cursor:
-    """The progress of a split: the next record number and the mark to resume reading from."""
+    """The progress of a split: the next record number and the position to resume reading at."""
 
     next: int = 0
     mark: Mark = field(default_factory=Mark)
@@ -68,7 +68,10 @@ class PartReader:
         self._read_error: UnreadableInput | None = None
 
     def take(self, *, size: int, until: int = 0) -> Parts:
-        """Return the next batch: a multiple of `size` records, or all those before number `until`.
+        """Return the next batch of records.
+
+        If `until` is set, the batch ends before the record with that number. Otherwise its number
+        of readable records is a multiple of `size`, unless the input ends first.
 
         Raises `StepError` (data) when the rest of the input is unreadable.
         """

@@ -23,7 +23,7 @@ TRIGGER_PROPERTY = "trigger"
 
 @dataclass(frozen=True, slots=True)
 class Stamp:
-    """The keys that admission needs for a submission.
+    """The concurrency, tracking and idempotency keys computed from a submission's input.
 
     `concurrency_key` is empty if the process has none. `track` holds the business keys.
     """
@@ -37,13 +37,13 @@ class Stamp:
 
 
 class Stamper(Protocol):
-    """Computes a submission's `Stamp` and applies the trigger's checks to its input.
+    """Computes the keys of a submission (a `Stamp`) and validates the trigger's input.
 
-    The stamp comes from the process's `concurrency.by` and `track` expressions.
+    The keys come from the process's `concurrency.by` and `track` expressions.
     """
 
     def stamp(self, documents: Sequence[Document], *, now_ms: int) -> Stamp:
-        """Compute the stamp from the first document.
+        """Compute the submission's concurrency and tracking keys from its first document.
 
         Raises `StepError` (data) if an expression returns a value that cannot be used as a string.
         """
@@ -51,7 +51,7 @@ class Stamper(Protocol):
 
 
 Door = Stamper
-"""The name in release 0.2.0."""
+"""The name that `Stamper` had in release 0.2.0."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,12 +75,12 @@ class TriggerSubmission:
     idempotency_key: str
     stamp: Stamp = Stamp()
     content: str = ""
-    """A fingerprint for comparing two submissions with the same key. If empty, the documents are
-    compared byte by byte.
+    """A fingerprint for comparing two submissions with the same idempotency key. If empty, the
+    documents are compared byte by byte.
     """
     through: int = 0
-    """The group's read position once this submission is accepted. If 0, only the `GroupRecord`
-    advances the position.
+    """How far the trigger has read its event, such as a file, once this submission is accepted. If
+    0, only a `GroupRecord` advances that position.
     """
     queue: str = ""
     item: int = 0
@@ -92,8 +92,8 @@ class TriggerSubmission:
     came_at_ms: int = 0
     """When the event arrived at its source, by the source's clock; 0 if unknown."""
     names_event: bool = False
-    """True if the key identifies one message or row that the source may redeliver indefinitely, as
-    opposed to a key chosen by the sender or derived from the content.
+    """True if the idempotency key identifies one message or row that the source may redeliver
+    indefinitely, as opposed to a key chosen by the sender or derived from the content.
     """
 
 
@@ -125,12 +125,17 @@ class GroupRecord:
     next_ms: int = 0
     """For a schedule: the time at which it fires next."""
     fired: int = 0
-    """The manual fire request (`GroupProgress.fire`) that the accompanying submissions fulfil."""
+    """The operator's request to fire now (`GroupProgress.fire`) that the submissions in the same
+    `submit` call fulfil.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class GroupProgress:
-    """The committed progress of a group. All fields are zero or empty for an unknown group."""
+    """The committed progress of a group: the executions created by one trigger event.
+
+    All fields are zero or empty for an unknown group.
+    """
 
     known: bool = False
     through: int = 0
@@ -139,14 +144,14 @@ class GroupProgress:
     failed: int = 0
     rejected: int = 0
     done: bool = False
-    """True if the group is closed and all its executions have finished."""
+    """True if the event has been read completely and all its executions have finished."""
     name: str = ""
     """The name from the group's latest `GroupRecord`."""
     fire: int = 0
     """Non-zero if an operator has asked the trigger to fire once now."""
     round: int = 0
-    """How often an operator has rewound the group. Include it in idempotency keys, or the replayed
-    events are dropped as duplicates.
+    """How often an operator has rewound the trigger to read this source again. Include it in
+    idempotency keys, or the replayed events are dropped as duplicates.
     """
     accepted: int = 0
     """The number of executions accepted for the group, including finished ones."""
@@ -172,19 +177,20 @@ class TriggerContext(Protocol):
     def submit(
         self, submissions: Sequence[TriggerSubmission], group: GroupRecord | None = None
     ) -> Awaitable[Sequence[str]]:
-        """Submit executions and the group's progress, retrying until everything is committed.
+        """Submit executions and the trigger's read progress, retrying until all are committed.
 
-        Returns the IDs of earlier executions with these keys that failed or were cancelled; they
-        are not run again. Raises `SubmissionRefused` if any submission is permanently rejected.
+        Returns the IDs of earlier executions with the same idempotency keys that failed or were
+        cancelled; they are not run again. Raises `SubmissionRefused` if any submission is
+        permanently rejected.
         """
         ...
 
     def group(self, group: str) -> Awaitable[GroupProgress]:
-        """Return the committed progress of a group."""
+        """Return the committed progress of one trigger event (a group), such as a file."""
         ...
 
     def settle_group(self, group: str) -> Awaitable[None]:
-        """Acknowledge the group's completion, so that the cluster may delete the group."""
+        """Acknowledge that a trigger event (a group) is done, so its record may be deleted."""
         ...
 
     def waiting(self, queue: str) -> Awaitable[Sequence[QueuedItem]]:

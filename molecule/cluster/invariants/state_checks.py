@@ -110,7 +110,10 @@ def _check_owners(state: ClusterState) -> Iterator[str]:
 
 
 def _check_lanes(state: ClusterState) -> Iterator[str]:
-    """Check that each pending execution is in exactly one ordered lane or blocked by its key."""
+    """Check that each pending execution is queued once or blocked by its concurrency key.
+
+    Also check that each lane (FIFO queue of assignable executions) is in order.
+    """
     placed: list[str] = []
     for lane, ids in state.lanes.items():
         if any(id_ not in state.executions for id_ in ids):
@@ -137,7 +140,10 @@ def _check_lanes(state: ClusterState) -> Iterator[str]:
 
 
 def _check_concurrency_keys(state: ClusterState) -> Iterator[str]:
-    """Check that concurrency key queues are complete and ordered and that key holds add up."""
+    """Check that the queue of each concurrency key is complete and in order.
+
+    For a key that dead letters block, also check that the dead letter counts add up.
+    """
     keyed = [
         item for item in state.executions.values() if run_queues.is_queued_for_key(state, item)
     ]
@@ -285,7 +291,11 @@ def _check_documents(state: ClusterState) -> Iterator[str]:
 
 
 def _check_retention(state: ClusterState) -> Iterator[str]:
-    """Check that only finished executions are retained, in order, and no cutoff is ahead."""
+    """Check the index of finished executions whose documents have not been purged yet.
+
+    The index must be in completion order and list no live execution. No retention cutoff may be
+    later than cluster time.
+    """
     for name, table in state.retained.items():
         order = [(record.ended_at_ms, record.serial) for record in table.values()]
         if order != sorted(order):
@@ -329,7 +339,7 @@ def _referenced_digests(execution: Execution) -> Iterator[str]:
 
 
 def _check_members(state: ClusterState) -> Iterator[str]:
-    """Check that admissions, join tokens and drain fields are consistent with the nodes."""
+    """Check that the records of joined nodes, join tokens and drains are consistent."""
     for name, admission in state.admissions.items():
         if admission.gone and name in state.nodes:
             yield f"{name} was removed but is still registered"
@@ -346,7 +356,10 @@ def _check_members(state: ClusterState) -> Iterator[str]:
 
 
 def _check_failover_reports(state: ClusterState) -> Iterator[str]:
-    """Check that failover reports are limited, ordered, and count at least what they list."""
+    """Check the number and order of failover reports, and the totals in each report.
+
+    A report's totals must be at least the number of executions and in-doubt effects that it lists.
+    """
     if len(state.losses) > failover_tracking.REPORTS_MAX:
         yield f"too many failover reports: {len(state.losses)}"
     if list(state.losses.values()) != sorted(state.losses.values(), key=lambda loss: loss.index):

@@ -34,8 +34,9 @@ def record_status(state: ClusterState, execution: Execution, status: str) -> Non
 def cancel(state: ClusterState, execution: Execution, changes: Changes, *, reason: str) -> None:
     """Mark the execution as cancelled and schedule its compensation as early as possible.
 
-    The current owner returns the execution. An IN_DOUBT execution first waits for its effects to be
-    resolved. A WAITING execution waits as long as a request of its last owner may be in flight.
+    If the execution is running, its owner first gives it back to be assigned again. An IN_DOUBT
+    execution first waits for its effects to be resolved. A WAITING execution waits as long as a
+    request of its last owner may be in flight.
     """
     progress = ensure_progress(execution)
     is_already_cancelling = execution.is_cancelled and execution.state is _S.ASSIGNED

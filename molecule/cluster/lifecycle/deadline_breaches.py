@@ -26,7 +26,7 @@ from molecule.wire.v1 import state_pb2
 RULES: Final = 5
 """First rules version in which a version can have a deadline."""
 _EARLIER_DUE_RULES: Final = 6
-"""First rules version in which the next due time may move earlier."""
+"""First rules version in which a deployment's next time-of-day deadline may move earlier."""
 _TIME_OF_DAY: Final = re.compile(r"([01][0-9]|2[0-3]):[0-5][0-9]")
 
 
@@ -67,14 +67,17 @@ def decode_breaches(rows: state_pb2.DeploymentRow) -> tuple[Breaches, ...]:
 
 
 def deadline_of(state: ClusterState, execution: Execution) -> Deadline | None:
-    """Return the deadline of the execution's version; None for a part, whose parent is checked."""
+    """Return the `deadline` option of the execution's process version, if any.
+
+    Return None for a child execution, because only its parent is checked.
+    """
     if part_ids.parent_of(execution.id) is not None:
         return None
     return state.versions[execution.process, execution.version].deadline
 
 
 def schedule_group_id(name: DeploymentName) -> GroupId:
-    """Return the id of the group in which a `schedule` trigger stores its progress."""
+    """Return the id of the record (`Group`) in which a schedule stores its progress."""
     return GroupId(f"{name[0]}/{name[1]}/schedule")
 
 
@@ -106,9 +109,10 @@ def check_document_count(
 
 
 def judge_deadline(state: ClusterState, command: wire.JudgeDeadline, changes: Changes) -> Outcome:
-    """Record the breaches and next due time that the leader computed in the deadline's zone.
+    """Record the deadline breaches that the leader found, and the next time-of-day deadline.
 
-    The outcome value is the number of breaches recorded.
+    The leader computes both in the deadline's time zone. The outcome value is the number of
+    breaches recorded.
     """
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
@@ -146,7 +150,11 @@ def judge_deadline(state: ClusterState, command: wire.JudgeDeadline, changes: Ch
 
 
 def is_new_due_time(state: ClusterState, deployment: Deployment, *, due_ms: int) -> bool:
-    """Return whether `due_ms` is a new due time; a new version may make it earlier."""
+    """Return whether `due_ms` should replace the deployment's next time-of-day deadline.
+
+    An earlier time counts too, because a new process version may move the deadline. Older rules
+    versions accept only a later time.
+    """
     if state.rules_version < _EARLIER_DUE_RULES:
         return due_ms > deployment.due_ms
     return due_ms not in (0, deployment.due_ms)

@@ -18,9 +18,13 @@ from molecule.model.naming.idempotency_keys import created_at_ms
 from molecule.model.naming.ids import ExecutionId, ProcessName
 
 _RENEWAL_RULES: Final = 6
-"""First rules version in which a trigger's resubmission extends the window of a key."""
+"""First rules version in which a trigger's resubmission restarts the dedup window of its
+idempotency key.
+"""
 _EXPIRED_PER_ENTRY: Final = 64
-"""Finished executions removed per entry, plus two per command so that removal keeps pace."""
+"""How many expired dedup records one log entry may remove. Each command in the entry adds two more,
+so that removal keeps up with submissions.
+"""
 
 
 def window_ms(state: ClusterState, version: Version) -> int:
@@ -31,13 +35,16 @@ def window_ms(state: ClusterState, version: Version) -> int:
 def is_too_old(
     state: ClusterState, name: DeploymentName, version: Version, created_ms: int
 ) -> bool:
-    """Return whether a key is so old that it may have been used and then forgotten."""
+    """Return whether an idempotency key is so old that it may have been used and forgotten."""
     forgotten_ms = state.keys_forgotten.get(name, 0)
     return created_ms <= max(forgotten_ms, state.time_ms - window_ms(state, version))
 
 
 def remember(state: ClusterState, execution: Execution, version: Version, changes: Changes) -> None:
-    """Finalize a finished execution's claims, items and baselines, and store its dedup record."""
+    """Store the record that lets a finished execution's idempotency key be recognised later.
+
+    First commit or release the execution's key claims, queue items and `diff` baselines.
+    """
     is_part = part_ids.parent_of(execution.id) is not None
     key_claims.finish(state, execution, changes)
     item_queues.finish(state, execution, changes)
@@ -64,13 +71,16 @@ def remember(state: ClusterState, execution: Execution, version: Version, change
 
 
 def put(state: ClusterState, ended: EndedExecution) -> None:
-    """Insert a record into the table and its window's list; call in completion order."""
+    """Add a finished execution's dedup record to the state and to the expiry index.
+
+    Records must be added in completion order.
+    """
     state.ended[ended.id] = ended
     state.windows.setdefault(ended.window_ms, OrderedDict())[ended.id] = None
 
 
 def renew(state: ClusterState, execution: ExecutionId, changes: Changes) -> None:
-    """Restart the window of a key that a trigger submitted again.
+    """Restart the dedup window of an idempotency key that a trigger submitted again.
 
     Some sources do not record what was consumed, so without this every event would run again after
     each window. To avoid a row write per resubmission, the window restarts at most once per half
@@ -91,7 +101,7 @@ def renew(state: ClusterState, execution: ExecutionId, changes: Changes) -> None
 
 
 def expire(state: ClusterState, dirty: DirtyMarks, *, commands_now: int) -> None:
-    """Remove a batch of expired keys, and the oldest keys if there are too many."""
+    """Forget a batch of expired idempotency keys, and the oldest if there are too many."""
     left = 2 * commands_now + _EXPIRED_PER_ENTRY
     # Sort so that every replica removes the same keys, whatever its dictionary order.
     for window in sorted(state.windows):

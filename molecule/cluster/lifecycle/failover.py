@@ -98,15 +98,18 @@ def fail(state: ClusterState, execution: Execution, changes: Changes, *, reason:
 def must_fail(state: ClusterState, execution: Execution) -> bool:
     """Return whether an in-doubt execution lost its owner and `failover: fail` forbids a retry.
 
-    An owner that parked the execution itself ended the attempt under its token; a lost owner did
-    not.
+    The owner counts as lost if it never reported the end of its attempt. An owner that parked the
+    execution itself did report it.
     """
     is_lost = execution.token_ended != execution.token
     return is_lost and run_queues.version_of(state, execution).failover == "fail"
 
 
 def escalate_doubts(execution: Execution) -> tuple[str, int]:
-    """Leave all in-doubt effects to an operator; return the step of the first and their number."""
+    """Leave all in-doubt effects for an operator to resolve, instead of a `verify` step.
+
+    Return the step of the first such effect and the number of them.
+    """
     intents = ensure_progress(execution).intents
     doubts = [intent for intent in intents.values() if intent.is_in_doubt]
     for intent in doubts:

@@ -3,7 +3,7 @@
 Each function keeps the indexes, counters, timeline and rows consistent. The command handler has
 already checked that the call is allowed.
 
-Invariant: every transition is listed in `model.execution.TRANSITIONS`.
+Invariant: every transition is listed in `execution_states.TRANSITIONS`.
 """
 
 from collections.abc import Mapping
@@ -185,8 +185,8 @@ def reschedule_wait(
 def has_awaited_signal(execution: Execution) -> bool:
     """Return whether an awaited signal has arrived and has not been consumed.
 
-    Completions of child executions count only once half of them have arrived, because each resume
-    reloads the parent's whole position.
+    A parent that awaits child executions qualifies only once half of those have finished, because
+    each resume reloads the parent's whole checkpoint.
     """
     arrived = _arrived_signals(execution)
     if execution.progress is None or not arrived:
@@ -215,7 +215,10 @@ def park(
     reason: str,
     facts: Mapping[str, Any],
 ) -> None:
-    """Move the execution to a PARKED state, where it waits for an operator or a rule."""
+    """Move the execution to the parked state `target`, such as IN_DOUBT or QUARANTINED.
+
+    The execution's timeout does not run while it is parked.
+    """
     if target not in (_S.IN_DOUBT, _S.COMPENSATION_FAILED) and execution.state is not _S.PENDING:
         requeue(state, execution, changes, reason=reason)
     changes.touch(execution)
@@ -233,7 +236,10 @@ def park(
 
 
 def in_flight_until_ms(state: ClusterState, execution: Execution) -> int:
-    """Return when no request of an in-doubt effect can be in flight; 0 if none is in doubt."""
+    """Return the cluster time after which no in-doubt request can still be in flight.
+
+    Return 0 if the execution has no effect in doubt.
+    """
     deadlines = [
         intent.deadline_at_ms for intent in execution.intents.values() if intent.is_in_doubt
     ]
@@ -241,7 +247,10 @@ def in_flight_until_ms(state: ClusterState, execution: Execution) -> int:
 
 
 def drop_checkpoint(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Drop the checkpoint so that the next owner starts over; keep the sequence and intents."""
+    """Delete the execution's checkpoint, so that the next owner starts from the beginning.
+
+    The checkpoint counter and the recorded intents are kept.
+    """
     progress = execution.progress
     if progress is not None:
         document_refs.delete_payload(

@@ -14,13 +14,17 @@ from molecule.cluster.state.execution import Execution, ensure_progress
 from molecule.model.runtime import reason_codes
 
 _RULES: Final = 6
-"""First rules version that stores this flag. Older versions infer it."""
+"""First rules version that stores whether an attempt may have sent requests after its last
+checkpoint. Older versions infer it.
+"""
 
 _MOVE_REASONS: Final = reason_codes.OWNER_LOST | {
     *("node_returned", "hold_over", "released"),
     *("drained", "handed_back"),  # possibly in the middle of a request
 }
-"""Reasons that imply the flag, which also covers moves before an upgrade was finalized."""
+"""Values of `Execution.reason` which imply that the previous attempt may have sent requests after
+its last checkpoint. They also cover executions that changed owner before an upgrade was finalized.
+"""
 
 
 def mark_possibly_unrecorded(state: ClusterState, execution: Execution) -> None:

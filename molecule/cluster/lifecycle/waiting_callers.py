@@ -29,7 +29,10 @@ from molecule.wire.v1 import commands_pb2 as wire
 def wait_for(
     state: ClusterState, caller: Execution, started: ExecutionId, changes: Changes
 ) -> None:
-    """Register `caller` for the completion of `started`; signal it now if already finished."""
+    """Arrange for the execution `caller` to be signalled when the one it started finishes.
+
+    If the started execution has already finished, signal the caller now.
+    """
     other = state.executions.get(started)
     if other is None:
         _send_signal(state, caller, started, _summarize_ended(state, state.ended[started]), changes)
@@ -66,7 +69,8 @@ def signal_completion(
 def would_deadlock(state: ClusterState, caller: Execution, key: KeyName, limit: int) -> bool:
     """Return whether waiting for an execution with this concurrency key would deadlock.
 
-    That happens if `caller` and the executions that wait for it already fill the key's limit.
+    It would if the calling execution and those that wait for it already use up the key's
+    concurrency limit.
     """
     holding, seen, waiting = 0, set(), [caller.id]
     while waiting:

@@ -30,11 +30,15 @@ from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
 _PAST_RUNS_MAX: Final = 8
-"""Enough past runs to reject an old registration that is delivered again."""
+"""How many ended runs of each node process are remembered, so that a delayed registration from one
+of them is rejected.
+"""
 _UNREGISTERED_RUN_RULES: Final = 6
-"""First rules version that remembers the end of a run that never registered."""
+"""First rules version that remembers the death of a node process that had not registered yet."""
 _FORMER_LEASES_MAX: Final = 8
-"""Beyond this number, the shortest lease is merged into the next longer one."""
+"""How many lease durations of earlier leaders are tracked. Beyond this number, the shortest is
+merged into the next longer one.
+"""
 _CLOCK_FACTOR: Final = 2
 
 
@@ -64,7 +68,11 @@ def claim_leadership(
 
 
 def _former_leases(state: ClusterState) -> tuple[tuple[int, int], ...]:
-    """Return the leases of earlier leaders, including the outgoing one, that may be valid."""
+    """Return the leases that earlier leaders granted and that may still be valid.
+
+    The outgoing leader is included. Each pair holds a lease duration plus margin, and the cluster
+    time until which such a lease may be valid.
+    """
     alive = {hold_ms: until for hold_ms, until in state.former_leases if until > state.time_ms}
     if state.epoch:
         hold_ms = state.bounds.lease_ms + state.bounds.lease_margin_ms
@@ -130,7 +138,10 @@ def register_node(state: ClusterState, command: wire.RegisterNode, changes: Chan
 
 
 def note_watchdog(state: ClusterState, command: wire.NoteWatchdog, _changes: Changes) -> Outcome:
-    """Change nothing; the command exists only to add an entry to `cluster changes`."""
+    """Accept a node's watchdog report, so that it appears in `molecule cluster changes`.
+
+    The command changes nothing else.
+    """
     return Applied() if NodeId(command.node) in state.nodes else Rejected("unknown_node")
 
 
@@ -175,7 +186,10 @@ def expire_node(state: ClusterState, command: wire.ExpireNode, changes: Changes)
 def report_worker_death(
     state: ClusterState, command: wire.ReportWorkerDeath, changes: Changes
 ) -> Outcome:
-    """Fail over a dead worker's executions, attributing the crash to those in a step."""
+    """Fail over the executions of a dead worker.
+
+    The crash is attributed only to executions that were running a step at the time.
+    """
     node = state.nodes.get(NodeId(command.node))
     if node is None:
         return Rejected("unknown_node")

@@ -37,8 +37,8 @@ REASON: Final = "restored"
 ASSUMED: Final = ("done", "verify", "repeat")
 _CAUSES: Final = ("restore", "recover")
 _TOKENS_PER_MS: Final = 1_024
-"""More tokens than any cluster issues per millisecond, so a new generation's tokens exceed all
-earlier ones.
+"""An upper bound on the fencing tokens issued per millisecond. After a restore, tokens start at the
+restore time multiplied by this, so they exceed all earlier ones.
 """
 _RESOLUTIONS: Final = {"done": "done", "repeat": "not_done"}
 
@@ -46,7 +46,10 @@ _RESOLUTIONS: Final = {"done": "done", "repeat": "not_done"}
 def begin_generation(
     state: ClusterState, command: wire.BeginGeneration, changes: Changes
 ) -> Outcome:
-    """Hold all active work, and invalidate the previous generation's nodes, tokens and keys."""
+    """Start a new generation after a restore, parking all active executions as HELD.
+
+    The previous generation's nodes, fencing tokens and timestamped idempotency keys become invalid.
+    """
     if command.cause not in _CAUSES:
         return Rejected("invalid", {"field": "cause"})
     if command.generation > INSTANT_MS_MAX:
@@ -117,7 +120,10 @@ def _cancel_operator_requests(state: ClusterState, changes: Changes) -> None:
 
 
 def release_process(state: ClusterState, command: wire.ReleaseProcess, changes: Changes) -> Outcome:
-    """Release a process that a restore holds; do nothing if it was already released."""
+    """Let a process run again after a restore, with the operator's assumption about effects.
+
+    If the process was already released, only record whether its effects may be repeated.
+    """
     name = (command.environment, ProcessName(command.process))
     deployment = state.deployments.get(name)
     if deployment is None:

@@ -36,7 +36,10 @@ def finalize_upgrade(
 
 
 def activate_rules(state: ClusterState, rules: int, upgrade: Upgrade, changes: Changes) -> None:
-    """Activate a rules version if it is newer; that of the first release gets no row."""
+    """Switch to a rules version if it is newer than the active one, and record the upgrade.
+
+    No upgrade row is written for the rules version of the first release.
+    """
     if rules <= state.rules_version:
         return
     changes.dirty.mark("header", "")

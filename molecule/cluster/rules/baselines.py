@@ -1,4 +1,4 @@
-"""Track baselines: the previous complete set of documents that a step compares against.
+"""Track baselines: the previous set of documents that a `diff` step compares against.
 
 The sets are in the document store; the state only references them.
 
@@ -28,7 +28,10 @@ COMPARED: Final = "compared"
 
 
 def compare_set(state: ClusterState, command: wire.CompareSet, changes: Changes) -> Outcome:
-    """Return the current baseline, and store the new set until the execution finishes."""
+    """Return a `diff` step's baseline, the previous set of documents to compare against.
+
+    The new set of documents in the command is kept until the execution finishes.
+    """
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_compare(execution, command.token):
         return fencing.reject_stale(
@@ -62,7 +65,10 @@ def compare_set(state: ClusterState, command: wire.CompareSet, changes: Changes)
 
 
 def finish(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Release the sets of a finished execution; if it completed, they become the baselines."""
+    """Release the document sets that a finished execution's `diff` steps compared.
+
+    If the execution completed, the sets that it submitted become the new baselines.
+    """
     # Known limit: the last baseline of a `diff` step stays in the document store after the step is
     # removed from all versions.
     progress = execution.progress

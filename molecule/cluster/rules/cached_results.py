@@ -30,7 +30,11 @@ def drop_confirmed_results(execution: Execution) -> None:
 def check_repeat(
     state: ClusterState, execution: Execution, effect_key: str, sequence: int
 ) -> Outcome | None:
-    """Return the cached outcome of an effect or a rejection; None if the effect should run."""
+    """Return the cached outcome if this effect was already applied; None if it should run.
+
+    Return a rejection if the effect key is missing, the command is from another checkpoint than the
+    current one, or too many results are cached.
+    """
     if not effect_key:
         return Rejected("invalid", {"field": "effect_key"})
     cached = execution.answers.get(EffectKey(effect_key))

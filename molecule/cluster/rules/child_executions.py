@@ -17,8 +17,8 @@ from molecule.model.naming import dispatch_signals, part_ids
 from molecule.model.runtime.execution_states import PARKED
 
 WINDOW_MS: Final = 60_000
-"""Dedup window of a part. Parts are never resubmitted, so it serves only to answer stale
-commands.
+"""How long a finished child execution is remembered. Child executions are never resubmitted, so the
+record serves only to answer stale commands.
 """
 
 
@@ -46,7 +46,11 @@ def is_completion_signal(signal: str) -> bool:
 
 
 def deadline_ms(state: ClusterState, execution: Execution) -> int:
-    """Return the current deadline, extended by the time a part has been parked; 0 if none."""
+    """Return the cluster time at which the execution times out; 0 if it has no timeout.
+
+    While child executions are parked, the time is extended by the longest time that one has been
+    parked.
+    """
     parked = [part.changed_at_ms for part in unfinished(state, execution) if part.state in PARKED]
     if not (execution.deadline_at_ms and parked):
         return execution.deadline_at_ms

@@ -32,9 +32,10 @@ def advance(state: ClusterState, entry: wire.Entry, changes: Changes) -> None:
 def _extend_timeouts(
     state: ClusterState, step_ms: int, changes: Changes, *, before_ms: int
 ) -> None:
-    """Extend safety timeouts by the clock step, since that time may not really have passed.
+    """Extend in-flight and lease timeouts by the amount that cluster time jumped forward.
 
-    Timeouts that had already expired stay expired, because that has been reported.
+    That much time may not really have passed. Timeouts that had already expired stay expired,
+    because their expiry has been reported.
     """
     counts_abandoned = state.rules_version >= stragglers.ABANDONED_RULES
     for execution in state.executions.values():

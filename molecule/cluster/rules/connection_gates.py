@@ -1,10 +1,11 @@
 """Open and close connection gates, and admit the executions that wait at them.
 
 A gate combines a circuit breaker, a rate limit and a concurrency limit. `gate_commands.py`
-validates the commands, and the planner chooses which execution to admit next.
+validates the commands, and the planner chooses which execution to admit next. The admitted
+execution gets a pass: the leader's permission to make its call.
 
 Invariant: executions wait in acceptance order, and while a gate is restricted no execution calls
-without an admission pass from the leader.
+without a pass.
 """
 
 import bisect
@@ -22,30 +23,39 @@ from molecule.model.runtime.execution_states import ExecutionState, WaitReason
 from molecule.model.settings.gate_policy import GatePolicy
 
 PASS_MS: Final = 10_000
-"""How long an unused admission pass counts against the capacity of the gate."""
+"""How long an execution that was admitted through a gate, but has not made its call, counts against
+the gate's capacity.
+"""
 FAILURES_REPORTED_MAX: Final = 1_000
 
 _RUNNABLE: Final = (ExecutionState.PENDING, ExecutionState.ASSIGNED)
 
 
 def connection_of(state: ClusterState, execution: Execution) -> Connection | None:
-    """Return the connection at whose gate the execution waits or holds a pass, if any."""
+    """Return the connection whose gate the execution is waiting at, if any.
+
+    The connection is also returned if the execution was admitted and has not made its call yet.
+    """
     name = execution.progress.gate if execution.progress is not None else ""
     return state.connections.get((execution.environment, name)) if name else None
 
 
 def requires_pass(connection: Connection) -> bool:
-    """Return whether calls need a pass: the breaker is open or half open, or is overridden."""
+    """Return whether each call on the connection needs the leader's permission.
+
+    That is so while the circuit breaker is open or half open, or an operator has paused or tripped
+    the connection.
+    """
     return connection.open_until_ms > 0 or connection.is_blocked
 
 
 def restriction_reason(connection: Connection) -> WaitReason:
-    """Return the reason why calls need a pass."""
+    """Return why calls on the connection must wait: an operator's override or the breaker."""
     return WaitReason.CONNECTION_PAUSED if connection.is_blocked else WaitReason.BREAKER
 
 
 def phase(connection: Connection, *, time_ms: int) -> str:
-    """Return `closed` (all calls allowed), `open` (no calls) or `half_open` (probes only)."""
+    """Return the gate's phase: `closed` (all calls), `open` (none) or `half_open` (probes)."""
     if not requires_pass(connection):
         return "closed"
     is_open = connection.is_blocked or time_ms < connection.open_until_ms
@@ -90,13 +100,19 @@ def outstanding_passes(connection: Connection, *, time_ms: int) -> int:
 def in_flight(
     state: ClusterState, connection: Connection, *, time_ms: int, excluding: str = ""
 ) -> int:
-    """Return the number of occupied concurrency slots, not counting the slot `excluding`."""
+    """Return how many requests currently count against the connection's concurrency limit.
+
+    The request whose slot is named `excluding` is not counted.
+    """
     since_ms = time_ms - state.lease_hold_ms
     return sum(until > since_ms for name, until in connection.places.items() if name != excluding)
 
 
 def expire_slots(state: ClusterState, connection: Connection) -> None:
-    """Free the slots of requests that were never reported but can no longer be in flight."""
+    """Free the concurrency slots of requests that can no longer be in flight.
+
+    These are requests whose end was never reported.
+    """
     since_ms = state.time_ms - state.lease_hold_ms
     connection.places = {
         name: until_ms for name, until_ms in connection.places.items() if until_ms > since_ms
@@ -104,7 +120,10 @@ def expire_slots(state: ClusterState, connection: Connection) -> None:
 
 
 def extend_slots(state: ClusterState, delay_ms: int, changes: Changes, *, before_ms: int) -> None:
-    """Extend occupied slots by `delay_ms`, and drop those that had expired by `before_ms`."""
+    """Postpone the expiry of every connection's occupied concurrency slots by `delay_ms`.
+
+    Slots that had already expired at `before_ms` are freed instead.
+    """
     since_ms = before_ms - state.lease_hold_ms
     for connection in state.connections.values():
         if connection.places:
@@ -117,11 +136,11 @@ def extend_slots(state: ClusterState, delay_ms: int, changes: Changes, *, before
 
 
 def admission_capacity(state: ClusterState, connection: Connection, *, time_ms: int) -> int:
-    """Return how many more waiting executions may be admitted now.
+    """Return how many more waiting executions may be admitted through the gate now.
 
     A half-open breaker admits one probe plus one per successful call, so the number doubles each
-    time. A rate limit admits as many as can call within its look-ahead. `at_once` admits as many as
-    there are free slots.
+    time. A rate limit admits as many as can call within `rate_limiter.LOOKAHEAD_US`. A concurrency
+    limit admits as many as there are free slots.
     """
     policy = connection.policy
     phase_now = phase(connection, time_ms=time_ms)
@@ -197,7 +216,10 @@ def dequeue(state: ClusterState, execution: Execution, changes: Changes) -> None
 
 
 def grant_pass(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Give a waiting execution an admission pass. Call this before changing its state."""
+    """Give an execution that waits at a connection gate permission to make its call.
+
+    Call this before changing the execution's state.
+    """
     connection = connection_of(state, execution)
     if connection is not None:
         mark_dirty(changes, connection.key)
@@ -205,9 +227,9 @@ def grant_pass(state: ClusterState, execution: Execution, changes: Changes) -> N
 
 
 def revoke_pass(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Revoke the pass of an execution that is no longer PENDING or ASSIGNED.
+    """Withdraw an execution's permission to call if it is no longer PENDING or ASSIGNED.
 
-    This counts as neither a successful nor a failed probe.
+    The circuit breaker counts this as neither a successful nor a failed probe.
     """
     connection = connection_of(state, execution)
     if connection is None or execution.state in _RUNNABLE:
@@ -222,7 +244,7 @@ def revoke_pass(state: ClusterState, execution: Execution, changes: Changes) -> 
 def use_pass(
     state: ClusterState, connection: Connection, execution_id: ExecutionId, changes: Changes
 ) -> bool:
-    """Consume the pass of an execution that made its call; return False if it had none."""
+    """Consume an execution's permission to call the connection; return False if it had none."""
     if connection.passes.pop(execution_id, None) is None:
         return False
     execution = state.executions[execution_id]
@@ -233,7 +255,7 @@ def use_pass(
 
 
 def revoke_all_passes(state: ClusterState, connection: Connection, changes: Changes) -> None:
-    """Revoke all passes that have not been used yet."""
+    """Withdraw the permission of every admitted execution that has not made its call yet."""
     for execution_id in list(connection.passes):
         use_pass(state, connection, execution_id, changes)
 

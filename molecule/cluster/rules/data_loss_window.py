@@ -18,7 +18,7 @@ from molecule.model.naming.execution_ids import created_at_ms
 from molecule.wire.v1 import commands_pb2 as wire
 
 FACT: Final[Mapping[str, str]] = {"older_than": "restore"}
-"""The timeline facts that mark such an execution."""
+"""The timeline event details that mark an execution whose input predates a restore."""
 
 
 def flag_submission(
@@ -54,7 +54,10 @@ def flag_item_consumer(state: ClusterState, execution: Execution, taken: Iterabl
 
 
 def flag_caller(state: ClusterState, caller: Execution, ended: Execution, changes: Changes) -> None:
-    """Require verification of a caller's effects if the execution it waited for was flagged."""
+    """Require verification of a caller's effects if its callee may have run before a restore.
+
+    The callee is `ended`, the finished execution that the caller waited for.
+    """
     progress = ended.progress
     if progress is not None and progress.assume and not _may_repeat(state, caller):
         changes.touch(caller)
@@ -62,10 +65,10 @@ def flag_caller(state: ClusterState, caller: Execution, ended: Execution, change
 
 
 def put_at_ms(state: ClusterState, execution: Execution) -> int:
-    """Return the enqueue time for an item from this execution.
+    """Return the enqueue time for a queue item that this execution adds.
 
-    If the execution is flagged, the time is backdated to the restore so that the item's consumer is
-    flagged too.
+    If the execution may already have run in the data-loss window, the time is backdated to the
+    restore. The effects of the item's consumer are then verified too.
     """
     is_assumed = execution.progress is not None and execution.progress.assume
     return min(state.time_ms, state.generation.number) if is_assumed else state.time_ms

@@ -36,7 +36,7 @@ _ID: Final = re.compile(r"[1-9][0-9]{0,18}\.[0-9]{1,9}", re.ASCII)
 
 
 def payload_owner(letter: LetterId) -> str:
-    """Return the owner name under which a dead letter's payloads are stored."""
+    """Return the `PayloadRow.owner` value under which a dead letter's payloads are stored."""
     return f"letter/{letter}"
 
 
@@ -71,7 +71,7 @@ def check_resolvable(state: ClusterState, ref: wire.LetterRef) -> Rejected | Non
 
 
 def reserved_position(state: ClusterState, ref: wire.LetterRef, key: KeyName | None) -> int:
-    """Return the position in the queue of `key` that is reserved for a redrive; 0 if none.
+    """Return the position that a redrive inherits in its concurrency key's queue; 0 if none.
 
     With a concurrency limit above one, later executions may already have proceeded. The redrive
     then goes after them, so that the limit is not exceeded.
@@ -96,7 +96,10 @@ def _has_proceeded(execution: Execution) -> bool:
 
 
 def held_key(state: ClusterState, execution: str) -> KeyName | None:
-    """Return the key that an execution's dead letters block, scanning all blocked keys."""
+    """Return the concurrency key that an execution's dead letters block, if any.
+
+    This scans all blocked keys.
+    """
     for key, hold in state.key_holds.items():
         if any(blocker.execution == execution for blocker in _blockers(hold)):
             return key
@@ -106,7 +109,7 @@ def held_key(state: ClusterState, execution: str) -> KeyName | None:
 def resolve(
     state: ClusterState, ref: wire.LetterRef, changes: Changes, resolution: DeadLetterRecord
 ) -> None:
-    """Resolve an open dead letter, and release its concurrency key if it was the last one."""
+    """Resolve an open dead letter; unblock its concurrency key if no other one blocks it."""
     letter = LetterId(ref.id)
     changes.dirty.mark("letters", letter)
     state.serial_last += 1
@@ -124,7 +127,10 @@ def resolve(
 
 
 def hold_key(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Block a finishing execution's key until its dead letters are resolved, if so configured."""
+    """Block a finishing execution's concurrency key until its dead letters are resolved.
+
+    This applies only to a process with `on_dead_letter: hold_key`.
+    """
     key = run_queues.key_of(execution)
     open_count = execution.progress.dead_letters if execution.progress is not None else 0
     if key is None or not open_count:
@@ -198,7 +204,10 @@ def _update_key_hold(state: ClusterState, ref: wire.LetterRef, changes: Changes)
 
 
 def _blockers(hold: KeyHold) -> tuple[HeldFor, ...]:
-    """Return the executions that block a key; older rules versions recorded only the first."""
+    """Return the executions whose dead letters block a concurrency key.
+
+    Older rules versions recorded only the first of them.
+    """
     if hold.held_for or not hold.dead_letters:
         return hold.held_for
     return (HeldFor(hold.execution, hold.dead_letters, 0),)

@@ -26,7 +26,7 @@ _DIGEST: Final = re.compile(rb"[0-9a-f]{64}")
 
 
 def signal_slot(signal: SignalId) -> str:
-    """Return the payload slot of a signal; an execution's other slots hold input and position."""
+    """Return the name (`PayloadRow.slot`) under which a signal's payload is stored."""
     return f"signal/{signal}"
 
 
@@ -47,7 +47,11 @@ def replace_payload(
     payload: wire.Payload,
     previous: PayloadSummary,
 ) -> PayloadSummary:
-    """Store a payload in place of `previous`, keeping shared documents referenced throughout."""
+    """Replace a stored payload and return the summary of the new one.
+
+    The new references are added before the old ones are released, so a document that both payloads
+    use is never unreferenced. Older rules versions release first.
+    """
     if state.rules_version < _RULES:
         release(state, changes, previous.digests)
         return store_payload(state, changes, owner, slot=slot, payload=payload)
@@ -69,7 +73,10 @@ def delete_payload(
 def count_references(
     state: ClusterState, changes: Changes, payload: wire.Payload
 ) -> PayloadSummary:
-    """Count the references of a payload that is stored in another row; return its summary."""
+    """Add a reference to each stored document that a payload uses; return its summary.
+
+    No payload row is written. The caller stores the payload.
+    """
     stored = payload.WhichOneof("body") == "stored"
     size = payload.stored.size_bytes if stored else len(payload.inline)
     if not stored and not payload.refers_to:

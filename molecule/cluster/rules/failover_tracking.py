@@ -80,7 +80,10 @@ def record_moved(loss: FailoverReport, execution: Execution, *, doubts: int) -> 
 
 
 def record_resumed(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Count the first step of the next attempt as repeated: the lost node may have started it."""
+    """Count one repeated step in the failover report when a failed-over execution resumes.
+
+    The first step of the new attempt counts as repeated, because the lost node may have started it.
+    """
     progress = execution.progress
     if progress is None or not progress.lost_with:
         return

@@ -39,12 +39,14 @@ FIELDS: Final[dict[str, int]] = {
     "Awaited.notify": 6,
     "RegisterNode.follows": 6,
 }
-"""Rules version by `Message.field`, for fields added to existing messages. A test detects
-omissions.
+"""The rules version that added each field to an existing protobuf message, keyed by
+`Message.field`. A test detects omissions.
 """
 
 COMPONENTS: Final[dict[str, int]] = {"notify": 6}
-"""Rules version by step, operation or trigger type. A node without the type would fail the work."""
+"""The rules version that added each step, operation or trigger type. A node with older software
+lacks the type and would fail the work.
+"""
 
 _RULES_SUFFIX: Final = re.compile(r"\+rules\.(\d+)$")
 
@@ -60,12 +62,15 @@ def software_string(version: str) -> str:
 
 
 def version_of(software_: str) -> str:
-    """Return the version in a software string, without the rules suffix."""
+    """Return the software version in a node's `VERSION+rules.N` string."""
     return _RULES_SUFFIX.sub("", software_)
 
 
 def rules_of(software_: str) -> int:
-    """Return the newest rules version in a software string; 0.1.0 did not include one."""
+    """Return the newest supported rules version in a node's `VERSION+rules.N` string.
+
+    Release 0.1.0 has no such suffix, so a string without one gives `FIRST_RELEASE`.
+    """
     suffix = _RULES_SUFFIX.search(software_)
     return int(suffix[1]) if suffix else FIRST_RELEASE
 
@@ -116,7 +121,7 @@ def _clear_fields(message: Message, rules: int) -> None:
 
 
 def nested_messages(field: FieldDescriptor, value: object) -> Iterator[Message]:
-    """Yield the messages in a field value returned by `ListFields`."""
+    """Yield the protobuf messages in a field's value, whether single, repeated or a map."""
     if isinstance(value, Message):
         yield value
     elif isinstance(value, Mapping):

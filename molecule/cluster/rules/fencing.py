@@ -96,7 +96,10 @@ def may_fire(state: ClusterState, deployment: DeploymentName, token: int) -> boo
 
 
 def may_act(state: ClusterState, token: int) -> bool:
-    """Return whether a trigger currently runs with this token; a stale one must not move files."""
+    """Return whether `token` is the fencing token of any trigger's current assignment.
+
+    A trigger with a stale token must not change its source, for example by moving files.
+    """
     return any(trigger.token == token for trigger in state.triggers.values())
 
 

@@ -19,14 +19,16 @@ from molecule.model.naming import queue_names
 from molecule.model.runtime.execution_states import ExecutionState
 
 _DOUBLE_LIMIT_RULES: Final = 6
-"""First rules version in which an execution that holds items may add to full queues."""
+"""First rules version that doubles the queue limits for an execution that has taken queue items
+itself.
+"""
 _BACKOFF_MS: Final = 1_000
 _BACKOFF_DOUBLINGS_MAX: Final = 6
 """After a failure, an item is redelivered after 1 s, 2 s, 4 s and so on, up to about a minute."""
 
 
 def find(state: ClusterState, name: QueueName, serial: int) -> Item | None:
-    """Return an item by serial, whether or not it is taken."""
+    """Return the queue item with this serial number, even if an execution has taken it."""
     queue = state.item_queues.get(name)
     return queue.items.get(serial) if queue is not None else None
 
@@ -34,10 +36,10 @@ def find(state: ClusterState, name: QueueName, serial: int) -> Item | None:
 def limit_reached(
     state: ClusterState, name: QueueName, size_bytes: int, *, by: Execution | None = None
 ) -> str:
-    """Return the name of the limit that prevents adding an item; empty if none does.
+    """Return the name of the limit that prevents adding a queue item; empty if none does.
 
-    The limits are doubled if `by` holds items itself. If it were rejected, it could not complete
-    and free its items, so the queues would stay full.
+    The limits are doubled if the adding execution (`by`) has taken items itself. If it were
+    rejected, it could not complete and free those items, so the queues would stay full.
     """
     queue, bounds = state.item_queues.get(name), state.bounds
     has_items = by is not None and by.progress is not None and bool(by.progress.items)
@@ -128,7 +130,10 @@ def take(
 
 
 def finish(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Delete the items of a completed execution; otherwise requeue them or mark them failed."""
+    """Delete the queue items that an execution took if it completed; otherwise requeue them.
+
+    If the execution failed, an item that has no tries left moves to the failed queue instead.
+    """
     progress = execution.progress
     for serial, queue in (progress.items if progress is not None else {}).items():
         name = QueueName(execution.environment, queue)

@@ -23,7 +23,9 @@ DUPLICATE: Final = "duplicate"
 _SHARING_RULES: Final = 6
 """First rules version in which concurrent retries of the same execution share a claim."""
 _EXPIRED_PER_ENTRY: Final = 64
-"""Expired claims removed per entry, plus two per command so that removal keeps pace."""
+"""How many expired claims one log entry may remove. Each command in the entry adds two more, so
+that removal keeps up with new claims.
+"""
 
 
 def claim_id(environment: str, scope: str, key: str) -> str:
@@ -58,7 +60,10 @@ def take(
 def share(
     state: ClusterState, execution: Execution, changes: Changes, *, name: str, window_ms: int
 ) -> None:
-    """Share the claim of an unfinished execution with a retry; do nothing if it has it already."""
+    """Let a retry share the claim of an execution that has not finished yet.
+
+    Do nothing if the retry, `execution`, already has the claim.
+    """
     claim, own_claims = state.claims[name], ensure_progress(execution).claims
     if claim.until_ms or name in own_claims or state.rules_version < _SHARING_RULES:
         return

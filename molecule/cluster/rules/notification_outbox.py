@@ -3,7 +3,7 @@
 A notification therefore survives the leader that created it.
 
 Invariant: the table is limited in size. When it is full, the least important notification is
-evicted, and never a page in favour of a ticket.
+evicted, and never to make room for one of lower severity.
 """
 
 from collections.abc import Mapping
@@ -180,7 +180,11 @@ def notify_breach(
 
 
 def enqueue(state: ClusterState, notice: Notification, changes: Changes, *, route: str) -> bool:
-    """Queue a notification; return False if it is a duplicate or is outranked in a full table."""
+    """Queue a notification for delivery and return whether it was stored.
+
+    It is not stored if it is a duplicate, or if the outbox is full of notifications of higher
+    severity.
+    """
     outbox = state.controls.notices
     pending = outbox.get(notice.id)
     if pending is not None:

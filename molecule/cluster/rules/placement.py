@@ -1,6 +1,7 @@
 """Check placement constraints and placement hints against the committed state.
 
-The scheduler chooses among the eligible nodes.
+A hint is the node on which a submission asks to start immediately. Otherwise the scheduler chooses
+among the eligible nodes.
 
 Invariant: a hint is honoured only if it overtakes no waiting execution of equal or higher priority
 that could run on that node.
@@ -36,7 +37,10 @@ def fits(version: Version, node: Node) -> bool:
 def hinted_node(
     state: ClusterState, version: Version, command: wire.SubmitExecution
 ) -> tuple[Node | None, str]:
-    """Return the hinted node and `valid`, or None and the reason the hint is not honoured."""
+    """Check the node on which a submission asks to start immediately (its placement hint).
+
+    Return that node and the string `valid`, or None and the reason why the hint is not honoured.
+    """
     hint = command.hint
     node = state.nodes.get(NodeId(hint.node))
     if node is None or node.incarnation != hint.incarnation:

@@ -17,16 +17,16 @@ slot.
 
 
 def permit_us(policy: GatePolicy) -> int:
-    """Return how long after its time a permit may still be used."""
+    """Return how many microseconds after its scheduled time a call may still be sent."""
     return min(max(policy.rate_per_ms // 10, 10), 1_000) * 1_000
 
 
 def interval_us(policy: GatePolicy) -> int:
-    """Return the interval between evenly spaced calls.
+    """Return the interval between evenly spaced calls, in microseconds.
 
-    A call may be up to `permit_us` late, so the calls in one period can come from permits that span
-    the period plus `permit_us`. The interval is wide enough that this span holds no more than the
-    limit.
+    A call may be sent up to `permit_us` late, so calls scheduled over one period plus `permit_us`
+    can all fall into one period. The interval is widened so that even those calls stay within the
+    rate limit.
     """
     return (policy.rate_per_ms * 1_000 + permit_us(policy)) // policy.rate_limit + 1
 
@@ -34,9 +34,11 @@ def interval_us(policy: GatePolicy) -> int:
 def grant(
     policy: GatePolicy, *, next_us: int, now_us: int, earliest_us: int, count: int
 ) -> tuple[list[int], int]:
-    """Return the times for up to `count` calls within the look-ahead, and the new `next_us`.
+    """Schedule up to `count` calls, none more than `LOOKAHEAD_US` from now.
 
-    A burst lets calls go earlier than even spacing would, and delays later calls to compensate.
+    Return their send times and the new `next_us`, the time at which the next evenly spaced call is
+    due. A burst lets calls go earlier than even spacing would, and delays later calls to
+    compensate.
     """
     interval = interval_us(policy)
     instants: list[int] = []
@@ -57,7 +59,7 @@ def available_permits(policy: GatePolicy, *, next_us: int, now_us: int) -> int:
 
 
 def estimated_turn_us(policy: GatePolicy, *, next_us: int, now_us: int, before: int) -> int:
-    """Return when a call may be sent if the `before` calls ahead of it all use their permits."""
+    """Estimate when a call may be sent, given that `before` calls are queued ahead of it."""
     interval = interval_us(policy)
     booked_us = max(next_us, now_us) + before * interval
     return max(now_us, booked_us - policy.rate_burst * interval)

@@ -33,18 +33,24 @@ def retain_ms(state: ClusterState, options: wire.VersionOptions) -> int:
 
 
 def cutoff_ms(state: ClusterState, name: RetentionClass) -> int:
-    """Return the cutoff of a retention class; purging history purges every class."""
+    """Return the time before which data of this retention class is purged.
+
+    The history cutoff applies if it is later, because purging history purges every class.
+    """
     return max(state.horizons[name], state.horizons[RetentionClass.HISTORY])
 
 
 def process_cutoff_ms(state: ClusterState, environment: str, process: str) -> int:
-    """Return a process's own cutoff, which does not apply to executions with dead letters."""
+    """Return the retention cutoff set by a process's `retain` option; 0 if it has none.
+
+    The cutoff does not apply to executions with dead letters.
+    """
     deployment = state.deployments.get((environment, ProcessName(process)))
     return deployment.purged_before_ms if deployment is not None else 0
 
 
 def has_expired(state: ClusterState, name: RetentionClass) -> bool:
-    """Return whether a retention class has references past its cutoff."""
+    """Return whether this retention class has an execution whose documents are due for release."""
     first = next(iter(state.retained[name].values()), None)
     return first is not None and first.ended_at_ms < cutoff_ms(state, name)
 
@@ -102,7 +108,10 @@ def find(state: ClusterState, execution: ExecutionId) -> RetainedExecution | Non
 def release_expired(
     state: ClusterState, changes: Changes, name: RetentionClass, *, at_most: int
 ) -> int:
-    """Release the references of the oldest executions past the cutoff; return how many."""
+    """Release the documents of the oldest executions that are past the retention cutoff.
+
+    Return the number of executions, which is at most `at_most`.
+    """
     done = 0
     while done < at_most and has_expired(state, name):
         _release(state, changes, next(iter(state.retained[name].values())))
@@ -121,7 +130,10 @@ def oldest_expired_of_process(
 
 
 def release_expired_by_process(state: ClusterState, changes: Changes, *, at_most: int) -> int:
-    """Release the references of executions past their process's cutoff; return how many."""
+    """Release the documents of executions that are past their process's retention cutoff.
+
+    Return the number of executions, which is at most `at_most`.
+    """
     done = 0
     for owner in sorted(state.retained_of):
         while done < at_most and (record := oldest_expired_of_process(state, owner)) is not None:

@@ -1,4 +1,4 @@
-"""Maintain the scheduling indexes: lanes of assignable executions and concurrency key queues.
+"""Maintain the queues of assignable executions (lanes) and of concurrency keys.
 
 State transitions call this module when an execution enters or leaves a state.
 
@@ -19,12 +19,14 @@ from molecule.model.naming.ids import ExecutionId, ProcessName
 from molecule.model.runtime.execution_states import PARKED, ExecutionState
 
 TURN: Final = 1_000_000
-"""Virtual time that one turn costs a process of weight 1; divided by the weight for others."""
+"""The fair-share virtual time that one assignment costs a process of weight 1. Other processes pay
+this divided by their weight.
+"""
 SHARE_MAX: Final = 100
 
 
 def lane_of(execution: Execution) -> Lane:
-    """Return the lane in which the execution waits for a node."""
+    """Return the key of the FIFO queue (lane) in which the execution waits for a node."""
     return Lane(
         execution.priority,
         # A child execution continues work that has already started.
@@ -69,7 +71,7 @@ def is_queued_for_key(state: ClusterState, execution: Execution) -> bool:
 
 
 def join_key(state: ClusterState, execution: Execution) -> None:
-    """Add the execution to its key's queue, at the end or at its reserved position."""
+    """Add the execution to its concurrency key's queue, last or at its reserved position."""
     key = key_of(execution)
     if key is None:
         return
@@ -85,7 +87,7 @@ def join_key(state: ClusterState, execution: Execution) -> None:
 
 
 def leave_key(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Remove the execution from its key's queue and make the new key holders ready."""
+    """Remove the execution from its concurrency key's queue and let the next ones proceed."""
     key = key_of(execution)
     if key is None:
         return
@@ -98,7 +100,7 @@ def leave_key(state: ClusterState, execution: Execution, changes: Changes) -> No
 
 
 def wake_key_holders(state: ClusterState, key: KeyName, changes: Changes) -> None:
-    """Make the pending executions that now hold the key ready."""
+    """Make the pending executions that now hold the concurrency key assignable."""
     for successor_id in key_holders(state, key):
         successor = state.executions[successor_id]
         if successor.state is ExecutionState.PENDING and not successor.ready_serial:
@@ -107,13 +109,14 @@ def wake_key_holders(state: ClusterState, key: KeyName, changes: Changes) -> Non
 
 
 def key_holders(state: ClusterState, key: KeyName) -> list[ExecutionId]:
-    """Return the executions that hold the key, using the limit of the first one's version.
+    """Return the executions that hold a concurrency key: the first ones in its queue.
 
-    While dead letters block the key, only executions at or before the blocked position qualify.
-    These are redrives, which inherit the position of the failed execution. A straggler counts
-    against the limit while it may still be running (`stragglers.py`).
+    The concurrency limit is that of the first execution's version. While dead letters block the
+    key, only executions at or before the blocked position qualify. These are redrives, which
+    inherit the position of the failed execution. A straggler counts against the limit while it may
+    still be running (`stragglers.py`).
 
-    An execution that is already ready stays ready if a later version lowers the limit, because
+    An execution that is already assignable stays so if a later version lowers the limit, because
     `limit` only restricts starts.
     """
     queue = state.key_queues.get(key)
@@ -129,14 +132,14 @@ def key_holders(state: ClusterState, key: KeyName) -> list[ExecutionId]:
 
 
 def make_ready(state: ClusterState, execution: Execution) -> None:
-    """Make the execution assignable by appending it to its lane."""
+    """Make the execution assignable, placing it last in its queue of assignable executions."""
     state.serial_last += 1
     execution.ready_serial = state.serial_last
     put_in_lane(state, execution)
 
 
 def put_in_lane(state: ClusterState, execution: Execution) -> None:
-    """Append the execution to its lane."""
+    """Append the execution to its lane, the FIFO queue in which it waits for a node."""
     state.lanes.setdefault(lane_of(execution), OrderedDict())[execution.id] = None
 
 
@@ -146,7 +149,10 @@ def share_of(state: ClusterState, execution: Execution) -> Share:
 
 
 def charge_share(state: ClusterState, execution: Execution) -> None:
-    """Charge one slot and one turn to the execution's process."""
+    """Count a new assignment in the fair-share accounting of the execution's process.
+
+    The process uses one more slot, and its virtual time advances.
+    """
     share = share_of(state, execution)
     share.held += 1
     share.token_last = max(share.token_last, execution.token)
@@ -158,14 +164,18 @@ def charge_share(state: ClusterState, execution: Execution) -> None:
 
 
 def weight_of(state: ClusterState, environment: str, process: ProcessName) -> int:
-    """Return the active version's weight among processes of the same priority."""
+    """Return a process's fair-share weight relative to processes of the same priority."""
     deployment = state.deployments.get((environment, process))
     version = state.versions.get((process, deployment.version)) if deployment else None
     return version.share if version is not None else 1
 
 
 def is_paused(state: ClusterState, environment: str, process: ProcessName) -> bool:
-    """Return whether a pause, a restore hold or maintenance keeps the process from starting."""
+    """Return whether the process may not start executions now.
+
+    The cause is an operator's pause, maintenance mode, or a restore after which no operator has
+    released the process.
+    """
     if state.controls.maintenance is not None:
         return True
     deployment = state.deployments.get((environment, process))
@@ -176,7 +186,7 @@ def is_paused(state: ClusterState, environment: str, process: ProcessName) -> bo
 
 
 def is_held_by_restore(state: ClusterState, execution: Execution) -> bool:
-    """Return whether the execution predates a restore that still holds its process."""
+    """Return whether the execution predates a restore and still awaits an operator's release."""
     deployment = state.deployments.get((execution.environment, execution.process))
     held = deployment.held if deployment is not None else None
     if held is None or held.trigger_only:
@@ -185,12 +195,12 @@ def is_held_by_restore(state: ClusterState, execution: Execution) -> bool:
 
 
 def release_share(state: ClusterState, execution: Execution) -> None:
-    """Release the slot that was charged to the execution's process."""
+    """Count one slot fewer in the fair-share accounting of the execution's process."""
     state.shares[execution.environment, execution.process].held -= 1
 
 
 def leave_lane(state: ClusterState, execution: Execution) -> None:
-    """Remove the execution from its lane, if it is in one."""
+    """Remove the execution from its queue of assignable executions, if it is in one."""
     if not execution.ready_serial:
         return
     lane = lane_of(execution)

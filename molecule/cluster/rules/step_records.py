@@ -49,7 +49,7 @@ def record_steps(
 
 
 def step_facts(state: ClusterState, step: wire.StepRecord) -> dict[str, Any]:
-    """Return the facts of a step's timeline event."""
+    """Return the details to store in the timeline event of a finished step."""
     event_facts: dict[str, Any] = {"step": step.step}
     event_facts.update((name, getattr(step, name)) for name in _STEP_FIELDS)
     for name in _STEP_TEXTS:

@@ -27,9 +27,13 @@ from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
 RULES: Final = 2
-"""First rules version in which stragglers block their key. Before, finishing released it."""
+"""First rules version in which a straggler blocks its concurrency key. Earlier versions release the
+key as soon as the execution finishes.
+"""
 _ORDER_RULES: Final = 6
-"""First rules version that releases the keys of a lost node in an order derived from their rows."""
+"""First rules version that releases a lost node's stragglers by finish time and fencing token,
+instead of in table order.
+"""
 
 ABANDONED_RULES: Final = 6
 """First rules version that treats a request abandoned by an operator as possibly in flight."""
@@ -45,7 +49,10 @@ _LEAVES_DOUBT: Final = (ExecutionState.IN_DOUBT, ExecutionState.WAITING)
 def register(
     state: ClusterState, execution: Execution, changes: Changes, *, in_doubt_until_ms: int
 ) -> None:
-    """Register a finishing execution as a straggler if it holds a key and may still be running."""
+    """Register a finishing execution as a straggler if it may still be running.
+
+    Only an execution that has a concurrency key, or whose parent has one, is registered.
+    """
     keyed = child_executions.parent_or_self(state, execution)
     if state.rules_version < RULES or not run_queues.is_queued_for_key(state, keyed):
         return
@@ -83,7 +90,10 @@ def _abandoned_until_ms(state: ClusterState, execution: Execution) -> int:
 def register_parked(
     state: ClusterState, execution: Execution, changes: Changes, *, in_doubt_until_ms: int
 ) -> None:
-    """Keep the key of a parked `on_park: pass` execution blocked while a request is in flight."""
+    """Keep a parked execution's concurrency key blocked while its request may be in flight.
+
+    This is needed with `on_park: pass`, where parking otherwise releases the key.
+    """
     is_lost = execution.token_ended != execution.token
     key = run_queues.key_of(execution)
     if state.rules_version < RULES or key is None:
@@ -118,10 +128,10 @@ def extend(state: ClusterState, delay_ms: int, changes: Changes) -> None:
 
 
 def handle_final_ack(state: ClusterState, command: wire.EndAttempt, changes: Changes) -> bool:
-    """Handle the final acknowledgement from the owner of an execution that others ended.
+    """Handle a straggler's owner reporting that it has stopped running the execution.
 
     Return True if the command only acknowledges the stop. Any other result that it reports is
-    stale.
+    stale, because the execution has already been ended.
     """
     straggler = state.stragglers.get(ExecutionId(command.execution))
     if straggler is None or not straggler.node or straggler.token != command.token:
@@ -165,7 +175,10 @@ def handle_node_loss(state: ClusterState, node: Node, changes: Changes) -> None:
 
 
 def release_key(state: ClusterState, command: wire.ReleaseKey, changes: Changes) -> Outcome:
-    """Release a straggler's key at the leader's request, after checking that its time is up."""
+    """Release a straggler's concurrency key once none of its requests can be in flight.
+
+    The leader proposes this command, which is rejected if it comes too early.
+    """
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     straggler = state.stragglers.get(ExecutionId(command.execution))

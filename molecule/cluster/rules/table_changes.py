@@ -30,7 +30,10 @@ _CONDITIONS: Final = ("", "absent", "present", "equals")
 def validate(
     state: ClusterState, name: TableName, change: wire.TableChange, *, may_read: bool
 ) -> Rejected | None:
-    """Return a rejection if the change is malformed or exceeds a limit; ignore its condition."""
+    """Return a rejection if a key table change is malformed or exceeds a limit.
+
+    The change's `if` condition is not evaluated against the row here.
+    """
     if change.action not in _ACTIONS or (change.action == "get" and not may_read):
         return Rejected("invalid", {"field": "action"})
     for field, is_bad in (
@@ -113,7 +116,7 @@ def put(state: ClusterState, name: TableName, key: str, row: KeyRow) -> None:
 
 
 def lookup_facts(row: KeyRow | None) -> Mapping[str, str]:
-    """Return the outcome facts for a `get`."""
+    """Return the result fields of a key table `get`: the result code and the row's value."""
     if row is None:
         return {"answer": MISSING}
     return {"answer": DONE, "value": row.value}

@@ -372,7 +372,7 @@ def _rebuild_indexes(state: ClusterState) -> None:
 
 
 def _share_strings(state: ClusterState, execution: Execution) -> None:
-    """Reuse the strings of the execution's version to save memory, as `submit_execution` does."""
+    """Make the execution share its process, version and environment strings, to save memory."""
     version = run_queues.version_of(state, execution)
     execution.process = version.process
     execution.version = version.id

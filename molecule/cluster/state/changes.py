@@ -57,8 +57,9 @@ class HistoryRow(NamedTuple):
 class PayloadRow(NamedTuple):
     """A payload to store (the encoded wire `Payload`), or None to delete the stored one.
 
-    `owner` is an execution id with slot `input`, `position` or `result`; `version/PROCESS/VERSION`
-    with slot `package`; `environment/NAME` with slot `settings`; or `letter/ID` with slot `edit`.
+    `owner` and `slot` together are the row's key. `owner` is an execution id with slot `input`,
+    `position` or `result`; `version/PROCESS/VERSION` with slot `package`; `environment/NAME` with
+    slot `settings`; or `letter/ID` with slot `edit`.
     """
 
     owner: str
@@ -89,7 +90,9 @@ class DeadLetterRow:
     error: str
     payload: bytes
     stood_at: str = ""
-    """The step that held the document (`step` may be nested inside it); empty if unknown."""
+    """The step whose input is the stored document; empty if unknown. The step that failed (`step`)
+    may be nested inside it.
+    """
 
 
 class Transition(NamedTuple):
@@ -112,8 +115,8 @@ class Alarm:
 class DirtyMarks:
     """The rows changed since the last flush, in the order of their first change.
 
-    `count` grows with every mark. If it grew before a command raised, that command may be partially
-    applied.
+    `count` grows each time a row is marked as changed. If it grew during a command that raised an
+    exception, that command may be partially applied.
     """
 
     __slots__ = ("count", "marks")
@@ -145,7 +148,9 @@ class Changes:
     documents: dict[Digest, int] = field(default_factory=dict)
     """The new reference count of each document whose count this entry changed."""
     touched: dict[ExecutionId, None] = field(default_factory=dict)
-    """Executions that changed in any way, in order. Waiting callers check these."""
+    """Executions that changed in any way, in order. Code that waits for an execution to change
+    checks these.
+    """
     answered: list[ExecutionId] = field(default_factory=list)
     """Executions whose HTTP response became available with this entry."""
     nodes: dict[NodeId, None] = field(default_factory=dict)
@@ -157,7 +162,9 @@ class Changes:
     """Fencing tokens of triggers that had a submission rejected as `overloaded` in this entry."""
     deployments_changed: bool = False
     frozen: list[tuple[str, ProcessName]] = field(default_factory=list)
-    """Processes whose running executions must be returned by their owners."""
+    """Processes that an operator has frozen or stopped. Owners must give back the running
+    executions of these processes.
+    """
     gate_opened: bool = False
     """True if an execution waiting at a connection gate may now proceed."""
     cutoffs_advanced: bool = False
@@ -211,8 +218,9 @@ class Changes:
     ) -> None:
         """Append an event to the timeline of the original execution that this one retries.
 
-        Nothing is appended if that timeline may have been purged. A purge by the `retain` option is
-        ignored, because a third attempt must find the event even if the original execution is gone.
+        Nothing is appended if cluster-wide retention may have purged that timeline. A purge by the
+        process's `retain` option is ignored, because a further retry must find the event even if
+        the original execution is gone.
         """
         # Known limit: timeline entries added after `retain` has purged the original execution are
         # never deleted.

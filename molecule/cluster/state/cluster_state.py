@@ -63,9 +63,10 @@ from molecule.model.runtime.retention_classes import DOCUMENT_CLASSES, Retention
 from molecule.model.settings.gate_policy import GatePolicy
 
 RULES_VERSION: Final = 6
-"""The newest rules version that this software supports. A changed rule keeps its old branch.
+"""The newest rules version that this software supports.
 
-A state follows the rules version recorded in its log, so that older journals replay unchanged.
+When a rule changes, the code for its old behaviour is kept. A state follows the rules version
+recorded in its log, so that older journals replay unchanged.
 """
 _FIRST_RULES: Final = 1
 TOTALS: Final = ("accepted", "moved", "late_words", "quarantined", "dead_letters", "in_doubt")
@@ -97,8 +98,8 @@ class Node:
     lost_reason: str = ""
     past_lives: tuple[str, ...] = ()
     drain_life: str = ""
-    """While draining for a shutdown, the id of the stopping run. Empty if an operator started the
-    drain.
+    """While the node drains for a shutdown, the id (`life`) of the node process that is stopping.
+    Empty if an operator started the drain.
     """
     drain_at_ms: int = 0
     drain_until_ms: int = 0
@@ -106,7 +107,9 @@ class Node:
     drain_index: int = 0
     """Log index of the command that started the drain; 0 if the node is not draining."""
     held: dict[ExecutionId, None] = field(default_factory=dict)
-    """Executions assigned to the node, in token order; rebuilt when a snapshot is loaded."""
+    """Executions assigned to the node, in fencing token order; rebuilt when a snapshot is
+    loaded.
+    """
 
     @property
     def is_schedulable(self) -> bool:
@@ -277,13 +280,18 @@ class Lane(NamedTuple):
 
 @dataclass(slots=True)
 class Share:
-    """A process's fair-share accounting: slots in use, and turns since this replica started."""
+    """A process's fair-share scheduling counters, such as the slots that it is using.
+
+    Its virtual time counts only assignments since this replica started.
+    """
 
     open: int = 0  # unfinished executions
     held: int = 0
     token_last: Token = NO_TOKEN
     virtual_time: int = 0
-    """Virtual time: each turn adds the inverse of the process's weight. The lowest goes first."""
+    """Fair-share virtual time. Each assignment adds an amount inversely proportional to the
+    process's weight, and the process with the lowest value is scheduled first.
+    """
 
 
 VersionName = tuple[ProcessName, VersionId]
@@ -308,13 +316,15 @@ class ClusterState:
     leader: NodeId = NO_NODE
     bounds: Bounds = field(default_factory=Bounds)
     claim_former: NodeId = NO_NODE
-    """The leader before the latest claim. The next two fields hold the time of that claim and how
-    long the cluster had no leader.
+    """The leader before the latest leadership claim. `claim_at_ms` is the time of that claim, and
+    `claim_leaderless_ms` is how long the cluster had no leader.
     """
     claim_at_ms: int = 0
     claim_leaderless_ms: int = 0
     lease_hold_ms: int = 0
-    """The longest lease plus margin that is being granted or may still be valid."""
+    """The longest lease duration, including its safety margin, that the current leader grants or
+    that may remain from an earlier leader.
+    """
     former_leases: tuple[tuple[int, int], ...] = ()
     """Leases of earlier leaders: (lease plus margin, cluster time until which one may be valid)."""
     token_last: Token = NO_TOKEN
@@ -380,15 +390,19 @@ class ClusterState:
     key_stragglers: dict[KeyName, dict[ExecutionId, None]] = field(default_factory=dict)
     """Stragglers by concurrency key. Each counts against the key's concurrency limit."""
     straggler_ends: DueTimes = field(default_factory=DueTimes)
-    """For stragglers without a node, the time at which no request can still be in flight."""
+    """Stragglers whose owner has stopped, by the time at which their last request can no longer be
+    in flight.
+    """
     shares: dict[DeploymentName, Share] = field(default_factory=dict)
     turn: int = 0
-    """Virtual time of the last scheduled process, so that idle processes cannot save up turns."""
+    """The fair-share virtual time of the last scheduled process. A process that was idle resumes
+    from this value, so idling earns no credit.
+    """
     parked: Ids = field(default_factory=OrderedDict)
     waits: DueTimes = field(default_factory=DueTimes)
     deadlines: DueTimes = field(default_factory=DueTimes)
     holds: DueTimes = field(default_factory=DueTimes)
-    """Executions that wait for a specific node (failover `hold`), by the end of the hold."""
+    """Executions that wait for a specific node (failover `hold`), by the time they stop waiting."""
     expiries: DueTimes = field(default_factory=DueTimes)  # executions that have not started
     key_tables: dict[TableName, KeyTable] = field(default_factory=dict)
     claims: dict[str, Claim] = field(default_factory=dict)
@@ -400,10 +414,12 @@ class ClusterState:
     items_bytes: dict[str, int] = field(default_factory=dict)
     """Total size of all queues, by environment."""
     baselines: dict[tuple[str, ProcessName, str], StoredSet] = field(default_factory=dict)
-    """The last complete set of documents, by environment, process and step."""
+    """The set of documents that each `diff` step compares against, by environment, process and
+    step.
+    """
     collections: dict[QueueName, Collection] = field(default_factory=dict)
     collection_ends: list[tuple[int, QueueName]] = field(default_factory=list)
-    """Sorted timeouts of the collections."""
+    """When each list that a `collect` step is building times out, earliest first."""
     resolved_letters: OrderedDict[LetterId, None] = field(default_factory=OrderedDict)
     """Resolved dead letters, in order of resolution."""
     windows: dict[int, Ids] = field(default_factory=dict)

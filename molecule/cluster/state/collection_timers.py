@@ -1,6 +1,6 @@
-"""Keep the table of lists being collected in step with the index of their timeouts.
+"""Add and remove the lists that `collect` steps build, together with their timeouts.
 
-Invariant: a list is either in both or in neither.
+Invariant: a list is in `state.collections` exactly if it is in `state.collection_ends`.
 """
 
 from bisect import bisect_left, insort

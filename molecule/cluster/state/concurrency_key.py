@@ -31,7 +31,10 @@ class HeldFor(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class KeyHold:
-    """A concurrency key blocked by open dead letters; `execution` is the first that left any."""
+    """A concurrency key that is blocked by open dead letters.
+
+    `execution` is the first of the executions that produced them.
+    """
 
     execution: ExecutionId
     dead_letters: int
@@ -41,7 +44,10 @@ class KeyHold:
 
     @property
     def key_serial(self) -> int:
-        """The earliest reserved queue position; executions after it must wait."""
+        """The earliest position in the key's queue that is reserved for a redrive.
+
+        Executions after it must wait.
+        """
         return min((blocker.key_serial for blocker in self.held_for), default=0)
 
 

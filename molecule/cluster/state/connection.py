@@ -31,8 +31,8 @@ class Connection:
     opened_index: int = 0
     """Log index of the command that last opened the breaker, at `opened_at_ms`."""
     open_until_ms: int = 0
-    """No calls are allowed before this time, and only calls with a pass after it. 0 if the breaker
-    is closed.
+    """When the open circuit breaker becomes half open; 0 if it is closed. No calls are allowed
+    before this time, and afterwards only those that the leader admits.
     """
     trips: int = 0
     successes: int = 0
@@ -53,7 +53,9 @@ class Connection:
     waiting_by_process: dict[ProcessName, list[tuple[int, ExecutionId]]] = field(
         default_factory=dict
     )
-    """`waiting` grouped by process, so that a paused process does not hide the others."""
+    """The waiting executions grouped by process, so that those of a paused process can be
+    skipped.
+    """
 
     @property
     def key(self) -> tuple[str, str]:

@@ -147,7 +147,7 @@ class StoredSet(NamedTuple):
 
 
 class SetComparison(NamedTuple):
-    """The set that an execution submitted at a step, and the baseline it is compared with."""
+    """The documents that an execution gave a `diff` step, and the baseline to compare with."""
 
     submitted: StoredSet
     before: StoredSet | None
@@ -184,7 +184,9 @@ class Progress:
     items: dict[int, str] = field(default_factory=dict)
     """Queue items taken by the execution: item serial -> queue name."""
     compared: dict[str, SetComparison] = field(default_factory=dict)
-    """Compared sets by step; they become the baselines when the execution completes."""
+    """The document sets compared by each `diff` step. The submitted sets become the baselines when
+    the execution completes.
+    """
     held_for: NodeId = NO_NODE
     """With failover `hold`, the node that the execution waits for and must run on."""
     held_until_ms: int = 0
@@ -196,13 +198,19 @@ class Progress:
     cancelled: str = ""
     """The cancellation reason. The execution ends as CANCELLED once compensation finishes."""
     cancelled_token: Token = NO_TOKEN
-    """Fencing token of the owner at the time of cancellation, which must return the execution."""
+    """Fencing token of the owner at the time of cancellation. That owner must give the execution
+    back so that compensation can start.
+    """
     answered: bool = False
     """True once the HTTP caller's response is stored, even if steps remain."""
     lost_with: str = ""
-    """Id of the failover report of the last owner, until the next attempt reports a step."""
+    """Id of the failover report about the loss of the last owner. Cleared when the next attempt
+    reports a step.
+    """
     gate: str = ""
-    """The connection at whose gate the execution waits or holds an unused pass."""
+    """The connection at whose gate the execution waits, or through whose gate it was admitted
+    without having called yet.
+    """
     assume: str = ""
     """What to assume about `once` effects that may have happened before a restore."""
     is_unheard: bool = False
@@ -243,7 +251,9 @@ class Execution:
     """The step that receives the input; empty for the first step."""
     state: ExecutionState = ExecutionState.PENDING
     ready_serial: int = 0
-    """Position in its lane while assignable; 0 if blocked by its concurrency key or not pending."""
+    """Position in the queue of assignable executions; 0 if the execution is blocked by its
+    concurrency key or is not pending.
+    """
     node: NodeId = NO_NODE
     incarnation: Incarnation = NO_INCARNATION
     token: Token = NO_TOKEN

@@ -23,7 +23,7 @@ class Generation:
 
 @dataclass(frozen=True, slots=True)
 class RestoreHold:
-    """The hold that a restore puts on a deployment until an operator releases it."""
+    """Marks a deployment that may not run after a restore until an operator releases it."""
 
     from_ms: int
     serial: int
@@ -107,12 +107,12 @@ def archived_from_row(row: state_pb2.HeaderRow) -> ArchivedRange:
 
 
 def hold_row(held: RestoreHold | None) -> state_pb2.HeldRow | None:
-    """Encode a restore hold; return None if there is none."""
+    """Encode the record that blocks a deployment after a restore; None if there is none."""
     return state_pb2.HeldRow(**asdict(held)) if held is not None else None
 
 
 def hold_from_row(row: state_pb2.DeploymentRow) -> RestoreHold | None:
-    """Decode the restore hold from a deployment row, if it has one."""
+    """Decode the record that blocks a deployment after a restore, if its row has one."""
     if not row.HasField("held"):
         return None
     return RestoreHold(row.held.from_ms, row.held.serial, row.held.trigger_only)

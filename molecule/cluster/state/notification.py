@@ -12,7 +12,7 @@ from molecule.model.alerting.notifications import Notification
 
 
 class RouteDelivery(NamedTuple):
-    """The notification state that a route delivered last, and when."""
+    """The state (`firing` or `resolved`) last delivered through one route, and when."""
 
     state: str
     at_ms: int
@@ -27,7 +27,9 @@ class PendingNotification:
     since_ms: int
     """Cluster time of creation. For a one-off event, the time since which delivery is pending."""
     route: str = ""
-    """A route in the notification's environment; empty means every route that accepts alerts."""
+    """The notification route to deliver through, in the notification's environment. Empty means
+    every route that accepts alerts.
+    """
     deliveries: Mapping[str, RouteDelivery] = field(default_factory=dict)
     """The last delivery per route, keyed by `ENVIRONMENT/NAME`."""
 

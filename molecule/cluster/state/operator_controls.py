@@ -15,7 +15,7 @@ from molecule.cluster.state.queue_item import QueueName
 from molecule.model.naming.ids import GroupId, ProcessName
 
 RULES: Final = 6
-"""First rules version that stores these records, alerts and backups."""
+"""First rules version that stores operator controls, alerts and backups."""
 
 
 HISTORY_RETENTION_MS: Final = 30 * 86_400_000
@@ -44,12 +44,19 @@ class LogLevel:
 
 @dataclass(frozen=True, slots=True)
 class TriggerOrder:
-    """An operator's instruction that a trigger reads from its group when it restarts."""
+    """An operator's request that a trigger fire now or rewind its source.
+
+    The trigger reads the request along with its committed progress when it restarts.
+    """
 
     fire: int = 0
-    """If not 0, fire once now. The value is the command's log index, so each order is distinct."""
+    """If not 0, the trigger must fire once now. The value is the command's log index, so each
+    request is distinct.
+    """
     round: int = 0
-    """Number of rewinds, which gives resubmitted records new idempotency keys."""
+    """How often an operator has rewound the trigger. The number is part of idempotency keys, so
+    records that are read again get new keys.
+    """
 
 
 @dataclass(slots=True)
@@ -103,7 +110,7 @@ class ChangeRecord:
 
 @dataclass(slots=True)
 class OperatorControls:
-    """The part of the replicated state that this module defines."""
+    """The replicated overrides, bulk actions, change history and pending notifications."""
 
     maintenance: Maintenance | None = None
     triggers: dict[tuple[str, ProcessName], Override] = field(default_factory=dict)

@@ -15,7 +15,8 @@ Facts = Mapping[str, Fact]
 class Applied:
     """The command changed the state, or had already done so (`facts` contains `repeated`).
 
-    `value` is the number that was issued (epoch, incarnation, token) or counted (sequence), or 0.
+    `value` is the number that the command produced, such as a new epoch, incarnation, fencing token
+    or checkpoint number, or else 0.
     """
 
     value: int = 0

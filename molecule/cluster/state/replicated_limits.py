@@ -63,7 +63,7 @@ def from_wire(message: wire.Bounds) -> Bounds:
 
 
 def to_wire(limits: Limits, timing: Timing) -> wire.Bounds:
-    """Encode the limits that a leader with this configuration puts into its claim."""
+    """Encode the configured limits and timings for inclusion in a leadership claim."""
     # A renamed limit is serialized under its former name, which is its protobuf field name.
     values = limits.model_dump() | timing.model_dump()
     return wire.Bounds(**{name: values[name] for name in NAMES})

@@ -13,8 +13,8 @@ class DocumentUse:
     count: int
     size_bytes: int
     since_index: int = 0
-    """Log index since which the document has been referenced continuously; 0 if that predates this
-    field.
+    """Log index since which the document has been referenced continuously; 0 if it was first
+    referenced under a rules version that did not record this.
     """
 
 
@@ -28,4 +28,6 @@ class RetainedExecution:
     serial: int
     digests: tuple[Digest, ...]
     owner: tuple[str, ProcessName] | None = None
-    """The environment and process whose own retention cutoff also applies."""
+    """The (environment, process) whose `retain` option also limits how long the documents are kept;
+    None if only cluster-wide retention applies.
+    """

@@ -4,7 +4,10 @@ from typing import NamedTuple
 
 
 class Upgrade(NamedTuple):
-    """When a rules version took effect, by whom and why; no actor if the cluster began with it."""
+    """When a rules version took effect, who activated it and why.
+
+    `actor` is empty if the cluster was created with that rules version.
+    """
 
     at_ms: int
     actor: str = ""

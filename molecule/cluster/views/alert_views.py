@@ -11,7 +11,10 @@ View = Mapping[str, Any]
 
 
 def list_alerts(state: ClusterState, *, include_resolved: bool) -> list[View]:
-    """Return firing alerts, pages first and then newest first, and optionally resolved ones."""
+    """Return the firing alerts, optionally followed by the resolved ones.
+
+    Within each of the two, alerts of severity `page` come first, and then the newest.
+    """
     selected = [
         instance
         for instance in state.alerts.fired.values()

@@ -176,7 +176,7 @@ def list_held_keys(state: ClusterState) -> list[dict[str, Any]]:
 
 
 def group_view(group: Group) -> dict[str, Any]:
-    """Return the progress of a trigger event."""
+    """Return the progress of the executions created by one trigger event, such as a file."""
     return {
         "id": group.id,
         "environment": group.environment,

@@ -38,7 +38,11 @@ def timeline(view: Mapping[str, Any]) -> list[Mapping[str, Any]]:
 
 
 def explain(view: Mapping[str, Any], *, index: int) -> dict[str, Any]:
-    """Return the `why` response for a volatile execution, for which the log has no decisions."""
+    """Return the response of `molecule why` for a volatile execution.
+
+    The log has no decisions about such an execution, so the response is built from its history
+    view.
+    """
     tries = view["attempts"]
     kind = "a dry run" if view["durability"] == "dry run" else "volatile"
     text = (

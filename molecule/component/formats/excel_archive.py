@@ -20,7 +20,9 @@ from molecule.component.formats.records import UnreadableInput
 _UNPACKED_BYTES_MAX: Final = 1024 * 1024 * 1024
 _PARTS_MAX: Final = 10_000
 _ELEMENTS_MAX: Final = 3_000_000
-"""Elements held in memory at once: three strings for each of a sheet's one million rows."""
+"""The maximum number of XML elements held in memory at once. It allows three strings for each of a
+sheet's one million rows.
+"""
 _TAGLESS_BYTES_MAX: Final = 16 * 1024 * 1024
 _CHUNK_BYTES: Final = 256 * 1024
 _OLE_SIGNATURE: Final = b"\xd0\xcf\x11\xe0"

@@ -1,4 +1,4 @@
-"""Read records incrementally, tracking marks from which reading can resume.
+"""Read records incrementally, tracking the positions (marks) where reading can resume.
 
 Line-based formats can resume between two lines, with the header prepended to the remaining input.
 Other formats are reread from the start, and the caller skips the records it has already seen.
@@ -22,7 +22,11 @@ ChunksFrom = Callable[[int], Iterator[bytes]]
 
 @dataclass(frozen=True, slots=True)
 class Mark:
-    """A resume point: the bytes, lines and records before it, and the header's line count."""
+    """A position in the input from which reading can resume.
+
+    `offset`, `lines` and `records` count the bytes, lines and records before it. `header` is the
+    number of header lines.
+    """
 
     offset: int = 0
     lines: int = 0
@@ -31,7 +35,10 @@ class Mark:
 
 
 class ResumableRecords:
-    """Iterates over the records after a mark. `mark` is the latest resume point passed."""
+    """Iterates over the records after a resume point.
+
+    The attribute `mark` holds the latest resume point that the iteration has passed.
+    """
 
     def __init__(self, chunks: ChunksFrom, options: ReadOptions, mark: Mark) -> None:
         self.mark = mark
@@ -43,7 +50,7 @@ class ResumableRecords:
             and options.charset not in TRANSCODED_CHARSETS
         )
         self._candidate: Mark | None = None
-        """A line boundary that becomes a mark once the next record is known to start after it."""
+        """A line boundary that becomes a resume point once no record is known to span it."""
         self._records = self._read(options)
 
     def __iter__(self) -> Iterator[ReadResult]:

@@ -24,7 +24,9 @@ from molecule.component.formats.xml_names import TEXT, import_etree
 _FEED_BYTES: Final = 32 * 1024
 """A fixed feed size, so that results do not depend on how the input is chunked."""
 _TAGLESS_BYTES_MAX: Final = 12 * 1024 * 1024
-"""lxml accepts text nodes of up to 10 MB. A longer tag or comment would exhaust memory."""
+"""The maximum number of bytes without a start or end tag. lxml accepts text nodes of up to 10 MB,
+and an endless tag or comment would exhaust memory.
+"""
 _DEPTH_MAX: Final = 100
 """Keeps records within the nesting limit of documents, where each list also adds a level."""
 _WARNINGS_MAX: Final = 1_000
