@@ -74,7 +74,7 @@ class NoLeadership:
         """Do nothing, since there is no leadership to transfer."""
 
     def has_live_leader(self) -> bool:
-        """Return whether a leader is known, so that handing work back to a busy one is retried."""
+        """Return whether a leader is known. If so, a shutdown retries its unanswered commands."""
         return self._leader() is not None
 
 

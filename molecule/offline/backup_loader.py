@@ -33,7 +33,9 @@ class LoadedBackup:
     manifest: Manifest
     machine: StateMachine
     documents: set[str]
-    """The digests of the documents. Every document of the state is here or in `lost`."""
+    """The digests of the documents in the backup. Every document that the state refers to is in
+    this set or in `lost`.
+    """
     documents_bytes: int
     lost: set[str]
     """Documents that the cluster had already lost before the backup."""

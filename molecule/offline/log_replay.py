@@ -50,7 +50,7 @@ class ReplayResult:
     missing.
     """
     ends_because: str = ""
-    """Why the replay stopped before the last archived piece. Empty if it used them all."""
+    """Why the replay stopped before the last archived log segment. Empty if it used them all."""
     damaged: dict[SegmentName, str] = field(default_factory=dict)
 
 
@@ -75,7 +75,10 @@ class LogReplay:
     async def run(
         self, state_file: Path, manifest: Manifest, limits: Limits, *, until_ms: int | None
     ) -> ReplayResult:
-        """Apply the log after the backup. Raises `DamagedData` if the resulting state differs."""
+        """Apply the archived log entries that follow the backup, up to `until_ms` if it is set.
+
+        Raises `DamagedData` if the resulting state differs from the one that the cluster had.
+        """
         result = ReplayResult(manifest.index, manifest.members)
         names = [
             SegmentName.parse(name) for name in await self._location.list_names(log_segment.SUFFIX)
@@ -102,7 +105,7 @@ class LogReplay:
     async def _read(
         self, name: SegmentName, backup: Manifest
     ) -> tuple[LogManifest, list[Committed]]:
-        """Read and verify a whole piece, so that nothing is applied from a partly damaged one."""
+        """Read and verify a whole log segment, so that a partly damaged one is never applied."""
         with destinations.temporary_directory() as folder:
             path = await self._location.fetch(str(name), Path(folder))
             with path.open("rb") as file:
@@ -168,7 +171,10 @@ class LogReplay:
 
 
 def _next_piece(pieces: Sequence[SegmentName], result: ReplayResult) -> SegmentName | None:
-    """Return the usable piece that reaches furthest, or record in `result` why there is none."""
+    """Return the undamaged log segment that continues the replay furthest, or None.
+
+    If damage or a gap ends the replay, the reason is recorded in `result`.
+    """
     adjacent = [
         candidate for candidate in pieces if candidate.above <= result.index < candidate.index
     ]

@@ -65,7 +65,7 @@ async def recover(config: NodeConfig, lost: Sequence[str], *, now_ms: int) -> di
 
 
 def _was_interrupted(replica: StoredReplica) -> bool:
-    """Return whether an earlier recovery appended its entries but did not save the identity."""
+    """Return whether an earlier recovery wrote its log entries but not the identity file."""
     voters = replica.configuration.voters
     alone = len(voters) == 1 and voters[0].node == replica.identity.node
     return alone and voters[0].birth not in ("", replica.identity.birth)

@@ -431,7 +431,10 @@ class _CaseParser:
 
 
 def _with_literal_step(item: YamlNode) -> Any:
-    """Return the item with its step name as written, so that the id 01 is not read as a number."""
+    """Return a YAML item as plain data, keeping its step name as the string that was written.
+
+    Otherwise the step id 01 would be read as a number.
+    """
     if item.kind != "map" or "step" not in item.items:
         return item.text
     return {**item.plain(), "step": item.items["step"].text}

@@ -13,7 +13,10 @@ from molecule.model.naming.ids import DocumentId
 
 
 def previous_sets(process: RunnableProcess, last: Mapping[str, Sequence[Any]]) -> dict[str, bytes]:
-    """Return the encoded set that each step would have stored. Raises `StepError`."""
+    """Return, by step path, the baseline that each `diff` step would store for its `last` input.
+
+    Raises `StepError`.
+    """
     steps = {step.path: step for step in process.definition.all_steps()}
     by_path = {}
     for path, values in last.items():

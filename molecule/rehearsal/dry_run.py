@@ -68,7 +68,10 @@ class DryRunTargets(MockTargets):
         """The steps that continued with a default response because none was provided."""
 
     def has_answers(self, step: StepNode) -> bool:
-        """Return True if the step is mocked, which `dispatch` always is so that nothing starts."""
+        """Return True if the step is mocked.
+
+        `dispatch` always is, so that it starts no execution.
+        """
         return step.type == "dispatch" or super().has_answers(step)
 
     async def wait_for(self, ms: int) -> None:
@@ -209,7 +212,10 @@ def _report(result: RunResult, steps: Mapping[str, StepNode]) -> dict[str, Any]:
 
 
 def _history_record(result: RunResult, limits: Limits) -> w.VolatileSaid:
-    """Return the history record; a waiting run counts as completed, since it never resumes."""
+    """Return a dry run's history record. A run that ends waiting counts as completed.
+
+    A dry run is never resumed.
+    """
     failure = result.failure
     has_failed = result.state not in (ExecutionState.COMPLETED, ExecutionState.WAITING)
     return w.VolatileSaid(

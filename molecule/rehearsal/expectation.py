@@ -18,7 +18,7 @@ from molecule.rehearsal.simulated_execution import RunResult
 _LINES_MAX: Final = 60
 _CHANGED_LINES_MAX: Final = 12
 _SHORT: Final = 88
-"""A value that fits on one terminal line is compared as a single line."""
+"""The longest value, in characters, that is shown on one line in a diff."""
 
 
 def problems(
@@ -134,7 +134,10 @@ def _canonical_step(wanted: Any, steps: Mapping[str, StepNode]) -> Any:
 
 
 def _project(wanted: Sequence[Any], actual: list[dict[str, Any]]) -> list[Any]:
-    """Reduce each actual item to the fields of its expectation, and extra items to their step."""
+    """Trim each actual item to the fields that the expected item at its position names.
+
+    If the expected item is only a step name or is missing, keep only the step name.
+    """
     projected: list[Any] = []
     for at, item in enumerate(actual):
         like = wanted[at] if at < len(wanted) else ""

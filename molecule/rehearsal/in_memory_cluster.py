@@ -57,7 +57,7 @@ class InMemoryCluster:
         self._machine = StateMachine()
         self._token = 0
         self._started: dict[str, str] = {}
-        """The executions that this one started, by effect key."""
+        """The ids of the executions that the execution under test started, by effect key."""
         self._stored: dict[str, bytes] = {}
         claim = c.ClaimLeadership(node=_NODE, rules_version=RULES_VERSION)
         self._must_apply(claim_leadership=claim)
@@ -125,7 +125,7 @@ class InMemoryCluster:
                 self.confirm((Confirmed(effect, "sent"),))
 
     async def load_previous_sets(self, sets: Mapping[str, bytes]) -> None:
-        """Store the sets that a previous execution would have submitted to `diff` steps."""
+        """Store the baseline of each `diff` step, as if an earlier execution had run the step."""
         for place, (step, content) in enumerate(sets.items()):
             name = f"before-{place}"
             self._submit(name)
@@ -138,7 +138,7 @@ class InMemoryCluster:
             )
 
     def confirm(self, confirmations: tuple[Confirmed, ...]) -> None:
-        """Confirm effects, so that the state machine can forget their replies."""
+        """Record effects as confirmed, so that the state machine can drop their stored replies."""
         messages = [
             c.Confirmation(effect_key=confirmed.effect_key, how=confirmed.how)
             for confirmed in confirmations
@@ -195,7 +195,10 @@ class InMemoryCluster:
         return w.WordOutcome(applied=True, answer="started", value=name)
 
     async def _copy(self, change: c.TableChange) -> None:
-        """Copy the real rows that a change affects, including those holding its unique keys."""
+        """Copy the rows that `change` affects from the real key table into this in-memory cluster.
+
+        This includes rows that already hold one of the change's unique keys.
+        """
         if self._read_row is None:
             return
         table = change.table

@@ -22,8 +22,9 @@ _Key = tuple[str, EffectKey]
 class MockApprovers:
     """The mocked approvers of one test case.
 
-    `responses` collects their decisions, and `before` holds those of an earlier run. With `agree`,
-    an approval without an answer gets its first choice, and its step is added to `agreed`.
+    Their decisions are collected in `responses`. `before` holds the decisions of an earlier run,
+    which are repeated. If `agree` is true, an approval that has no mocked answer is decided with
+    its first choice, and its step is added to `agreed`.
     """
 
     def __init__(

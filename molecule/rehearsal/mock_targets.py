@@ -39,8 +39,8 @@ Responses = Mapping[_Key, Sequence[Any]]
 class MissingAnswer(BaseException):
     """The test case has no usable response for an operation; the message says what to add.
 
-    This is not an `Exception`, because those fail the document, whereas this one fails the test
-    case.
+    This is a `BaseException` because it must fail the whole test case. An ordinary `Exception`
+    would only fail the current document.
     """
 
 
@@ -67,7 +67,7 @@ class _RequestState:
     pagination.
     """
     is_uncommitted: bool = False
-    """Whether the responses are not yet covered by a commit."""
+    """Whether the responses were given after the execution's last checkpoint."""
     is_repeated: bool = False
     """Whether the worker crashed before committing the responses, so that they must be replayed."""
 
@@ -126,7 +126,7 @@ class MockTargets:
     def mark_applied(self, item: PerformRequest) -> None:
         """Record that the target applied the request.
 
-        Only `once` effects are recorded repeatedly.
+        A repeated request is recorded as a second effect only if its effect class is `once`.
         """
         state = self._state_of(item)
         if state.is_done is True and item.step.effect is not Effect.ONCE:
@@ -144,7 +144,7 @@ class MockTargets:
                 self.effects.append(state.effect)
 
     def uncommitted(self) -> "list[_RequestState]":
-        """Return the requests whose responses no commit covers yet."""
+        """Return the requests that got a response after the execution's last checkpoint."""
         return list(self._uncommitted)
 
     def mark_committed(self, covered: "list[_RequestState]") -> None:
@@ -166,7 +166,10 @@ class MockTargets:
         return self._requests[key]
 
     def _responder(self, item: PerformRequest) -> Callable[[], Any]:
-        """Return a function that gives the next response of the current try on each call."""
+        """Return a function that supplies the request's next mocked response on each call.
+
+        Responses that a crashed worker received but did not commit are replayed first.
+        """
         state = self._state_of(item)
         again = state.answers if state.is_repeated else []
         state.answers, state.is_repeated = [], False
@@ -225,7 +228,7 @@ class MockTargets:
         )
 
     def _verify_answer(self, item: PerformRequest, configured: Mapping[str, Any]) -> Any:
-        """Return a `verify` step's `done` or `not_done` response, by the effect's real outcome."""
+        """Return a `verify` step's `done` response if the effect happened, or else `not_done`."""
         name = "done" if self._is_done(item) else "not_done"
         if name not in configured:
             problem = f"{item.step.id} verifies an effect that is {name.replace('_', ' ')}"

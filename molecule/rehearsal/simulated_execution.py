@@ -367,4 +367,4 @@ class SimulatedExecution:
 
 
 def _allow_send() -> None:
-    """Do nothing, because an offline test run is never fenced."""
+    """Allow every request, because an offline test run has no lease that could expire."""

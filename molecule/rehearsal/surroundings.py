@@ -22,7 +22,7 @@ EXECUTION_ID: Final = ExecutionId("rehearsal")
 
 
 class LocalExecutor(Protocol):
-    """Runs the local work of steps."""
+    """Runs the parts of steps that call no target: local steps and request preparation."""
 
     async def run_step(self, instruction: RunStep) -> tuple[Outcome, ...]:
         """Run a local step and return its outcomes."""
@@ -34,7 +34,7 @@ class LocalExecutor(Protocol):
 
 
 class InlineExecutor:
-    """Runs local work directly in the calling task."""
+    """Runs local steps and request preparation directly in the calling task."""
 
     async def run_step(self, instruction: RunStep) -> tuple[Outcome, ...]:
         """Run a local step and return its outcomes."""

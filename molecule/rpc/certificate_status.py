@@ -45,7 +45,7 @@ def expiry_message(
 ) -> str:
     """Return a message about expired certificates and how to reissue them, or "" if none.
 
-    `config_path` is the node's configuration file.
+    `place` is the path of the node's configuration file.
     """
     expired = [certificate for certificate in installed if certificate.expires_at <= now]
     if not expired:

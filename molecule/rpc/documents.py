@@ -30,7 +30,9 @@ MayCall = Callable[[Identity], None]
 """Raises `Forbidden` for a node that has left the cluster but still has a valid certificate."""
 
 Missing = Callable[[int], Awaitable[tuple[int, Sequence[str]]]]
-"""Returns the log index of the checked state and the referenced digests missing on this node."""
+"""A callback that lists the documents that the state refers to and this node lacks. It returns the
+log index of the state that it checked, and their digests.
+"""
 
 
 @dataclass(frozen=True, slots=True)

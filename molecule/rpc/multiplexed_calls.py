@@ -35,11 +35,15 @@ class MessageTypes:
     """The protobuf message types of one stream. See `submissions.proto` for their fields."""
 
     call: Callable[..., Any]
-    """A call: `number`, and either `request` with `within_ms` (0 for no timeout) or `given_up`."""
+    """The message type of one call. It has a `number`, and either a `request` with its timeout
+    `within_ms` (0 for none) or `given_up`, which cancels the call.
+    """
     calls: Callable[..., Any]
-    """A batch of calls, in the field `calls`."""
+    """The message type of a batch of calls, which are in its field `calls`."""
     answer: Callable[..., Any]
-    """A response: `number`, and either `reply` or `error`."""
+    """The message type of one response. It has the call's `number`, and either `reply` or
+    `error`.
+    """
 
 
 OpenStream = Callable[[AsyncIterator[Any]], AsyncIterable[Any]]
@@ -47,9 +51,10 @@ OpenStream = Callable[[AsyncIterator[Any]], AsyncIterable[Any]]
 
 
 class MultiplexedClient(Generic[RequestT, Reply]):
-    """The client side. `run` must be running, and it reopens the stream on the next call.
+    """A client that sends many concurrent calls over one gRPC stream.
 
-    `broken` converts a stream error to the error that callers receive.
+    The `run` task must be active. After the stream breaks, the next call reopens it. The `broken`
+    callback converts a stream error or timeout to the error that callers receive.
     """
 
     def __init__(
@@ -64,7 +69,9 @@ class MultiplexedClient(Generic[RequestT, Reply]):
         self._limits = limits
         self._broken = broken
         self._outgoing: MessageQueue[Any] = MessageQueue(limits)
-        """Replaced for each stream, because gRPC may still be reading from the previous queue."""
+        """The calls waiting to be sent. Each stream gets a new queue, because gRPC may still be
+        reading from the previous one.
+        """
         self._numbers = itertools.count(1)
         self._pending: dict[int, asyncio.Future[Reply]] = {}
 

@@ -17,10 +17,10 @@ _Calls = MultiplexedClient[p.ProposeRequest, p.ProposeReply]
 
 
 class ProposalStreams:
-    """The client side, with a stream to every node that this node has treated as leader.
+    """A client that keeps a proposal stream to every node that this node has treated as leader.
 
-    `stub` returns a node's gRPC stub or raises `MoleculeError`. `run` must be running. A broken
-    stream is reopened by the next call to its node.
+    The `stub` callback returns a node's gRPC stub or raises `MoleculeError`. The `run` task must be
+    active. A broken stream is reopened by the next call to its node.
     """
 
     def __init__(self, stub: Callable[[str], Any], limits: Limits) -> None:

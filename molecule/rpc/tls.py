@@ -43,8 +43,8 @@ class LiveCredentials:
         self._lock = threading.Lock()
         self._current = credentials
         self.seen: dict[str, bytes] = {}
-        """The PEM certificate from each node's last call. For worker nodes, this is the only
-        source.
+        """The PEM certificate that each node presented in its last call to this node. A worker
+        node's certificate can be learned in no other way.
         """
 
     @property

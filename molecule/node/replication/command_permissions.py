@@ -1,4 +1,4 @@
-"""Enforce the senders that the command table allows for each command.
+"""Check that a node is allowed to send a command, according to the `COMMANDS` table.
 
 No node may send leader-only commands or act in another node's name. Worker nodes run user code and
 have no API, so they may not send operator commands either.
@@ -30,7 +30,7 @@ def check_sender(node: str, command: c.Command) -> None:
 
 
 def is_operator_command(node: str, command: c.Command) -> bool:
-    """Return whether `node` may send `command` only if it is a member."""
+    """Return whether `command` is one that `node` may send only as a cluster member."""
     kind = command.WhichOneof("kind") or ""
     if kind not in COMMANDS:
         return False

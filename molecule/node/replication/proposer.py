@@ -29,7 +29,7 @@ class Clock(Protocol):
         """Return the timestamp for a new entry."""
 
     def set_forward_ms(self) -> int:
-        """Return the total of the clock's forward jumps since this leader's claim."""
+        """Return how far the clock has jumped forward in total since this node became leader."""
 
 
 @dataclass(frozen=True, slots=True)

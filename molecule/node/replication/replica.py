@@ -1,9 +1,9 @@
 """Apply committed log entries to this node's copy of the cluster state, and persist it.
 
-The Raft driver calls `Replica.apply` for each committed entry, in order. Changed rows are staged
-immediately and flushed shortly afterwards, in one transaction with their log index; that
-transaction is the snapshot. Waiters and listeners are notified after the entry has been applied.
-The meaning of an entry is decided by the state machine, not here.
+The Raft driver calls `Replica.apply` for each committed entry, in order. Changed rows are buffered
+in memory immediately and written to SQLite shortly afterwards, in one transaction with their log
+index; that transaction is the snapshot. Waiters and listeners are notified after the entry has been
+applied. The meaning of an entry is decided by the state machine, not here.
 """
 
 import asyncio
@@ -39,7 +39,7 @@ _SETTLED = frozenset(
         ExecutionState.COMPENSATION_FAILED,
     }
 )
-"""The states in which a caller that waits for the result receives a response."""
+"""The execution states that end a caller's wait for the result."""
 
 
 class SettledExecution(NamedTuple):
@@ -63,7 +63,10 @@ class Store(Protocol):
         ...
 
     async def flush(self) -> Mark | None:
-        """Write everything up to the last staged mark atomically; return that mark, if any."""
+        """Atomically write the buffered rows up to the latest complete snapshot.
+
+        Return that snapshot's log index and term, if there is one.
+        """
         ...
 
 
@@ -199,7 +202,7 @@ class Replica:
     # ---- Snapshots
 
     async def _flush_with_retry(self) -> Mark | None:
-        """Flush the store, retrying while the disk is full. Staged rows are kept meanwhile."""
+        """Flush the store, retrying while the disk is full. Unwritten rows stay in memory."""
         pause_s = self._limits.storage_full_pause_ms / 1000
         while True:
             try:
@@ -209,9 +212,9 @@ class Replica:
                 await asyncio.sleep(pause_s)
 
     async def _encode_in_slices(self) -> None:
-        """Encode changed objects in slices, yielding to the event loop between slices.
+        """Encode changed state objects in batches, yielding to the event loop between them.
 
-        The slices grow, so that entries applied in the meantime cannot keep this loop running
+        The batches grow, so that entries applied in the meantime cannot keep this loop running
         forever.
         """
         slice_rows = self._limits.flush_slice_rows
@@ -221,7 +224,7 @@ class Replica:
             await asyncio.sleep(0)
 
     async def flush_loop(self) -> AsyncIterator[Mark]:
-        """Flush changes periodically, and yield each mark once it is durable."""
+        """Flush changes periodically, and yield each durable snapshot's log index and term."""
         interval_s = self._limits.flush_interval_ms / 1000
         flushed = self.state.index
         while True:

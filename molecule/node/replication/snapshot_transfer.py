@@ -49,7 +49,7 @@ class StateSnapshotStore:
             await reader.close()
 
     async def fill(self, folder: str, mark: SnapshotMark, chunks: AsyncIterator[bytes]) -> None:
-        """Write `chunks` as the state of a new generation, then sync and verify it."""
+        """Write a received snapshot to a new state file in `folder`, then sync and verify it."""
         sink = SnapshotSink(Path(folder) / "state.db")
         try:
             async for chunk in chunks:

@@ -20,7 +20,7 @@ def entry_batch(changes: cluster.Changes) -> storage.Batch:
 
 
 def snapshot_batch(dirty: cluster.DirtyRows) -> storage.Batch:
-    """Return the changed objects as a batch that completes the snapshot at their log index."""
+    """Return the rows of the changed state objects, which complete a snapshot at their index."""
     return storage.Batch(
         mark=storage.Mark(dirty.index, dirty.term, dirty.rolling_hash),
         rows=tuple(

@@ -74,7 +74,11 @@ class DiskMonitor:
             await self.measure(release_reserve=release_reserve)
 
     async def measure(self, *, release_reserve: bool) -> None:
-        """Measure the disk, maintain or partly release the reserve, and alarm on a rising level."""
+        """Measure the disk, and raise an alarm if its pressure level has risen.
+
+        This also maintains the disk space reserved for emergencies or, with `release_reserve`,
+        frees part of it.
+        """
         self._sync_latency.add_sample(*self._sync_totals())
         work = self._reserve.release_step if release_reserve else self._reserve.adjust
         try:
@@ -85,7 +89,7 @@ class DiskMonitor:
         self._report_level_change()
 
     def on_full(self) -> None:
-        """Release part of the reserve, because accepted work ran out of disk space."""
+        """Free part of the reserved disk space, because accepted work ran out of space."""
         self._is_full.set()
 
     def heartbeat_report(self) -> p.Heartbeat.Disk | None:

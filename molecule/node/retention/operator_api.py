@@ -50,7 +50,7 @@ class RetentionApi:
         return await self.status()
 
     async def status(self) -> View:
-        """Return the limits, cutoff and local size of each class, and the known disk reports."""
+        """Return each retention class's limits, cutoff and local size, and the disk reports."""
         state = self._state()
         used = {usage.name: usage for usage in await self._store.usage()}
         classes = []

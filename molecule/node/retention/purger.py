@@ -1,7 +1,8 @@
 """Advance the retention cutoffs on the leader, based on age, size and free disk space.
 
-This module only chooses cutoffs and proposes them, in slices. The state machine drops the
-references, and each voter's sweeper deletes the rows.
+This module only chooses cutoffs and proposes purge commands, each for a limited number of
+executions. The state machine drops its references to the purged data, and each voter's `RowSweeper`
+deletes the rows.
 
 Invariant: a cutoff advances only if that purges something, so an idle cluster writes nothing to its
 log.
@@ -34,13 +35,15 @@ EARLY_PURGE_CLASSES: Final = (
     RetentionClass.FAILED_DOCUMENTS,
     RetentionClass.TIMELINES,
 )
-"""The classes that an early purge may delete, in order. History is small and is never
-purged early.
+"""The retention classes that may be purged early when disk space is low, in order. History is small
+and is never purged early.
 """
 _DEAD_LETTER_CLASS: Final = RetentionClass.FAILED_DOCUMENTS
 """The retention class whose cutoff also applies to resolved dead letters."""
 _OVERSIZE_DIVISOR: Final = 10
-"""A class that exceeds its size limit loses one in this many of its rows per pass."""
+"""When a retention class exceeds its size limit, each purge removes its row count divided
+by this.
+"""
 
 Cutoffs = dict[RetentionClass, int]
 Propose = Callable[[Sequence[c.Command]], Awaitable[Sequence[Outcome]]]
@@ -176,9 +179,9 @@ class Purger:
         return moved
 
     async def purge(self, command: c.PurgeEnded, cutoffs: Cutoffs) -> int:
-        """Propose purge slices until nothing remains before the cutoffs.
+        """Propose size-limited purge commands until no data remains before the cutoffs.
 
-        Returns the number of executions whose documents were released. Once the first slice has
+        Returns the number of executions whose documents were released. Once the first command has
         committed, any error is raised as `OutcomeUnknown`.
         """
         command.slice_max = self._limits.purge_command_executions_max

@@ -26,7 +26,7 @@ from molecule.storage.rows import Mark
 _log = structlog.get_logger()
 
 _PAUSE_S = 0.01
-"""The pause between slices, which lets flushes and readers go first."""
+"""The pause between batches of deletions, which lets flushes and readers go first."""
 _SWEEP_INTERVAL_S = 60.0
 _SPARE_PERCENT = 10
 """The share of the file that is kept as free pages for future writes."""
@@ -47,7 +47,7 @@ class Store(Protocol):
         *,
         limit: int,
     ) -> dict[str, int]:
-        """Delete one slice and return the number of affected executions per class."""
+        """Delete one batch of purged rows; return the number of executions per retention class."""
         ...
 
     async def shrink(self, *, pages: int, keep_percent: int) -> bool:

@@ -45,10 +45,14 @@ _RESPONSE_MARGIN_MS = 250
 """The part of a call's deadline that is reserved for sending the response."""
 
 _STALE_REPLICA_ERRORS = (NotFound, InMaintenance, StorageFull)
-"""Errors that a lagging replica may raise wrongly, because it lacks a deployment or a key."""
+"""Errors that a lagging replica may raise wrongly, because it lacks a deployment or an idempotency
+key.
+"""
 
 SubmitVolatile = Callable[[d.SubmitRequest, int], Awaitable[d.SubmitReply | None]]
-"""A callback that runs volatile submissions within a wait in ms, or returns None if durable."""
+"""A callback that runs the submissions of a volatile process, given the longest wait in ms. It
+returns None if the process is durable.
+"""
 
 Metrics = Callable[[MetricsFormat], bytes]
 """A callback that renders all metrics of this process. It is called in a thread."""
@@ -91,7 +95,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         self._bulk_runner = bulk_runner
 
     async def run(self) -> None:
-        """Run the bulk runner and the notifier, which are active while this node leads."""
+        """Process bulk actions and deliver notifications while this node is the leader."""
         async with asyncio.TaskGroup() as group:
             if self._bulk_runner is not None:
                 group.create_task(self._bulk_runner.run())
@@ -166,7 +170,11 @@ class GatewayService(door_pb2_grpc.DoorServicer):
     async def _try_submit(
         self, request: d.SubmitRequest, volatile_ms: int
     ) -> d.SubmitReply | tuple[list[SubmissionResult], int]:
-        """Return the results of volatile submissions, or the accepted ones and their log index."""
+        """Submit once. For a volatile process, run the executions and return the final reply.
+
+        For a durable process, return each submission's result and the log index from which the
+        accepted executions are visible.
+        """
         if self._volatile is not None:
             ended = await self._volatile(request, volatile_ms)
             if ended is not None:
@@ -226,7 +234,10 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         return d.ReadReply(json=orjson.dumps(view), age_ms=age_ms)
 
     def _age_ms(self) -> int:
-        """Return the replica's maximum age. Without leader contact, use its newest entry's time."""
+        """Return an upper bound on how stale this node's replica is, in milliseconds.
+
+        If no leader has been heard from yet, return the age of the last applied entry.
+        """
         age_s = self._age_s()
         if age_s is not None:
             return int(age_s * 1000)

@@ -146,12 +146,15 @@ class PeerService(peer_pb2_grpc.PeerServicer):
         return self._handlers.members()
 
     async def Package(self, request: p.PackageRequest, _context: Any) -> p.PackageReply:  # noqa: N802
-        """Return a version's package or an environment's settings."""
+        """Return the packaged files of a process version, or the settings of an environment."""
         self._caller()
         return p.PackageReply(content=await self._handlers.package(request.owner, request.slot))
 
     async def Group(self, request: p.GroupRequest, _context: Any) -> p.GroupReply:  # noqa: N802
-        """Return a trigger group's progress, including everything committed before the call."""
+        """Return the progress of the executions that one trigger event created.
+
+        The result reflects everything committed before the call.
+        """
         self._caller()
         return p.GroupReply(group=await self._handlers.group(request.group, request.token))
 
@@ -268,7 +271,7 @@ class PeerClients:
         return reply
 
     async def package(self, node: str, owner: str, slot: str) -> bytes:
-        """Fetch a package or settings from a voter's store."""
+        """Fetch a packaged process version or an environment's settings from the voter `node`."""
         request = p.PackageRequest(owner=owner, slot=slot)
         within_s = self._limits.document_get_ms_max / 1000
         with errors.translate_errors():
@@ -276,7 +279,10 @@ class PeerClients:
         return bytes(reply.content)
 
     async def package_of_any(self, voters: Iterable[str], owner: str, slot: str) -> bytes:
-        """Fetch a package or settings from the first voter that has it, or raise the last error."""
+        """Fetch a packaged process version or an environment's settings from any voter.
+
+        The voters are tried in order. If none has it, the last error is raised.
+        """
         refused: MoleculeError = NoLeader("no other voter is known")
         for voter in voters:
             try:
@@ -286,7 +292,7 @@ class PeerClients:
         raise refused
 
     async def group(self, node: str, name: str, token: int) -> w.GroupState:
-        """Return a trigger group's committed progress from the voter `node`."""
+        """Ask the voter `node` for the progress of the executions of one trigger event."""
         within_s = self._limits.read_index_ms_max / 1000
         with errors.translate_errors():
             request = p.GroupRequest(group=name, token=token)

@@ -32,8 +32,8 @@ _OWNER_REJECTIONS: Final = frozenset({"stale_token", "unknown_execution", "stale
 start.
 """
 _LASTING_ERRORS: Final = (Overloaded, StorageFull, Draining)
-"""Conditions that may last. They fail the step, which is then retried according to its `retry`
-setting.
+"""Errors that may persist for a long time. They fail the `dispatch` step, which is then retried
+according to its `retry` setting.
 """
 _VOLATILE: Final = "volatile"
 _UNKNOWN_PROCESS: Final = "unknown_process"

@@ -52,7 +52,10 @@ def find_listener(state: ClusterState, request: d.SubmitRequest) -> Listener | N
 
 
 def derives_keys(state: ClusterState, request: d.SubmitRequest) -> bool:
-    """Return whether a worker may derive the idempotency keys, which are unknown until then."""
+    """Return whether a worker may compute the idempotency keys from the request's content.
+
+    If so, the keys are unknown until a worker has evaluated the request.
+    """
     listener = find_listener(state, request)
     return listener is not None and listener.checked
 
@@ -94,7 +97,7 @@ async def authenticate_caller(
     """Verify the caller's credentials against the listener of the active version.
 
     A worker does the check, because only workers read secrets. Raises `Unauthenticated`, or
-    `NotFound` if the listener no longer exists or no longer uses a key.
+    `NotFound` if the listener no longer exists or no longer uses `hmac` or `basic` authentication.
     """
     fields = orjson.loads(request.json)
     environment, process = fields["environment"], request.id

@@ -180,7 +180,7 @@ class Submitter:
         return answers, index
 
     async def authenticate_caller(self, request: d.ActRequest) -> None:
-        """Verify the credentials of a caller of a listener that has its own key."""
+        """Verify the credentials sent to a listener that uses `hmac` or `basic` authentication."""
         await listener_requests.authenticate_caller(self._state(), request, self._ask_worker)
 
     async def prepare_command(self, actor: Actor, request: d.SubmitRequest) -> c.SubmitExecution:
@@ -275,9 +275,9 @@ class Submitter:
     def _admission_error(self, actor: Actor, request: d.SubmitRequest) -> MoleculeError | None:
         """Return the error that currently blocks new submissions, or None.
 
-        The error is raised instead if no submission in the request can be a repeat. A known key
-        must always get its original result; otherwise a caller that lost the response would wrongly
-        conclude that nothing was accepted.
+        The error is raised instead if no submission in the request can repeat an earlier one. A
+        known idempotency key must always get its original result; otherwise a caller that lost the
+        response would wrongly conclude that nothing was accepted.
         """
         state = self._state()
         closed = maintenance_mode.rejection(state)

@@ -106,7 +106,10 @@ class VolatileDispatcher:
         self._group = asyncio.TaskGroup()
 
     async def run(self) -> None:
-        """Host the history recorder and executions that outlive their response, until cancelled."""
+        """Run the history recorder, and executions that continue after responding to a caller.
+
+        This runs until it is cancelled.
+        """
         async with self._group:
             self._group.create_task(self._records.run())
             await asyncio.Event().wait()
@@ -302,7 +305,10 @@ class VolatileDispatcher:
         raise most_actionable_error(refusals)
 
     def _candidate_nodes(self, pending: _PendingSubmission) -> list[str]:
-        """Return this node, then the others by load. Nodes that lost this execution come last."""
+        """Return the nodes to try, in order: this node, then the other voters by load.
+
+        Nodes on which an attempt of this execution was already lost come last.
+        """
         nodes = self._state().nodes
         others = [
             node

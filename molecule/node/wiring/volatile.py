@@ -93,7 +93,7 @@ class VolatileComponents:
     async def wait_until_drained(self, *, is_free: bool) -> None:
         """Wait until the draining node has no volatile executions and no assignments left.
 
-        `is_free` is passed on to the agent.
+        `is_free` means that the log already shows the node as draining with nothing assigned.
         """
         await self._host.drain()
         await self._agent.wait_until_drained(is_free=is_free)

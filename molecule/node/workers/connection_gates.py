@@ -47,7 +47,10 @@ class StateReplica(Protocol):
 
 @dataclass(slots=True)
 class LeaderClockOffset:
-    """Bounds on the offset from the leader's clock, estimated from the timestamps of permits."""
+    """Lower and upper bounds on the offset between this node's clock and the leader's.
+
+    They are estimated from the leader's timestamps on rate-limit permits.
+    """
 
     epoch: int = -1
     low_us: int = 0
@@ -70,7 +73,7 @@ class LeaderClockOffset:
 
 @dataclass(frozen=True, slots=True)
 class _Permit:
-    """The window of CLOCK_BOOTTIME in which a call may be sent."""
+    """A rate-limit permit: the interval of CLOCK_BOOTTIME in which one call may be sent."""
 
     from_us: int
     until_us: int
@@ -97,8 +100,8 @@ class ConnectionGates(GateReporter):
         self._requests: dict[ConnectionKey, _PermitRequests] = {}
         self._clock = LeaderClockOffset()
         self._served: dict[ConnectionKey, dict[tuple[str, int], None]] = {}
-        """Attempts that already had a permit. They take priority over those waiting for their
-        first.
+        """The execution attempts that have already had a rate-limit permit, per connection. They
+        take priority over attempts that are waiting for their first.
         """
         self._applied = asyncio.Event()
 
@@ -111,7 +114,7 @@ class ConnectionGates(GateReporter):
             self._applied.set()
 
     async def acquire(self, request: w.GateAsk) -> w.GateAnswer:
-        """Wait until a call may be sent, or return the reason why it is held."""
+        """Wait until a call to the connection may be sent, or return why the gate blocks it."""
         answer, permit = await self._decide(request)
         if permit is not None:
             wait_s = (permit.from_us - boottime_us()) / 1_000_000
@@ -121,7 +124,7 @@ class ConnectionGates(GateReporter):
         return answer
 
     async def acquire_for_peer(self, request: w.GateAsk) -> p.GateReply:
-        """Decide for a worker node without waiting. That node waits for the permit itself."""
+        """Decide whether a worker node may make a call, and return how long it must wait first."""
         answer, permit = await self._decide(request)
         if permit is None:
             return p.GateReply(answer=answer)
@@ -144,8 +147,8 @@ class ConnectionGates(GateReporter):
         has_pass = execution in connection.passes
         if connection_gates.requires_pass(connection) and not has_pass:
             return w.GateAnswer(held=connection_gates.restriction_reason(connection)), None
-        # An admission pass matters only while the gate blocks other calls. Otherwise its call needs
-        # no special report.
+        # A pass (the gate admitted this execution from its queue) matters only while the gate
+        # blocks other calls. Otherwise the call needs no special report.
         passed = has_pass and connection_gates.requires_pass(connection)
         if not connection.policy.has_rate:
             return w.GateAnswer(passed=passed), None
@@ -165,7 +168,10 @@ class ConnectionGates(GateReporter):
         return w.GateAnswer(passed=passed), permit
 
     async def _wait_for_attempt(self, request: w.GateAsk) -> None:
-        """Wait until the replica has the requesting attempt, and so any pass given before it."""
+        """Wait until this node's replica has applied the assignment of the requesting attempt.
+
+        The replica then also knows whether the gate admitted the execution before that assignment.
+        """
         try:
             async with asyncio.timeout(_CATCH_UP_S):
                 while not self._has_attempt(request):
@@ -195,7 +201,11 @@ class ConnectionGates(GateReporter):
         return future.result()
 
     async def _request_permits(self, connection: Connection, requests: _PermitRequests) -> None:
-        """Request permits for all waiters: those with an admission pass first, then by arrival."""
+        """Request rate-limit permits for all waiting calls in one command.
+
+        Executions that the gate has already admitted from its queue come first, then the others in
+        order of arrival.
+        """
         passes = connection.passes
         batch = sorted(requests.waiting, key=lambda waiter: waiter[0] not in passes)
         command = c.TakePermits(

@@ -100,10 +100,10 @@ class WorkerStateReader:
         return deployment.version if deployment is not None else None
 
     def check_queue(self, submissions: Sequence[c.SubmitExecution]) -> None:
-        """Raise `Overloaded` if all of a trigger's submissions would be rejected as such.
+        """Raise `Overloaded` if the state machine would reject every submission as overloaded.
 
-        A trigger retries until there is capacity, so sending these through the log would fill every
-        disk.
+        A trigger retries until there is capacity, so sending such submissions through the log would
+        fill every disk.
         """
         state = self._state()
         for submission in submissions:
@@ -115,10 +115,10 @@ class WorkerStateReader:
             raise Overloaded(f"too many executions of {submissions[0].process} are open")
 
     async def group(self, name: str, token: int = 0) -> w.GroupState:
-        """Return a group's progress or a queue's waiting items, as a linearizable read.
+        """Return the progress of a trigger event's executions, or a queue's waiting items.
 
-        `token` is the fencing token of the trigger that asks. Raises `StaleToken` if that trigger
-        has moved.
+        The read is linearizable. `token` is the fencing token of the trigger that asks. Raises
+        `StaleToken` if that trigger has moved to another node.
         """
         await self._read_barrier()
         if token and not fencing.may_act(self._state(), token):
@@ -150,7 +150,7 @@ class WorkerStateReader:
         return w.GroupState(items=waiting)
 
     async def row(self, get: w.RowGet) -> Mapping[str, Any] | None:
-        """Return a key table row with its keys, or None, as a linearizable read."""
+        """Return a key table row with its primary and unique keys, or None (linearizable read)."""
         await self._read_barrier()
         table = self._state().key_tables.get(TableName(get.environment, get.table))
         if table is None:
@@ -200,7 +200,7 @@ class WorkerRequestHandler:
         agent.perform(agent.core.worker_status(worker, status, now_us=boottime_us()))
 
     def takes_requests(self, worker: str) -> bool:
-        """Return whether a worker accepts requests, which a dedicated worker does not."""
+        """Return whether a worker is shared. Dedicated workers accept no requests from the node."""
         return self._agent.core.pool.is_shared_worker(worker)
 
     def undelivered(self, order: w.ToWorker) -> None:
@@ -330,7 +330,10 @@ class WorkerRequestHandler:
             raise StorageFull(f"the disk of node {node} exceeds {limit}", limit=limit, node=node)
 
     async def group_get(self, get: w.GroupGet) -> w.CallAnswer:
-        """Return a group's progress as a linearizable read."""
+        """Return the progress of a trigger event's executions, or a queue's waiting items.
+
+        The read is linearizable.
+        """
         return w.CallAnswer(group=await self._groups(get.group, get.token))
 
     async def row_get(self, get: w.RowGet) -> w.CallAnswer:
@@ -342,7 +345,7 @@ class WorkerRequestHandler:
 
 
 def _ends_assignment(outcome: Outcome) -> bool:
-    """Return whether the attempt's end was committed, or the node no longer owns it."""
+    """Return whether the attempt's end was committed, or this node no longer owns the attempt."""
     return isinstance(outcome, Applied) or outcome.reason in ("stale_token", "unknown_execution")
 
 

@@ -63,7 +63,10 @@ class RequestHandler(Protocol):
         ...
 
     async def group_get(self, get: w.GroupGet) -> w.CallAnswer:
-        """Return a group's progress as a linearizable read."""
+        """Return the progress of a trigger event's executions, or a queue's waiting items.
+
+        The read is linearizable.
+        """
         ...
 
     async def row_get(self, get: w.RowGet) -> w.CallAnswer:
@@ -79,7 +82,7 @@ class RequestHandler(Protocol):
         ...
 
     def takes_requests(self, worker: str) -> bool:
-        """Return whether a worker accepts requests, which a dedicated worker does not."""
+        """Return whether a worker is shared. Dedicated workers accept no requests from the node."""
         ...
 
     def undelivered(self, order: w.ToWorker) -> None:
@@ -123,8 +126,8 @@ class WorkerStream:
         self.outgoing: MessageQueue[w.ToWorker] = MessageQueue(limits)
         """The messages that are ready to be sent."""
         self._sent: dict[str, int] = {}
-        """The content hash of each package sent, by version, because settings keep their name when
-        they change.
+        """The content hash of each package sent to the worker, by version. The hash is needed
+        because an environment's settings keep the same version name when they change.
 
         Only recent packages are tracked. The worker evicts packages too, and work that needed an
         evicted one would fail.

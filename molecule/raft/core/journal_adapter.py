@@ -77,7 +77,7 @@ class JournalAdapter:
         """Do nothing. After a restart, the leader supplies the commit index."""
 
     def getRaftCommitIndex(self) -> int:
-        """Return the index of the head, which is certain to be committed."""
+        """Return the index just before the first retained entry, which is certainly committed."""
         return self._journal.head.index
 
     def onOneSecondTimer(self) -> None:

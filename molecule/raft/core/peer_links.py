@@ -106,7 +106,10 @@ class Links:
             self._queue.append(_QueuedFrame(peer, link.connection, None, 0, frame))
 
     def enqueue(self, peer: str, frame: RaftFrame, *, term: int, depends_on: int) -> None:
-        """Queue a frame until position `depends_on` is durable. Drop it if there is no link."""
+        """Queue a frame until the journal is durable up to the position `depends_on`.
+
+        The frame is dropped if there is no link to `peer`.
+        """
         link = self._links.get(peer)
         if link is not None:
             self._queue.append(_QueuedFrame(peer, link.connection, term, depends_on, frame))

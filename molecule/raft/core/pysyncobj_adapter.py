@@ -325,9 +325,10 @@ class Core:
     def receive(
         self, now: float, peer: str, message: Message, reachable: Iterable[str] = ()
     ) -> None:
-        """Deliver a message from `peer` to the core.
+        """Deliver a message from `peer` to PySyncObj.
 
-        Only a vote can make the core send appends immediately, and only to the `reachable` peers.
+        If the message is a vote that wins the election, the new leader sends appends immediately,
+        but only to the `reachable` peers. No other message makes it send appends.
         """
         self._set_environment(now)
         self._set_reachable(reachable)

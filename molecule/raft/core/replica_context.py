@@ -76,10 +76,10 @@ class ReplicaContext:
         return self.birth is None or self._births[node] in ("", birth)
 
     def is_member(self, peer: str) -> bool:
-        """Return whether the connected `peer` is the member of that name and is taking part.
+        """Return whether the connected `peer` is a member that has finished forming or joining.
 
-        The same node with a different data directory has forgotten the member's votes and entries,
-        so its messages must not count.
+        Its data directory ID must match the member's. A node with the same name but a different
+        data directory has forgotten the member's votes and entries, so its messages must not count.
         """
         if peer not in self._births:
             return False
@@ -96,7 +96,10 @@ class ReplicaContext:
         return self.committed_configuration.is_removed(peer, birth)
 
     def send(self, peer: str, frame: RaftFrame, *, depends_on: int | None = None) -> None:
-        """Send a frame once position `depends_on` (by default, the current term) is durable."""
+        """Send a frame once the journal is durable up to the position `depends_on`.
+
+        By default, the frame waits for the record of the current term and vote.
+        """
         if depends_on is None:
             depends_on = self.journal.term_position
         if not self.guards.durable_before_sending:

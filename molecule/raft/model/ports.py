@@ -63,7 +63,7 @@ class SnapshotSender(Protocol):
     async def send_snapshot(
         self, peer: str, mark: SnapshotMark, chunks: AsyncIterator[bytes]
     ) -> bool:
-        """Offer the snapshot `mark` to `peer`, then stream the chunks with flow control.
+        """Offer `peer` the snapshot that `mark` identifies, then stream it with flow control.
 
         Return True if the peer confirmed that it has the snapshot.
         """
@@ -78,13 +78,13 @@ class SnapshotStore(Protocol):
     def open_snapshot(
         self,
     ) -> AbstractAsyncContextManager[tuple[SnapshotMark, AsyncIterator[bytes]]]:
-        """Open a consistent copy of the saved state, as its mark and a stream of chunks.
+        """Open a consistent copy of the saved state: its log position and a stream of chunks.
 
         Leaving the context releases the copy, whether or not it was read.
         """
 
     async def fill(self, folder: str, mark: SnapshotMark, chunks: AsyncIterator[bytes]) -> None:
-        """Write the chunks as the state of a new generation in `folder`, verify it and sync it."""
+        """Write a received snapshot as the state file in `folder`, then verify and sync it."""
 
 
 class Metrics(Protocol):

@@ -61,7 +61,9 @@ class RaftLimits:
     bytes_kept_for_archive: int = 64 * 1024 * 1024
     """The maximum retained size for the log archive, which limits how far the archive may lag."""
     reserve_bytes: int = 64 * 1024
-    """Journal space that only terms, votes and marks may use."""
+    """Journal space that log entries may not use. It is reserved for terms, votes and the MARK
+    record that starts each write.
+    """
     voters_max: int = 7
     learners_max: int = 8
     removed_kept: int = 64

@@ -1,4 +1,4 @@
-"""Retain committed entries that the log archive has not copied yet, even below the log head.
+"""Retain committed entries that the log archive has not copied yet, despite compaction.
 
 The log archive stores the entries that follow a backup.
 
@@ -18,7 +18,9 @@ class ArchiveBuffer:
     def __init__(self, log: Log, limits: RaftLimits) -> None:
         self._log, self._limits = log, limits
         self._below_head: list[Entry] = []
-        """Entries that the journal held, up to the snapshot from which this process started."""
+        """Entries that startup removed from the in-memory log because the loaded snapshot includes
+        them. The archive may still need them.
+        """
         self._wanted_above: int | None = None
 
     def retain_after(self, above: int | None) -> None:
@@ -58,14 +60,17 @@ class ArchiveBuffer:
     # --- for the journal ----------------------------------------------------------------------
 
     def set_aside(self, index: int) -> None:
-        """Keep the committed entries up to `index` before startup moves the log head there."""
+        """Save the committed entries up to `index`, which startup is about to drop from the log."""
         # Apply the limit, or each restart would retain more entries than the one before.
         lowest = self._log.first_within(index, self._limits.bytes_kept_for_archive)
         head = self._log.entries[0][1]
         self._below_head = self._log.entries[lowest + 1 - head : index + 1 - head]
 
     def limit_new_head(self, index: int, *, saved: int) -> int:
-        """Lower the proposed new head `index` to keep the entries that the archive needs."""
+        """Return how far the log may be compacted without dropping entries the archive needs.
+
+        The result is at most `index`. `saved` is the index of the latest durable snapshot.
+        """
         if self._wanted_above is None:
             return index
         lowest_allowed = self._log.first_within(saved, self._limits.bytes_kept_for_archive)

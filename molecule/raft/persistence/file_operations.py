@@ -51,7 +51,7 @@ class Allocation:
 
 
 def merge_adjacent(pieces: list[tuple[str, int, bytes]]) -> tuple[tuple[str, int, bytes], ...]:
-    """Merge adjacent pieces of the same segment, so that a batch needs one system call."""
+    """Merge contiguous writes to the same segment file, so that they need one system call."""
     runs: list[tuple[str, int, list[bytes]]] = []
     end = -1
     for name, offset, data in pieces:

@@ -21,7 +21,7 @@ from molecule.raft.persistence.memory_log import Entry, Log
 from molecule.raft.persistence.record_format import Kind, SegmentHeader
 
 INITIAL_HEAD = SnapshotMark(index=1, term=0)
-"""The head of a new cluster's log."""
+"""The index and term that precede the first entry of a new cluster's log."""
 
 
 @dataclass(slots=True)
@@ -157,7 +157,10 @@ class Journal:
     # --- appending ----------------------------------------------------------------------------
 
     def has_space(self, size_bytes: int, entries: int) -> bool:
-        """Return whether the entries fit without using the space reserved for terms and marks."""
+        """Return whether the entries fit without using the journal's reserved space.
+
+        That space is kept for terms, votes and MARK records.
+        """
         needed = (
             size_bytes
             + entries * (record_format.record_bytes(16) + 8)
@@ -188,7 +191,10 @@ class Journal:
 
     @property
     def is_segment_full(self) -> bool:
-        """Whether the current segment cannot fit a MARK, a DOUBT and a CONFIGURATIONS record."""
+        """Whether the current segment lacks room for the records that crash recovery writes.
+
+        Those are a MARK, a DOUBT and a CONFIGURATIONS record.
+        """
         current = self.segments[-1]
         rest = current.base_position + current.size_bytes - self._end
         return rest < 2 * record_format.record_bytes(0) + len(
@@ -224,7 +230,7 @@ class Journal:
         self.needs_repair = False
 
     def record_configurations(self) -> None:
-        """Record the current configurations in a segment whose opening record was lost."""
+        """Append the cluster configurations again, because the segment's first record was lost."""
         self._append(Kind.CONFIGURATIONS, configuration.encode_all(self.log.configurations))
 
     def _append(self, kind: Kind, payload: bytes) -> int:
@@ -328,7 +334,7 @@ class Journal:
     # --- snapshots ----------------------------------------------------------------------------
 
     def start_at_snapshot(self, mark: SnapshotMark) -> bool:
-        """Move the head of the log to a snapshot, keeping all later entries.
+        """Drop the entries that the snapshot `mark` includes, keeping all later entries.
 
         Return False if the log does not contain the snapshot's last entry.
         """
@@ -367,7 +373,7 @@ class Journal:
             self._removable.append(self.segments.pop(0).name)
 
     def _can_start_from(self, following: Segment, index: int) -> bool:
-        """Return whether the log after `index` is readable from the segment `following` on."""
+        """Return whether the entries after `index` survive deleting segments before `following`."""
         return following.base_index <= index and self.durable_position >= following.opening_end
 
     def install(

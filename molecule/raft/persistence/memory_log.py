@@ -79,9 +79,10 @@ class Log:
         return self.entries[bisect_right(self._ends, position) - 1][1]
 
     def first_within(self, index: int, size_bytes: int) -> int:
-        """Return the lowest index after which the entries up to `index` fit in about `size_bytes`.
+        """Return the lowest index `i` such that entries `i + 1` to `index` fit in `size_bytes`.
 
-        The first entry after the head is not counted, because its start position is not known.
+        The size is approximate. The first retained entry is not counted, because its start position
+        is not known.
         """
         offset = index - self.entries[0][1]
         if offset <= 0:

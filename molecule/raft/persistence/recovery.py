@@ -105,7 +105,11 @@ def open_journal(
 
 
 def _write_recovery_records(journal: Journal, *, tail_lost: bool, states: bool) -> None:
-    """Record that the tail was truncated, and rewrite an opening record that was never synced."""
+    """Append the records that recovery needs, and sync them.
+
+    With `tail_lost`, record that entries may have been lost. With `states`, record the cluster
+    configurations again, because the segment's first record was never synced.
+    """
     # Allocate only if necessary, so that a full disk does not prevent the node from starting.
     allocation = journal.take_allocation() if journal.is_segment_full else None
     if allocation is not None:
@@ -203,7 +207,10 @@ def _continues_journal(state: _ReplayState, header: SegmentHeader, data: bytes) 
 
 
 def _tear_before(state: _ReplayState, contents: dict[int, bytes]) -> _Tear:
-    """Return a tear at the end of the valid records, for when the next segment does not fit."""
+    """Return the end of the valid records as the location of a torn write.
+
+    This is used when a later segment is not a valid continuation of the journal.
+    """
     last = state.segments[-1]
     offset = state.end - last.base_position
     return _Tear(last.number, min(offset, len(contents[last.number])), state.end)
@@ -235,15 +242,15 @@ def _raise_if_corrupt(
 
 
 def _record_fits_at(contents: dict[int, bytes], tear: _Tear) -> bool:
-    """Return whether the smallest possible record fits in the segment at the tear."""
+    """Return whether the smallest record fits between the torn write and its segment's end."""
     return tear.offset + RECORD_BYTES <= len(contents[tear.segment])
 
 
 def _mark_tear(files: Files, contents: dict[int, bytes], state: _ReplayState, tear: _Tear) -> _Tear:
-    """Write a DOUBT record at the tear, and return the location just after it.
+    """Overwrite the start of a torn write with a DOUBT record; return the location after it.
 
-    This comes before truncation, because a crash during truncation would otherwise leave a journal
-    that looks intact.
+    The record says that entries may have been lost. It is written before truncation, because a
+    crash during truncation would otherwise leave a journal that looks intact.
     """
     if not _record_fits_at(contents, tear):
         return tear
@@ -260,10 +267,10 @@ def _mark_tear(files: Files, contents: dict[int, bytes], state: _ReplayState, te
 def _truncate_at(
     files: Files, contents: dict[int, bytes], tear: _Tear, limits: RaftLimits, *, is_recorded: bool
 ) -> None:
-    """Zero everything from the tear onwards, keeping the next segment as the spare.
+    """Zero everything from the torn write onwards, keeping the next segment as the spare.
 
-    On a full disk, no other spare could be allocated for future terms and marks. Until a DOUBT
-    record is written, the spare's first byte marks the journal as torn.
+    On a full disk, no other spare segment could be allocated for future terms and MARK records.
+    Until a DOUBT record is written, the spare's first byte marks the journal as torn.
     """
     first = b"" if is_recorded else _TORN
     for number in sorted(contents, reverse=True):

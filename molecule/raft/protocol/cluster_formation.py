@@ -53,7 +53,7 @@ class Formation:
     refusal: str | None = None
     """Why this node must not continue, or None."""
     is_expelled: bool = False
-    """Whether the refusal is permanent and applies even if this node is already a member."""
+    """Whether `refusal` is permanent, and stops this node even if it is already a member."""
     join_wait_reason: str | None = None
     """Why this joining node is not admitted yet, according to the last member it heard from."""
     _contradicted_by: set[str] = field(default_factory=set)
@@ -72,12 +72,15 @@ class Formation:
         return self._saving or FormationRecord(dict(self.promised), self.is_formed, self.generation)
 
     def take_unsaved(self) -> bool:
-        """Return True once for each change of `record()`. Save the record, then call `saved`."""
+        """Return True once after each change of this node's cluster formation record.
+
+        The caller must then persist `record()` and call `saved`.
+        """
         unsaved, self._is_unsaved = self._is_unsaved, False
         return unsaved
 
     def saved(self) -> None:
-        """Report that the record is durable, so that it may be sent to peers."""
+        """Report that this node's formation record is durable, so that it may be sent to peers."""
         if self._saving is not None:
             self.promised, self.is_formed = dict(self._saving.births), self._saving.is_formed
             self.generation = self._saving.generation

@@ -1,7 +1,8 @@
 """Remember the latest entry that each peer reported as durable, to detect a rolled-back disk.
 
-A follower reports an entry by accepting it, and a leader by announcing it as committed. The entry
-is sent back to the peer when it reconnects.
+A follower reports an entry by accepting it, and a leader by announcing it as committed. When the
+peer reconnects, it is sent the entry's term and index, so that it can check that it still has the
+entry.
 
 Invariant: an entry is recorded only if an intact disk with that data directory ID must have it.
 """

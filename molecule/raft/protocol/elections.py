@@ -21,7 +21,9 @@ from molecule.wire.v1.raft_pb2 import (
 
 _SYNC_TIME_DECAY: Final = 0.9
 _MISSED_ELECTIONS: Final = 3
-"""After this many maximum election timeouts, a majority would have elected a new leader."""
+"""The number of maximum election timeouts without leader contact after which a majority would have
+elected a new leader.
+"""
 
 
 @dataclass(slots=True)
@@ -46,7 +48,10 @@ class Ballot:
         return term == self.term and peer in self.voters
 
     def grant(self, peer: str, *, only_if_unanimous: bool) -> list[str]:
-        """Record a vote and return the peers whose votes have just become countable."""
+        """Record a vote, and return the peers whose votes count now but did not before.
+
+        A vote with `only_if_unanimous` counts only once every voter has granted its vote.
+        """
         (self._conditional if only_if_unanimous else self._unconditional).add(peer)
         countable = self._countable() - self._counted
         self._counted |= countable

@@ -137,9 +137,10 @@ class FrameDispatcher:
         return True
 
     def _handle_leader_commit(self, leader: str, term: int, commit_index: int) -> None:
-        """Handle the commit of an entry of the leader's own term, which is thus on its disk.
+        """Handle the news that `leader` committed an entry of its own term at `commit_index`.
 
-        A log that lost entries is repaired once it matches the leader's up to that entry.
+        That entry is recorded as being on the leader's disk. If the local log had lost entries, it
+        counts as repaired once it matches the leader's log up to that entry.
         """
         self.replication.durable_entries.record(leader, term=term, index=commit_index)
         journal = self.context.journal

@@ -31,19 +31,19 @@ class KeepAliveRounds:
     _last_contact: dict[str, float] = field(default_factory=dict)
 
     def become_leader(self, now: float) -> None:
-        """Reset the rounds for a new leader. The election is its first proof of leadership."""
+        """Reset the keep-alive rounds for a new leader, counting its election as peer contact."""
         self._started_at.clear()
         self._answered = dict.fromkeys(self.others, self.number)
         self._last_contact = dict.fromkeys(self.others, now)
 
     def start_round(self, now: float) -> int:
-        """Start a round and return its number."""
+        """Start a round of keep-alives to all peers, and return its number."""
         self.number += 1
         self._started_at[self.number] = now
         return self.number
 
     def record_response(self, peer: str, number: int, *, is_alive: bool = True) -> None:
-        """Record that `peer` answered round `number`."""
+        """Record that `peer` answered the keep-alive round `number`."""
         started_at = self._started_at.get(number)
         if started_at is not None and number > self._answered.get(peer, 0):
             self._answered[peer] = number
@@ -58,12 +58,12 @@ class KeepAliveRounds:
         self._last_contact[peer] = max(since, self._last_contact.get(peer, since))
 
     def forget_before(self, moment: float) -> None:
-        """Stop waiting for rounds that started before `moment`."""
+        """Stop waiting for responses to keep-alive rounds that started before `moment`."""
         for old in [old for old, started in self._started_at.items() if started < moment]:
             del self._started_at[old]
 
     def majority_round(self) -> int:
-        """Return the latest round that a majority, including the leader, answered."""
+        """Return the latest keep-alive round that a majority, including the leader, answered."""
         return int(_majority_value([self._answered.get(v, 0) for v in self._counted], self.number))
 
     def majority_contact_time(self, now: float) -> float:
@@ -105,9 +105,9 @@ class KeepAlives:
     next_at: float = 0.0
     _sync_started_at: float | None = None
     _waiting: list[int] = field(default_factory=list)
-    """Read barriers that have not been assigned to a round yet."""
+    """Read barriers that have not been assigned to a keep-alive round yet."""
     _is_urgent: bool = False
-    """Whether a waiting barrier needs a round before the next scheduled one."""
+    """Whether a waiting read barrier needs a keep-alive round before the next scheduled one."""
     _in_flight: list[int] = field(default_factory=list)
     _barrier_round: int = 0
     _read_index: int = 0
@@ -216,7 +216,11 @@ class KeepAlives:
         return bool(self._in_flight) or self._is_urgent
 
     def _start_barriers(self) -> bool:
-        """Assign all waiting barriers to the next round, unless a barrier round is in progress."""
+        """Assign all waiting read barriers to the next keep-alive round, and return True.
+
+        Return False if none is waiting, earlier barriers are still in progress, or this leader has
+        not committed an entry of its term yet.
+        """
         if not self._waiting or self._in_flight or not self.context.commit_is_complete():
             return False
         self._in_flight, self._waiting, self._is_urgent = self._waiting, [], False
@@ -225,7 +229,7 @@ class KeepAlives:
         return True
 
     def take_confirmed_barriers(self) -> list[BarrierResult]:
-        """Remove and return the barriers whose round a majority has answered."""
+        """Remove and return the read barriers whose keep-alive round a majority has answered."""
         if not self.context.guards.majority_rounds:
             # The unmodified library does not confirm leadership before a read.
             answered, self._waiting = self._waiting, []

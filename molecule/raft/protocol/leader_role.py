@@ -126,7 +126,7 @@ class LeaderRole:
         return peer not in self.context.others or self.context.core.match_index(peer) + kept >= last
 
     def _announce_commit(self, now: float) -> None:
-        """Send the commit index to peers that can use it and did not get it in an append.
+        """Send each peer the commit index, up to its matched entries, unless it was already sent.
 
         See docs/consensus.md, finding 13.
         """

@@ -29,10 +29,10 @@ class _Goal:
 
 @dataclass(slots=True)
 class LearnerTracker:
-    """Tracks each learner's catch-up goal during one term of leadership."""
+    """Tracks the log index that each learner must reach next, during one term of leadership."""
 
     timeout_seconds: float
-    """The time in which a learner must reach a goal, in seconds."""
+    """The time in which a learner must reach its target log index, in seconds."""
     _goals: dict[str, _Goal] = field(default_factory=dict)
     _durations: dict[str, float] = field(default_factory=dict)
 
@@ -44,7 +44,7 @@ class LearnerTracker:
     def update(
         self, now: float, learners: Iterable[str], match: Callable[[str], int], last_index: int
     ) -> None:
-        """Record which learners reached their goal, and give them `last_index` as the next one."""
+        """Record which learners reached their target log index, and give them `last_index` next."""
         present = set(learners)
         for gone in self._goals.keys() - present:
             del self._goals[gone]
@@ -58,7 +58,7 @@ class LearnerTracker:
                 self._goals[learner] = _Goal(last_index, now)
 
     def keeps_pace(self, now: float, learner: str) -> bool:
-        """Return whether `learner` reached its last goal in time and is not late for the next."""
+        """Return whether `learner` reached its last target index in time and is not late now."""
         goal, duration = self._goals.get(learner), self._durations.get(learner)
         if goal is None or duration is None:
             return False

@@ -219,9 +219,10 @@ class LogReplication:
         context.send(peer, RaftFrame(append=append))
 
     def unsent_commit_index(self, peer: str) -> int | None:
-        """Return a commit index that `peer` can use and has not been sent yet, or None.
+        """Return the highest committed index that `peer` has, or None if it knows it is committed.
 
-        New commit indexes are sent immediately (docs/consensus.md, finding 13).
+        The result is also None if `peer` is not a member. New commit indexes are sent immediately
+        (docs/consensus.md, finding 13).
         """
         core, sent_index = self.context.core, self._sent_commit.get(peer, 0)
         if core.commit_index <= sent_index:

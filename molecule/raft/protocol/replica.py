@@ -159,12 +159,12 @@ class Replica(ReplicaStatus):
             self.transfer_leadership(now)
 
     def formation_record(self) -> FormationRecord:
-        """Return the record that must be persisted when `Outbox.save_formation` is set."""
+        """Return the cluster formation record to save when `Outbox.save_formation` is set."""
         invariant(self._formation is not None, "this replica has no formation state to save")
         return self._formation.record() if self._formation else FormationRecord({}, is_formed=True)
 
     def formation_saved(self, now: float) -> None:
-        """Report that the record requested by `Outbox.save_formation` is durable."""
+        """Report that this node's cluster formation record has been saved durably."""
         self._advance_clock(now)
         if self._formation is not None:
             self._formation.saved()
@@ -252,7 +252,11 @@ class Replica(ReplicaStatus):
             self._context.journal.compact(mark)
 
     def snapshot_offered(self, mark: SnapshotMark) -> bool:
-        """Return whether to install an offered snapshot. If not, reply that this node has it."""
+        """Return whether to install an offered snapshot.
+
+        If the result is False, the caller should tell the sender that this node already has that
+        state.
+        """
         return is_worth_installing(
             mark,
             commit_index=self.commit_index,

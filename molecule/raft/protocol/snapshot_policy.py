@@ -24,11 +24,16 @@ class SnapshotTracker:
     _in_progress: set[str] = field(default_factory=set)
     _retry_at: dict[str, float] = field(default_factory=dict)
     _needs: dict[str, int] = field(default_factory=dict)
-    """For each peer, an index that its snapshot includes. The peer needs all later entries."""
+    """For each peer that is sent a snapshot, an index that the snapshot includes. The journal must
+    keep all later entries for that peer.
+    """
     _ended_at: dict[str, float] = field(default_factory=dict)
 
     def start_transfers(self, now: float, behind: Iterable[str], *, head: int) -> list[str]:
-        """Return the peers to start a transfer to. The snapshot must be no older than `head`."""
+        """Return the peers in `behind` to start sending a snapshot to now.
+
+        The snapshot must include the entry at index `head`.
+        """
         wanted = [
             peer
             for peer in behind
@@ -59,7 +64,10 @@ class SnapshotTracker:
 
 
 def is_worth_installing(mark: SnapshotMark, *, commit_index: int, own_snapshots: bool) -> bool:
-    """Return whether a snapshot is newer than the commit index. Others would only lose entries."""
+    """Return whether a snapshot is ahead of the local commit index.
+
+    Installing any other snapshot would only lose entries.
+    """
     return mark.index > commit_index or not own_snapshots
 
 

@@ -12,8 +12,8 @@ from dataclasses import dataclass, field
 _KEPT_MAX = 128
 _EXACT_MAX = 8
 _SAMPLE_INTERVAL_S = 0.05
-"""Beyond the first `_EXACT_MAX`, samples are kept this far apart, so that half of the buffer covers
-3 s.
+"""The spacing of commit index samples once more than `_EXACT_MAX` are buffered. At this spacing,
+half of the buffer covers 3 s.
 """
 
 
@@ -22,7 +22,9 @@ class StalenessTracker:
     """Tracks the staleness of one replica. Only the replica and its dispatcher call it."""
 
     _samples: deque[tuple[int, float]] = field(default_factory=deque)
-    """Commit indexes not yet known to be applied, each with a time at which it was the highest."""
+    """Commit indexes not yet known to be applied locally, each with a time at which no later entry
+    was committed anywhere.
+    """
     _as_of: float | None = None
     """Everything that was committed by this time is applied locally."""
 

@@ -94,7 +94,7 @@ class DiskTasks:
         self.space_changed.clear()
 
     def save_formation(self) -> None:
-        """Persist this node's cluster formation promise, or its admission to the cluster."""
+        """Save this node's cluster formation record to the identity file, in a thread."""
         record = self.replica.formation_record()
 
         def done(error: BaseException | None, _seconds: float) -> None:

@@ -31,8 +31,8 @@ After a hung sender, another leader may offer the same snapshot. The data retain
 receiver would fill the local disk.
 """
 _CONTESTED_SECONDS: Final = 1.0
-"""The shorter chunk timeout that applies while another snapshot is on offer. That offer may come
-from a leader that cannot commit without this node.
+"""The shorter chunk timeout for an incoming snapshot once a second snapshot is offered. The second
+offer may come from a leader that cannot commit without this node.
 """
 
 
