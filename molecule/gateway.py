@@ -65,7 +65,9 @@ _SPAN_FLUSH_S: Final = 1.0
 
 _BIND_PAUSE_MS: Final = 100
 _EXPIRE_ALL_S: Final = 1e9
-"""A clock jump that exceeds the deadline of every waiting request."""
+"""Added to the retry clock when the gateway stops, so that every waiting request times out
+at once.
+"""
 
 
 class GrpcNodeClient:

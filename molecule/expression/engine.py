@@ -74,7 +74,11 @@ class Program(Protocol):
 
     @property
     def fields(self) -> Mapping[str, frozenset[str]]:
-        """The fields that are read, for variables of which only specific fields are read."""
+        """The fields that the expression reads from each variable, by variable name.
+
+        For `$parent.number`, this maps `parent` to `{"number"}`. A variable that is not listed may
+        be needed in full.
+        """
         ...
 
     def run(

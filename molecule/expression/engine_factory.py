@@ -10,7 +10,8 @@ from molecule.model.errors import InvalidConfig
 def create_engine(name: str, limits: Limits, *, worked_s: CpuClock | None = None) -> Engine:
     """Create the engine called `name`: `jlens`, or the optional `jsonata-python`.
 
-    If `worked_s` is given, an evaluation that timed out because it was starved of CPU is retried.
+    `worked_s` is a clock of the calling thread's CPU time. If it is given, an evaluation that timed
+    out because it was starved of CPU is retried.
     """
     functions = (
         *decimal_functions.functions(limits.expression_digits_max),

@@ -112,7 +112,10 @@ class Expressions:
         return self.of(document.value, document.properties, names)
 
     def of(self, value: Any, properties: Mapping[str, Any], names: Names) -> dict[str, Any]:
-        """Return the results like `values`, but for a plain value instead of a document."""
+        """Evaluate against a plain value, such as a table row, and return the results by name.
+
+        Results that are `NOTHING` are omitted.
+        """
         results = self._together(value, properties, names)
         if results is None:
             each = {name: item.of(value, properties, names) for name, item in self.items.items()}
@@ -142,7 +145,10 @@ class Nested(Expression):
     inside: Expressions
 
     def of(self, value: Any, properties: Mapping[str, Any], names: Names) -> Any:
-        """Return the object. Raises a `StepError` that names the nested field."""
+        """Evaluate all expressions against a plain value and return the resulting object.
+
+        Raises a `StepError` that names the nested field that failed.
+        """
         return self.inside.of(value, properties, names)
 
 
@@ -208,7 +214,7 @@ def format_value(value: Any) -> str:
 
 
 told = format_value
-"""The name in release 0.2.0."""
+"""The name of `format_value` in release 0.2.0, kept for compatibility."""
 
 
 def _run(program: Program, value: Any, properties: Mapping[str, Any], names: Names) -> str | None:

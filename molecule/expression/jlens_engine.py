@@ -16,7 +16,9 @@ _LIMIT_CODES: Final = frozenset({"D1011", _TIMEOUT_CODE, "U1001", "U1006"})
 """The error codes for the stack, time, size and step limits."""
 _ATTEMPTS_MAX: Final = 3
 _ERROR: Final = re.compile(r"\$error\b")
-"""`$error` is also a JSONata function, so jlens does not report it as a variable."""
+"""Finds uses of the variable `$error`, which jlens omits because a JSONata function has
+that name.
+"""
 
 
 class JlensEngine:

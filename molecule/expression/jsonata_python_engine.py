@@ -17,7 +17,9 @@ from molecule.expression.names import BOUND
 
 _LIMIT_CODES: Final = frozenset({"D1011", "D1012", "D2014"})
 _DEPTH_PER_CALL: Final = 8
-"""The library counts every nested evaluation as depth, which is several per function call."""
+"""The depth allowed per nested function call. jsonata-python counts several levels for each
+call.
+"""
 _MASK: Final = 2**64 - 1
 _EXACT_MAX: Final = 2**53 - 1
 

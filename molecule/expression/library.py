@@ -155,7 +155,10 @@ class Library:
 
 
 def _standard_functions_used(source_tokens: Iterable[tokens.Token]) -> Iterable[str]:
-    """Return the standard JSONata functions among the tokens, since ours may override them."""
+    """Return the names of the standard JSONata functions that an expression uses.
+
+    Molecule overrides some standard functions, and those overrides must be linked in.
+    """
     names = (
         token.text[1:] for token in source_tokens if token.kind == "name" and token.text[0] == "$"
     )
@@ -228,7 +231,10 @@ class _LinkedProgram:
 
 
 class _PrecisionCheckedProgram:
-    """A numeric program that fails if parsing a string or returning a result would lose digits."""
+    """A compiled numeric expression that raises an error instead of losing digits.
+
+    It checks both the strings that `$number` parses and the result.
+    """
 
     def __init__(self, plain: Program, compiler: Compiler, used: Mapping[str, Function]) -> None:
         self.source, self.names = plain.source, plain.names

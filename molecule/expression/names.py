@@ -24,8 +24,8 @@ class _NotKept:
 
 
 NOT_KEPT: Final = _NotKept()
-"""Marks a value that was discarded. Reading the variable raises an error instead of returning
-nothing.
+"""Marks a variable whose value is unavailable because the document was redriven from a dead letter.
+Reading the variable raises an error instead of returning nothing.
 """
 
 

@@ -15,13 +15,15 @@ from molecule.expression.custom_function import Function, function_error
 from molecule.expression.tokens import Token
 
 _LONG: Final = re.compile(r"[0-9][0-9.]{15}")
-"""If a string does not match this, every number in it fits exactly in a float."""
+"""Matches a number of 16 or more characters, which may have too many digits for a float."""
 _SAMPLED: Final = re.compile(r"[0-9.]{4}")
 _NUMERIC_FUNCTIONS: Final = frozenset({"$number", "$parseInteger", "$power", "$sum"})
 _ARITHMETIC_OPERATORS: Final = frozenset("+-*/%")
 _SAFE_INTEGER_MAX: Final = 2**53 - 1
 _EXPONENT_NOTATION_FROM: Final = 1e21
-"""Engines write numbers from here on with an exponent, so they are visibly approximate."""
+"""The magnitude from which engines write a number with an exponent, so that it is visibly
+approximate.
+"""
 _DECIMAL: Final = re.compile(r"-?[0-9]+(?:\.[0-9]+)?(?:[eE][-+]?[0-9]{1,3})?")
 CHECKED_NUMBER_PRELUDE: Final = (
     "$_number := $number; $number := function($value)<(nsb)-:n>"

@@ -19,7 +19,9 @@ _ISO_TIME: Final = re.compile(
     re.ASCII,
 )
 _ZONE: Final = re.compile(r"[A-Z][A-Za-z0-9_+-]*(?:/[A-Za-z0-9_+-]+)*")
-"""Excludes database entries that mean the machine's local zone or that count leap seconds."""
+"""Matches time zone names, except those that mean the machine's local zone or count leap
+seconds.
+"""
 _FORMAT_TIME: Final = """
 function($at, $picture, $zone) {(
   $_place := $_placed($at, $picture, $zone);

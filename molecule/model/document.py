@@ -90,5 +90,5 @@ class Document:
         return self.with_value({"name": self.value.name, "size_bytes": self.value.size_bytes})
 
     def told(self) -> "Document":
-        """Call `summarized` by its former name."""
+        """Return `summarized()`. This former name of the method is kept for compatibility."""
         return self.summarized()

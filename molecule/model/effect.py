@@ -15,7 +15,9 @@ class Effect(StrEnum):
     """The step has no external effect and can be repeated freely."""
 
     IDEMPOTENT = "idempotent"
-    """Repeating the step is harmless. It is repeated with the same key and the same bytes."""
+    """Repeating the step is harmless. It is repeated with the same effect key and the same
+    bytes.
+    """
 
     ONCE = "once"
     """Repeating the step is harmful. After a crash, `verify` or an operator decides."""
@@ -39,10 +41,10 @@ class ErrorClass(StrEnum):
 
 
 COMPENSATION_PREFIX: Final = "takes back "
-"""The prefix of a compensation step's timeline detail, followed by the compensated step.
+"""The text that precedes the compensated step's path in the timeline entry of a compensation.
 
 This string is stored and parsed, so it must not change.
 """
 
 TAKES_BACK: Final = COMPENSATION_PREFIX
-"""The name in release 0.2.0."""
+"""The name of `COMPENSATION_PREFIX` in release 0.2.0, kept for compatibility."""

@@ -35,4 +35,4 @@ def format_utc(at_ms: int) -> str:
 
 
 shown = format_utc
-"""The name in release 0.2.0."""
+"""The name of `format_utc` in release 0.2.0, kept for compatibility."""

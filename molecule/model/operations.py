@@ -409,7 +409,11 @@ class PurgeArguments(TypedDict, total=False):
 
 
 class ReleaseProcessArguments(ProcessArguments):
-    """How to treat a held process's effects from the data-loss window, and its triggers."""
+    """The options for releasing a process that is on hold after a restore.
+
+    `assume` says how to treat `once` effects that may have happened in the data-loss window:
+    `done`, `verify` or `repeat`. `triggers` also resumes the process's trigger.
+    """
 
     assume: str
     triggers: NotRequired[bool]

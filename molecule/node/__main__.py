@@ -47,7 +47,7 @@ class _ExitRequest:
         self._set(EXIT_CONFIG)
 
     def restart(self, message: str) -> None:
-        """Exit in order to restart with data that this process has prepared."""
+        """Exit so that the supervisor restarts the node, as needed after installing a snapshot."""
         _log.warning("node_restarts", reason=message)
         self._set(EXIT_RESTART)
 

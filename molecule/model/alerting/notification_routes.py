@@ -11,7 +11,10 @@ SEVERITIES: Final = ("page", "ticket", "info")
 
 
 class QuietHours(NamedTuple):
-    """Daily hours in which only pages are delivered. The range may span midnight."""
+    """Daily hours in which only notifications of severity `page` are delivered.
+
+    The range may span midnight.
+    """
 
     begin: str
     end: str
@@ -49,7 +52,9 @@ class Route:
     sender: str = ""
     to: tuple[str, ...] = ()
     alerts: tuple[str, ...] = ()
-    """The severities of the alerts that this route receives without being named explicitly."""
+    """The alert severities that this route subscribes to. A notification that names this route is
+    delivered whatever its severity.
+    """
     processes: tuple[str, ...] = ()
     """The processes whose alerts this route receives; empty means all."""
     cluster: bool = True

@@ -1,5 +1,6 @@
-"""Encode the two steps of a dead letter's origin as one string, for a single column.
+"""Encode where a dead letter came from as one string, for a single database column.
 
+The origin is two step paths: the step whose input was stored, and the step that failed.
 `loop//loop/store` means that the document was at `loop` and that the nested step `loop/store`
 failed. Older rows have no separator, so only their failing step is known.
 """
@@ -21,7 +22,7 @@ class DeadLetterOrigin(NamedTuple):
 
 
 def encode_origin(stood_at: str, failed_at: str) -> str:
-    """Encode both step paths as one string."""
+    """Join the path of the step whose input was stored and that of the step that failed."""
     return f"{stood_at}{_SEPARATOR}{failed_at}" if stood_at else failed_at
 
 

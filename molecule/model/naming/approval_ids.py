@@ -31,9 +31,10 @@ def make_approval_id(execution: str, correlation: str) -> str:
 
 
 def split_approval_id(name: str) -> tuple[str, str]:
-    """Split an approval id into execution id and correlation.
+    """Split an approval id into the execution id and the correlation id.
 
-    The correlation is empty if `name` is not an approval id.
+    The correlation id tells the approvals of one execution apart. It is empty if `name` is not an
+    approval id.
     """
     execution, _, correlation = name.partition(".")
     return execution, correlation

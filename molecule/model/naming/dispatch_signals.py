@@ -1,4 +1,6 @@
-"""Name the signal that notifies a waiting execution that one it dispatched has finished.
+"""Name the signal that is sent when a dispatched execution finishes.
+
+The execution that dispatched it waits for this signal.
 
 Invariant: callers cannot send a signal with such a name.
 """

@@ -23,7 +23,11 @@ DocumentId = NewType("DocumentId", str)
 """Derived from the parent's id and the child's position, so a repeated step gives the same id."""
 
 EffectKey = NewType("EffectKey", str)
-"""`origin execution/step/document`. The key is the same on every attempt, retry and redrive."""
+"""The key that identifies one effect to its target, in the form `ORIGIN/STEP/DOCUMENT`.
+
+ORIGIN is the id of the original execution, so the key is the same on every attempt, retry and
+redrive.
+"""
 
 IdempotencyKey = NewType("IdempotencyKey", str)
 

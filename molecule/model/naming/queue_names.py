@@ -8,13 +8,17 @@ NAME: Final = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9._-]{0,99}\Z")
 
 TAKEN: Final = "taken"
 TAKEN_OLDER: Final = "taken_older"
-"""Results of taking items. `TAKEN_OLDER` means that a restore may have brought some back."""
+"""The result of taking queue items when the execution may have run before a restore. The restore
+may have brought back items that were already consumed.
+"""
 
 _FAILED_SUFFIX: Final = ".failed"
 _COMPLETIONS_PREFIX: Final = "ends/"
 """No user-defined queue name can start with this prefix."""
 _QUERY_PREFIX: Final = "queue:"
-"""Triggers query queues and groups in the same way. Group names start with an environment."""
+"""Marks a trigger's query as one for a queue. The same request can also name a trigger group (the
+executions of one trigger event), whose name starts with an environment instead.
+"""
 
 
 def failure_queue(queue: str) -> str:
@@ -26,7 +30,7 @@ def failure_queue(queue: str) -> str:
 
 
 def completion_queue(process: str) -> str:
-    """Return the queue in which `process` receives the completions it subscribes to."""
+    """Return the queue that tells `process` about finished executions that it subscribes to."""
     return f"{_COMPLETIONS_PREFIX}{process}"
 
 
@@ -36,7 +40,7 @@ def query_name(environment: str, queue: str) -> str:
 
 
 def parse_query_name(name: str) -> tuple[str, str] | None:
-    """Return the environment and queue in a query name, or None if `name` is a group name."""
+    """Split a result of `query_name` into environment and queue; return None for other names."""
     if not name.startswith(_QUERY_PREFIX):
         return None
     environment, _, queue = name.removeprefix(_QUERY_PREFIX).partition("/")

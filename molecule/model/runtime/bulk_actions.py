@@ -15,7 +15,9 @@ EXECUTION_ACTIONS: Final[dict[str, frozenset[ExecutionState]]] = {
 }
 """The execution states that each action applies to."""
 DEFAULT_STATES: Final[dict[str, frozenset[ExecutionState]]] = {"retry": frozenset({_S.FAILED})}
-"""The states selected when the filter names none, if fewer than in `EXECUTION_ACTIONS`."""
+"""The execution states that an action selects if the filter names no state. An action that is not
+listed selects all its states in `EXECUTION_ACTIONS`.
+"""
 
 DEAD_LETTER_ACTIONS: Final = ("redrive", "discard")
 

@@ -9,11 +9,11 @@ from collections.abc import Mapping
 from typing import Final
 
 STOPPED: Final = "stopped"
-"""In a final acknowledgement: all in-flight work had ended before it was sent."""
+"""A worker's report, on stopping an execution, that all of its in-flight work has ended."""
 
 IN_DOUBT: Final = "in_doubt"
-"""In a final acknowledgement: nothing is running, but an unconfirmed `once` request may still reach
-its target.
+"""A worker's report, on stopping an execution, that nothing is running but an unconfirmed `once`
+request may still reach its target.
 """
 
 OWNER_LOST: Final = frozenset({"lease_expired", "node_dead", "higher_incarnation", "worker_died"})
@@ -97,7 +97,9 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
 
 
 _WAIT_EXPLANATIONS: Final = {"signal": "the awaited signal has not arrived yet"}
-"""Explanations of ongoing waits whose code also marks the end of the wait."""
+"""Explanations for an execution that is still waiting, for codes whose usual explanation says that
+the wait is over.
+"""
 
 
 def explain_wait(code: str) -> str:

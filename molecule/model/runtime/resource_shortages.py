@@ -24,5 +24,5 @@ def is_shortage(error: Exception) -> bool:
 
 
 def is_transient(error: MoleculeError) -> bool:
-    """Return True if the error's `errno` fact shows that a retry may succeed unattended."""
+    """Return True if the error's `errno` shows a temporary problem that a retry may overcome."""
     return error.facts.get("errno") in _TRANSIENT_ERRNOS

@@ -1,7 +1,8 @@
-"""Locate the group in which a trigger stores its offset, and rewind that offset.
+"""Locate and rewind the stored offset of a trigger.
 
-A trigger normally writes its own offset. An operator's rewind changes the record while no node is
-running the trigger.
+The offset is kept in a trigger group, the replicated record of the executions that a trigger
+started. A trigger normally writes its own offset. An operator's rewind changes the record while no
+node is running the trigger.
 
 Invariant: a rewind writes only offsets that the trigger can read.
 """
@@ -32,7 +33,7 @@ _REWIND_ALTERNATIVES: Final = {
 
 
 def offset_group(environment: str, process: str, trigger: str) -> str:
-    """Return the group that stores the offset of a trigger, or "" if its type stores none."""
+    """Return the id of the record that holds a trigger's offset, or "" if it stores none."""
     name = _GROUPS.get(trigger)
     return f"{environment}/{process}/{name}" if name else ""
 
@@ -49,10 +50,11 @@ def check_can_fire(process: str, trigger: str) -> None:
 def rewind(
     process: str, trigger: str, *, name: str, through: int, to: str, now_ms: int
 ) -> tuple[str, int]:
-    """Return the group's new `name` and `through` after rewinding the trigger to `to`.
+    """Return the fields `name` and `through` of a trigger's offset record, rewound to `to`.
 
-    For a schedule, `to` is a timestamp. For `sql.watch`, it is a watermark value or `beginning`.
-    Raises `Conflict` if the trigger cannot be rewound and `InvalidInput` if `to` is invalid.
+    For a schedule, `to` is a timestamp, which is stored in `through`. For `sql.watch`, it is a
+    watermark value or `beginning`, which is encoded in `name`. Raises `Conflict` if the trigger
+    cannot be rewound and `InvalidInput` if `to` is invalid.
     """
     if trigger == SCHEDULE:
         at_ms = milliseconds(int(to[:18]) if to.isdecimal() else to)

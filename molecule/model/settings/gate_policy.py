@@ -38,7 +38,7 @@ class GatePolicy:
 
     @property
     def requests_per_call(self) -> int:
-        """The number of gate requests per call.
+        """How many times one call to the target must ask the connection gate for permission.
 
         One request acquires the concurrency slot, and one covers the breaker and the rate limit.
         """

@@ -150,9 +150,10 @@ def _change_kind(deployment: Deployment | None, built: w.BuiltVersion) -> str:
 
 
 def _changed_settings(current: bytes, wanted: bytes, own: Collection[str]) -> list[dict[str, Any]]:
-    """Return the changed settings, except the trigger switches of the processes in `own`.
+    """Return the environment settings that differ between `current` and `wanted`.
 
-    Those switches are reported with their process.
+    Settings that turn a trigger on or off are omitted for the processes in `own`, because the plan
+    reports them with their process.
     """
     before, after = _flatten_settings(current, own), _flatten_settings(wanted, own)
     return [

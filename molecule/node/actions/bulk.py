@@ -61,7 +61,8 @@ class BulkActions:
     ) -> tuple[str, Mapping[str, Any]]:
         """Commit a bulk action with its items, and return its id and plan.
 
-        With `plan`, commit nothing and return an empty id.
+        If the field `plan` is set, only the plan is returned: nothing is committed and the id is
+        empty.
         """
         action, options = str(fields.get("action", "")), dict(fields.get("options") or {})
         policy.check(

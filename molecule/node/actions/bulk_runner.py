@@ -163,7 +163,10 @@ class BulkRunner:
         return is_new and submission_commands.is_overloaded(self._state(), command.submit_execution)
 
     async def _build_step(self, bulk_action: BulkAction, item: str) -> c.BulkStep:
-        """Build the step for an item. A permanent error becomes the item's outcome."""
+        """Build the `BulkStep` that holds the command for one item of a bulk action.
+
+        After a permanent error, the `BulkStep` records the item as rejected instead.
+        """
         try:
             command = await self._build_command(bulk_action, item)
         except MoleculeError as error:

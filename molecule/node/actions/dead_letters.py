@@ -133,9 +133,9 @@ class DeadLetterActions:
     async def redrive_command(
         self, actor: Actor, name: str, fields: operations.RedriveArguments
     ) -> c.SubmitExecution:
-        """Build the redrive command.
+        """Build the command that submits a dead letter's document as a new execution.
 
-        Its details are omitted if the dead letter is already resolved.
+        If the dead letter is already resolved, the version and the starting step are left out.
         """
         policy.check(actor, Action.SETTLE)
         reason = change_reason.read(fields, self._limits)
@@ -181,9 +181,9 @@ class DeadLetterActions:
     async def _content(
         self, name: str, row: DeadLetterRow, fields: operations.RedriveArguments
     ) -> bytes:
-        """Return the failed document, with its value replaced if edited.
+        """Return the failed document, with its value replaced if the operator edited it.
 
-        Id and properties are kept.
+        The document keeps its id and properties.
         """
         if row.error_code == _BAD_RECORD_CODE:
             raise WrongState(
@@ -205,7 +205,11 @@ class DeadLetterActions:
         row: DeadLetterRow,
         fields: operations.RedriveArguments,
     ) -> None:
-        """Fill in the version and starting step, and copy the keys of the original execution."""
+        """Fill in the version and starting step of a redrive command.
+
+        The origin (from which effect keys derive), concurrency key and business keys are copied
+        from the execution that failed.
+        """
         try:
             original = await self._reads.read(operations.GET_EXECUTION, row.execution, {})
         except NotFound as error:

@@ -208,9 +208,10 @@ class Deployer:
                 )
 
     def _check_rates(self, versions: Sequence[w.BuiltVersion]) -> None:
-        """Reject listener rates until the upgrade that introduced them is finalized.
+        """Reject a listener's `rate` limit until the upgrade that introduced it is finalized.
 
-        Older nodes would drop the rate, and a version is never stored a second time.
+        Older nodes would store the version without the limit. Deploying it again would not repair
+        that, because each version is stored only once.
         """
         if self._state().rules_version >= feature_gates.FIELDS["Listener.rate_per_ms"]:
             return

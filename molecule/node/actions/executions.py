@@ -89,9 +89,9 @@ class ExecutionActions:
     async def resolve(
         self, actor: Actor, execution: str, fields: operations.ResolveArguments, *, within_s: float
     ) -> None:
-        """Resolve in-doubt effects.
+        """Record an operator's answers on whether an execution's in-doubt effects happened.
 
-        Raises `Conflict` if it is too early to declare one not done.
+        Raises `Conflict` if it is too early to declare that an effect did not happen.
         """
         policy.check(actor, Action.RESOLVE)
         command = c.ResolveEffects(

@@ -43,8 +43,8 @@ _PAUSE_S = 0.2
 _GRACE_FRACTION = 0.3
 """The fraction of a call's timeout spent waiting for nodes that may only be slow."""
 _ADMITTED_BY_OPERATOR = "admitted by a person"
-"""Stored in place of the digest of the certificate signing requests. Part of the replicated
-state.
+"""Recorded for a node that an operator admits directly, in place of the digest of its certificate
+signing requests. The string is part of the replicated state.
 """
 
 
@@ -259,7 +259,11 @@ class MembershipActions:
         return {"node": name, "left": True}
 
     async def _forget(self, command: c.ForgetNode, within_s: float) -> None:
-        """Remove the node from the state, retrying while a final acknowledgement is outstanding."""
+        """Remove the node from the replicated state.
+
+        The command is retried for a while if the node has yet to confirm that its stragglers have
+        stopped.
+        """
         clock = asyncio.get_running_loop().time
         until_s = clock() + within_s * _GRACE_FRACTION
         while True:

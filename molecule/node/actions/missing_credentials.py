@@ -13,7 +13,7 @@ def describe(
 ) -> list[str]:
     """Return a message for each unset credential and each secret missing on this node's host.
 
-    `fit` is the `fit` entry of the version's description.
+    `fit` is a worker's report on whether the version can run with the environment's settings.
     """
     named = [reference for reference in fit["credentials"] if is_name(reference)]
     return [

@@ -21,8 +21,8 @@ from molecule.wire.v1 import commands_pb2 as c
 class ProcessActions:
     """Authorizes and proposes operator actions on processes.
 
-    The handlers catch up if possible, because the environment is inferred from where the process is
-    deployed, which may have just changed.
+    The handlers first bring this node's replica up to date if possible. The environment is inferred
+    from where the process is deployed, which may have just changed.
     """
 
     def __init__(

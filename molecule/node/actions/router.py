@@ -14,7 +14,10 @@ from molecule.wire.v1 import door_pb2 as d
 
 
 class ActionRouter:
-    """Calls the `@handles_action` methods of `owners`, after catching up as each one requires."""
+    """Dispatches each API action to the method that is marked with `@handles_action` for it.
+
+    If the handler requires it, this node's replica is brought up to date first.
+    """
 
     def __init__(self, owners: Iterable[object], *, barrier: ReadBarrier, read: Read) -> None:
         self.handlers = find_handlers(ActionOperation, owners)

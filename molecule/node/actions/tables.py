@@ -58,7 +58,7 @@ class TableActions:
         await self._propose(actor, environment, change, within_s=within_s)
 
     def _expected(self, environment: str, change: c.TableChange, value: Any) -> str:
-        """Return the string that the row must equal.
+        """Return the JSON string that a row must hold for a conditional write to succeed.
 
         Version 0.1.0 stored numbers differently (2.0 for 2), so if the row holds an equal value,
         return its stored form.

@@ -36,9 +36,11 @@ Recheck = Callable[[Actor, str], Awaitable[Sequence[str]]]
 _HOUR_MS: Final = 3_600_000
 _DAY_MS: Final = 24 * _HOUR_MS
 _CERTIFICATE_DAYS: Final = 7
-"""The minimum remaining validity, so that no certificate expires during a delayed upgrade."""
+"""The days for which certificates must still be valid, so that none expires during a delayed
+upgrade.
+"""
 _BACKUP_HOURS: Final = 26
-"""The same threshold as the `BackupTooOld` alert."""
+"""The maximum age of the last backup before an upgrade. It matches the `BackupTooOld` alert."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,7 +24,11 @@ class AssignedExecution:
     """Whether the worker was already asked to release the execution immediately."""
 
     def assign_worker(self, worker: str, *, now_us: int) -> None:
-        """Give the execution to `worker`, adjusting its times for the wait on this node."""
+        """Give the execution to `worker`.
+
+        The cluster time and the deadline in the assignment are adjusted for the time that it waited
+        for a worker.
+        """
         self.worker = worker
         waited_ms = (now_us - self.received_us) // 1_000
         self.run.cluster_time_ms += waited_ms

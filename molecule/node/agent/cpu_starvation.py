@@ -18,8 +18,8 @@ _RAN_PART: Final = 5
 _SAMPLES_PER_LEASE: Final = 20
 """The number of samples per lease period."""
 _IDLE_SAMPLES_PER_LEASE: Final = 5
-"""The number of samples per lease period on an idle node: the fewest that still cover any half of
-it.
+"""The number of CPU time samples per lease period on an idle node. With fewer, the samples might
+not span half of the period.
 """
 _SEEN_PART: Final = 4
 """A worker that was sampled for less than a quarter of a lease period is not considered starved."""

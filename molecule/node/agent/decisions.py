@@ -231,7 +231,7 @@ class AgentCore:
     # ---- Events from workers
 
     def request_worker(self, *, now_us: int) -> AgentOutbox:
-        """Request a shared worker for unassigned work, such as validation or admission checks."""
+        """Request a shared worker for tasks other than executions, such as validating files."""
         out = AgentOutbox()
         self.worker_wanted = True
         self._place_waiting(out, now_us=now_us)
@@ -321,9 +321,10 @@ class AgentCore:
         return out
 
     def report_committed(self, command: c.Command) -> None:
-        """Unblock the executions in a report that has committed.
+        """Stop blocking the executions that this node gave up, once `command` has committed.
 
-        Their fencing tokens are now stale.
+        `command` reports a worker's death or the end of an attempt. The fencing tokens that it
+        names are now stale.
         """
         released: list[c.ReportWorkerDeath.Held | c.EndAttempt] = [
             *command.report_worker_death.held,

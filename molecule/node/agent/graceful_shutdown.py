@@ -17,8 +17,8 @@ from molecule.wire.v1 import commands_pb2 as c
 
 _PAUSE_S = 0.1
 _DRAIN_REQUEST_S_MAX = 4.0
-"""The longest time to retry the drain command, since the supervisor waits little longer than the
-drain.
+"""The longest time to retry the drain command. It is short because the supervisor allows little
+time for a shutdown beyond the drain itself.
 """
 _FINAL_ACK_S = 1.0
 """Extra time for executions to acknowledge an immediate stop."""

@@ -35,7 +35,9 @@ _CLEAN_EXITS = (-signal.SIGTERM, -signal.SIGINT, 0)
 fault.
 """
 _OOM_SAMPLE_INTERVAL_S = 1.0
-"""The minimum time for which a kernel OOM kill is accepted as the cause of a worker's death."""
+"""The interval between samples of the kernel's OOM kill count. A kill is accepted as the cause of a
+worker's death for at least this long.
+"""
 _RETRY_S = 0.05
 _RETRY_MAX_S = 0.5
 _TEST_TASKS = range(8)
@@ -96,8 +98,8 @@ class Agent:
     ) -> None:
         self._clock: ClusterClock | None = None
         self.readings: Callable[[], Iterable[p.Heartbeat.Reading]] = tuple
-        """Returns the readings that a heartbeat carries for the leader's alerts. Usually there are
-        none.
+        """Returns the metric values to attach to the next heartbeat, from which the leader
+        evaluates alerts. Most heartbeats carry none.
         """
         self._wall = wall
         self._on_removed = on_removed

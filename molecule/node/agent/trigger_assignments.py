@@ -35,7 +35,7 @@ class TriggerAssignments:
         return len(self._held)
 
     def run_message(self, environment: str, process: str) -> w.RunTrigger | None:
-        """Return the run message of a process's trigger, or None if it is not assigned here."""
+        """Return the message that starts a process's trigger, or None if not assigned here."""
         held = self._held.get((environment, process))
         return held.run if held is not None else None
 

@@ -45,7 +45,7 @@ class WorkerSlot:
     """The highest memory usage observed."""
     leaving_at_us: int = 0
     executions: dict[str, int] = field(default_factory=dict)
-    """The executions given to the worker, each with the time by the agent's clock."""
+    """The time at which each execution was given to the worker, by the agent's clock."""
     reported: set[Assignment] = field(default_factory=set)
     """The assignments that the worker has reported as running."""
 
@@ -167,10 +167,10 @@ class WorkerPool:
     def remove_lost(
         self, slot: WorkerSlot, runs: set[Assignment], tokens: Mapping[str, int], *, now_us: int
     ) -> list[str]:
-        """Remove and return the executions that are missing from a worker's full status.
+        """Remove and return the executions given to a worker that it does not report running.
 
-        An execution that the worker has never reported gets a grace period, because it may still be
-        queued behind its packages.
+        An execution that the worker has never reported gets a grace period, because its assignment
+        may still be waiting for the process package to load.
         """
         assigned = list(slot.executions.items())
         lost = [

@@ -205,7 +205,10 @@ def open_destination(settings: BackupSettings) -> Destination:
 
 
 def _destination_error(folder: Path, error: OSError) -> MoleculeError:
-    """Convert an I/O error at the destination, which does not mean that node data is damaged."""
+    """Convert an I/O error at the backup destination to a `MoleculeError`.
+
+    The result never suggests that the node's own data is damaged.
+    """
     mapped = translate_error(folder, error)
     if isinstance(mapped, StorageFull):
         return mapped

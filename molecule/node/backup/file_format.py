@@ -59,8 +59,9 @@ async def encode_backup(
 ) -> AsyncGenerator[bytes]:
     """Yield the encrypted bytes of a backup.
 
-    `pin` is called with the state's documents as soon as they are known. `read_document` returns
-    None for a document that no voter has any more.
+    `keep` is called with the digests of the referenced documents as soon as they are known, to
+    protect them from deletion. `read_document` returns None for a document that no voter has any
+    more.
     """
     header = {
         "cluster": manifest.cluster,
@@ -129,7 +130,10 @@ def open_backup(file: IO[bytes], keys: Sequence[MasterKey]) -> OpenBackup:
 
 
 def parse_manifest_fields(manifest: Any, content: bytes) -> dict[str, Any]:
-    """Return the fields for class `manifest`, ignoring those added by newer releases."""
+    """Parse a JSON manifest into constructor arguments for the dataclass `manifest`.
+
+    Fields added by newer releases are ignored.
+    """
     values: dict[str, Any] = json.loads(content)
     values["members"] = tuple(
         (str(node), str(directory_id)) for node, directory_id in values["members"]

@@ -74,7 +74,7 @@ class LogArchive:
         forwarder: Forwarder,
         metrics: BackupMetrics,
     ) -> None:
-        """Create the archive. `read_document` reads a document locally or from another voter."""
+        """Create the archive. `document` reads a document locally or from another voter."""
         self._config, self._settings = config, config.backup
         self._replica, self._group = replica, group
         self._read_document, self._forwarder = document, forwarder
@@ -175,9 +175,11 @@ class LogArchive:
         return state.backup.index >= state.archived.since_index
 
     def _is_lost(self) -> bool:
-        """Return whether there is no archive, or no voter has the entries that continue it.
+        """Return whether a new log archive must be started.
 
-        Another voter may have entries that were truncated here, so all voters get their turn first.
+        That is the case if none exists, or if no voter still has the next entries to archive.
+        Another voter may have entries that were truncated here, so this node first waits until
+        every voter has had time to archive them.
         """
         archived = self._replica.state.archived
         if not archived.index:
@@ -241,7 +243,10 @@ class LogArchive:
         _log.info("log_archived", name=name, size_bytes=size, documents=len(new), took_ms=took_ms)
 
     async def _next_entries(self, above: int) -> tuple[list[Committed], str]:
-        """Return the next entries after `above`, and the rolling hash if no more entries follow."""
+        """Return the committed entries after index `above`, up to about one segment's size.
+
+        If they reach the last applied entry, the replica's rolling hash is returned with them.
+        """
         past = self._group.archive_buffer
         entries: list[Committed] = []
         index, size_bytes = above, 0

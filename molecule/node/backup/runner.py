@@ -80,7 +80,7 @@ class BackupRunner:
         metrics: BackupMetrics,
         archive: LogArchive,
     ) -> None:
-        """Create the runner. `read_document` reads a document locally or from another voter."""
+        """Create the runner. `document` reads a document locally or from another voter."""
         self._config, self._settings = config, config.backup
         self._state, self._store = state, store
         self._documents, self._read_document = documents, document
@@ -93,9 +93,9 @@ class BackupRunner:
         self._pending_request: asyncio.Future[MoleculeError | None] | None = None
 
     def members_changed(self, configuration: Configuration) -> None:
-        """Record the members for the manifest.
+        """Record the current and removed cluster members, to list them in backup manifests.
 
-        A restored cluster rejects their data directories.
+        A cluster restored from the backup does not let their data directories rejoin.
         """
         removed = [(member.node, member.birth) for member in configuration.removed]
         self._members = (

@@ -253,7 +253,10 @@ class CertificateManager:
             _log.info("certificate_taken", expires=loaded.expires_at.isoformat())
 
     def _report_file_error(self, reason: str) -> None:
-        """Report a file problem if it persists for two checks, as files are replaced one by one."""
+        """Report invalid certificate files only if the same error occurs in two checks in a row.
+
+        Certificates and keys are replaced one file at a time, so they may briefly not match.
+        """
         if self._last_file_error == reason:
             self._report_problem("files", reason)
         self._last_file_error = reason

@@ -11,8 +11,8 @@ from typing import Final
 from molecule.model.runtime.clock_slew import SLEW_DIVISOR
 
 _JUMP_WINDOW_US: Final = 1_000_000
-"""How long cluster time may still jump after a majority first reports, so that later
-reports count.
+"""How long cluster time may still jump after a majority of voters have first reported their clocks.
+The delay lets the remaining voters' clocks count too.
 """
 _FRESH_US: Final = 5_000_000
 
@@ -101,8 +101,9 @@ class ClusterClock:
     def reset(self) -> None:
         """Reset the clock when this node stops leading, so that its timestamps have no effect.
 
-        If the clock kept running, entries proposed between a later election and its claim would
-        carry a time based on this node's clock alone since it last led, perhaps a month ago.
+        If this node is elected again, it may propose entries before its leadership claim restarts
+        the clock. Without the reset, their timestamps would rely on this node's clock alone since
+        it last led, perhaps a month ago.
         """
         self._base_us = 0
         self._at_us = self._now_us()
@@ -150,10 +151,11 @@ class ClusterClock:
         self._gap_us = agreed_us - current_us
 
     def offsets_ms(self) -> dict[str, int]:
-        """Return each recently heard voter's offset from the median, or {} without a majority.
+        """Return how far each voter's clock is from the median, or {} without a majority.
 
-        Silent voters can leave the median anywhere between two reported clocks. Offsets are
-        measured from that range, so they hold whatever the silent clocks read.
+        Only voters that reported recently are listed. If some voters have not reported, the median
+        is only known to lie within a range. Offsets are measured from the nearest point of that
+        range, so they are never overstated.
         """
         least_us, most_us = self._median_us(), self._median_us(at_most=True)
         if least_us is None or most_us is None:
@@ -166,11 +168,14 @@ class ClusterClock:
         }
 
     def now_ms(self) -> int:
-        """Return the timestamp for a new log entry. It never decreases between two claims."""
+        """Return the timestamp for a new log entry. It never decreases within one leadership."""
         return self._cluster_time_us(self._now_us()) // 1000
 
     def set_forward_ms(self) -> int:
-        """Return the total of forward jumps since the claim, which each log entry records."""
+        """Return how far cluster time has jumped forward in this leadership.
+
+        Each log entry records this total.
+        """
         return -(-self._set_forward_us // 1000)
 
     def _median_us(self, *, at_most: bool = False) -> int | None:

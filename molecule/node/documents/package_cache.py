@@ -23,18 +23,21 @@ _SEALED: Final = "sealed"
 _CREDENTIALS: Final = "credentials:"
 
 _CATCH_UP_TIMEOUT_S: Final = 0.5
-"""The timeout for fetching from peers what the log will deliver anyway. It is short because later
-messages to the worker queue behind the fetch.
+"""The timeout for fetching a package from other voters while this replica is catching up. It is
+short because later messages to the worker queue behind the fetch, and the log will deliver the
+package anyway.
 """
 _CATCH_UP_BACKOFF_S: Final = 5.0
-"""How long such fetches are skipped after one has timed out."""
+"""How long a replica that is catching up stops asking other voters for packages after a timeout."""
 
 _WorkRequest = (
     w.RunExecution | w.RunTrigger | w.RunVolatile | w.DryRun | w.EvaluateDoor | w.TestConnection
 )
 
 ReadPackage = Callable[[str, str], Awaitable[bytes]]
-"""Reads the content of one slot of a process version or an environment."""
+"""Reads a process package, or an environment's settings or credentials. The arguments are the owner
+(a version or an environment) and the slot, which names the item to read.
+"""
 
 
 class StoredPackages:
@@ -48,7 +51,10 @@ class StoredPackages:
         self._payloads = payloads
 
     async def read(self, owner: str, slot: str) -> bytes:
-        """Return the content of a slot, or raise `NotFound` if it is not replicated yet."""
+        """Return the package, settings or credentials that `owner` stores under the name `slot`.
+
+        Raises `NotFound` if they have not been replicated to this node yet.
+        """
         if slot == _SEALED:
             environment = owner.removeprefix(_CREDENTIALS)
             return credential_views.encrypted_for_workers(
@@ -101,7 +107,7 @@ class CatchUpReader:
         self._not_before_s = float("-inf")
 
     async def read(self, owner: str, slot: str) -> bytes | None:
-        """Return the content of a slot, or None if no voter provides it promptly."""
+        """Fetch a package or settings from the other voters; return None if none is prompt."""
         loop = asyncio.get_running_loop()
         if loop.time() < self._not_before_s:
             return None
@@ -182,7 +188,11 @@ class PackageCache:
             work.credentials_version = self._credentials_version()
 
     async def _content(self, owner: str, slot: str, digest: str) -> bytes:
-        """Return the content of a slot, cached under the requested digest or version."""
+        """Return a package, settings or credentials from the cache, loading them if needed.
+
+        `digest` is the requested content digest or credentials version, and is part of the cache
+        key.
+        """
         key = (owner, digest)
         if key in self._cached:
             return self._cached[key]

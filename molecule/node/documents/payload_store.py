@@ -33,10 +33,12 @@ _INLINE_HASH_BYTES_MAX: Final = 1024 * 1024
 
 _LOW_DISK_COLLECT_S: Final = 30.0
 _CURRENT_S: Final = 2.0
-"""A replica that is at most this stale knows the current voters. An election does not exceed it."""
+"""The maximum staleness at which a replica's list of voters is trusted. It is long enough to cover
+an election.
+"""
 _CURRENT_KEEPALIVES: Final = 4
-"""The same limit in keep-alive intervals, used if that is longer. The replica of an idle follower
-is one to two intervals old.
+"""The alternative to `_CURRENT_S` in Raft keep-alive intervals; the longer limit applies. The
+replica of an idle follower is one to two intervals old.
 """
 _POLL_S: Final = 0.05
 
@@ -72,8 +74,8 @@ class StoredPayload(Protocol):
 
 
 PutAt = Callable[[str, bytes, str, int], Awaitable[None]]
-"""Stores content on another voter for (execution, fencing token). Raises `MoleculeError` on
-failure.
+"""Stores a document on another voter, given the voter, content, execution id and fencing token.
+Raises `MoleculeError` on failure.
 """
 
 GetFrom = Callable[[str, Digest], Awaitable[bytes | None]]

@@ -8,8 +8,8 @@ from molecule.node.replication.replica import Replica
 from molecule.storage.document_store import DocumentStore
 
 _AGE_S_MAX: Final = 60.0
-"""The oldest replica that may declare a document unreferenced. This is far below the grace period
-for a new document that nothing refers to yet.
+"""The maximum staleness at which a replica may declare a document unreferenced. This is far below
+the grace period for a new document that nothing refers to yet.
 """
 
 

@@ -23,19 +23,19 @@ from molecule.wire.v1 import worker_pb2 as w
 _RESULT: Final = "result"
 
 PayloadName = tuple[str, str]
-"""The key of a payload: the execution ID and the slot name."""
+"""The key of a stored payload: the execution ID and the kind of payload, such as `input`."""
 
 
 class PayloadRows(Protocol):
     """The part of the state store that supplies payloads for these messages."""
 
     async def payloads(self, names: Sequence[PayloadName]) -> Mapping[PayloadName, PayloadRow]:
-        """Return the rows of the given slots, omitting slots that are empty."""
+        """Return the rows of the named payloads, omitting those that do not exist."""
         ...
 
 
 def required_payloads(execution: Execution) -> list[PayloadName]:
-    """Return the payload slots that `run_message` needs for `execution`."""
+    """Return the keys of the stored payloads that a worker needs to run `execution`."""
     slots = ["input"]
     if execution.sequence:
         slots.append("position")

@@ -142,8 +142,9 @@ class LeaderCore:
     ) -> HeartbeatResponse:
         """Answer a heartbeat that arrived at `at_us`, after a quorum has confirmed this leader.
 
-        An incarnation that is not currently registered learns only that: it gets no lease, and its
-        work is not compared with the state. `set_forward_ms` is the value written into log entries.
+        If the sender's incarnation is not the registered one, the reply only says so: the sender
+        gets no lease, and its work is not compared with the state. `set_forward_ms` is how far
+        cluster time has jumped forward in this leadership.
         """
         record = state.nodes.get(node)
         is_current = record is not None and record.life == heartbeat.life and record.is_up
@@ -312,5 +313,5 @@ def deliverable(state: ClusterState, delivery: Delivery) -> Execution | None:
 
 
 def shared_bounds(timing: Timing, limits: Limits) -> c.Bounds:
-    """Return the limits that all voters must share, which the claim writes into the state."""
+    """Return the limits that all voters must share, for the leadership claim to replicate."""
     return cluster_bounds.to_wire(limits, timing)

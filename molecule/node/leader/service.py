@@ -56,7 +56,11 @@ class Barrier(Protocol):
     """Confirms leadership with a quorum round that starts after the call."""
 
     def __call__(self, *, at_once: bool = True) -> Awaitable[int]:
-        """Wait for the confirmation. If `at_once` is false, use the next regular round."""
+        """Wait until a majority has confirmed that this node is still the leader.
+
+        If `at_once` is false, the confirmation waits for the next regular exchange with the
+        followers.
+        """
         ...
 
 
@@ -121,7 +125,7 @@ class LeaderService:
     ) -> None:
         self._on_metrics = on_metrics
         self.on_readings: Callable[[str, p.Heartbeat], None] = lambda _node, _beat: None
-        """Called with each heartbeat that contains readings."""
+        """Called with each heartbeat that carries metric values for alert evaluation."""
         self._node = node
         self._life = life
         self._replica = replica

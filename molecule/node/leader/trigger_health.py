@@ -127,7 +127,7 @@ def trigger_metrics(
 
 
 def with_restore_holds(state: ClusterState, deployments: Sequence[Deployment]) -> list[Deployment]:
-    """Return the deployments with `trigger_held` added: whether a restore holds the trigger."""
+    """Add `trigger_held` to each deployment: whether its trigger is on hold after a restore."""
     held = {name for name, deployment in state.deployments.items() if deployment.held is not None}
     return [
         {**deployment, "trigger_held": (deployment["environment"], deployment["process"]) in held}

@@ -194,7 +194,7 @@ class MembershipManager:
             _log.info("learner_promoted", node=node)
 
     def role(self, *, must_join: bool, birth: str) -> str:
-        """Return this node's role: voter, learner, or the role name of a node still joining."""
+        """Return this node's role: `voter`, `learner`, or `newcomer` while it is joining."""
         if must_join and not self._group.is_formed:
             return "newcomer"
         # A configuration from before this node joined omits it, or lists the voter that it

@@ -108,7 +108,7 @@ class AlertEvaluator:
                 _log.exception("alerts_not_looked_at")
 
     def readings(self) -> Iterable[p.Heartbeat.Reading]:
-        """Return the readings for the next heartbeat, or none if they have already been sent."""
+        """Return the latest metric values for the next heartbeat, unless already sent."""
         if not self._has_unsent_readings:
             return ()
         self._has_unsent_readings = False
@@ -118,7 +118,7 @@ class AlertEvaluator:
         ]
 
     def receive_readings(self, node: str, heartbeat: p.Heartbeat) -> None:
-        """Store the readings from another voter's heartbeat."""
+        """Store the metric values from another voter's heartbeat."""
         if node != self._node:
             readings = [
                 Reading(reading.metric, tuple(sorted(reading.labels.items())), reading.value)

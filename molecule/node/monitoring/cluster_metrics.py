@@ -178,7 +178,10 @@ class ClusterMetricsCollector:
 
 
 def _queue_stats(state: ClusterState, now_ms: int) -> tuple[Counter[Labels], dict[Labels, float]]:
-    """Return each queue's depth and oldest age. A step's per-key lists count as one queue."""
+    """Return each queue's depth and the age of its oldest item.
+
+    A step that collects items keeps one internal queue per key. Those are reported as one queue.
+    """
     depths: Counter[Labels] = Counter()
     oldest_s: dict[Labels, float] = defaultdict(float)
     for name, queue in state.item_queues.items():

@@ -27,9 +27,13 @@ from molecule.wire.v1 import worker_pb2 as w
 
 _EVERY_S = 1.0
 _LAG_EVERY_S = 0.025
-"""Half of the longest acceptable stall, so that every longer stall is detected."""
+"""The interval between measurements of event loop lag. It is half of the longest acceptable stall,
+so that every longer stall is detected.
+"""
 _LAG_IDLE_S = 0.1
-"""The interval while no entries are applied, when a stall would delay nothing."""
+"""The interval between lag measurements while no entries are applied and a stall would delay
+nothing.
+"""
 _LOST: Final = "lost"
 
 
@@ -76,7 +80,8 @@ class NodeMetricsCollector:
         next.
         """
         self._recovered: dict[ExecutionId, str] = {}
-        """The node loss after which each execution was reassigned.
+        """For each execution that has failed over, the id of the failover report it was last
+        counted for.
 
         An execution may be assigned several times before it reports a step, for example at a closed
         connection gate. Only the first of these assignments counts as a failover.

@@ -68,7 +68,9 @@ class Notifier:
         self._time_anchor = (0, 0.0)
         """The latest time in the state, and the local time at which it was first seen."""
         self._in_flight: set[str] = set()
-        """The message parts and route heartbeats that are being sent."""
+        """The delivery groups (`Message.part`) and route heartbeats that have a message in
+        flight.
+        """
         self._retries = RetryPolicy(now_s)
         self._sent: dict[str, deque[float]] = {}
         """The send times within each route's rate-limit window, by route key."""
@@ -106,7 +108,7 @@ class Notifier:
                 await asyncio.sleep(_EVERY_S)
 
     async def tick(self) -> list[Any]:
-        """Commit finished notifications, and return one coroutine per message that is due now."""
+        """Record which notifications are finished, and return a coroutine per message to send."""
         epoch, state = self._epoch(), self._state()
         if epoch is None or state.rules_version < RULES or _is_held_after_restore(state):
             self._retries.reset()
@@ -176,7 +178,10 @@ class Notifier:
         await self._propose([c.Command(version=VERSION, record_notices=command)])
 
     def _try_claim(self, part: str) -> bool:
-        """Mark the part as in flight if it may be sent now, and return whether it was marked."""
+        """Reserve the delivery group `part` for one message, and return whether that succeeded.
+
+        It fails while the group has a message in flight or is backing off after a failure.
+        """
         if part in self._in_flight or not self._retries.is_due(part):
             return False
         self._in_flight.add(part)

@@ -15,7 +15,9 @@ _RETRY_S: Final = 5.0
 _RETRY_S_MAX: Final = 300.0
 _REFUSED_S: Final = 60.0
 _REFUSED_S_MAX: Final = 3_600.0
-"""Longer than other retries: waiting alone will not fix it, and each attempt delays others."""
+"""The longest backoff for a notification that the receiver rejected. It exceeds the usual backoff
+because waiting alone will not fix a rejection, and each attempt delays other notifications.
+"""
 _REFUSALS: Final = frozenset({"http_400", "http_413", "http_422"})
 """Error codes with which a receiver rejects the message itself rather than its sender."""
 
@@ -24,7 +26,11 @@ _Backoff = tuple[int, float]
 
 
 class RetryPolicy:
-    """The retry state of one leader. A "part" is the group of notifications in `Message.part`."""
+    """Tracks the backoff and batch size of notification deliveries during one leadership.
+
+    Both are kept per delivery group (`Message.part`): the notifications that a route sends
+    together.
+    """
 
     def __init__(self, now_s: Callable[[], float]) -> None:
         self._now_s = now_s
@@ -35,16 +41,16 @@ class RetryPolicy:
 
     @property
     def batch_limits(self) -> Mapping[str, int]:
-        """The maximum number of notifications in the next message of each part."""
+        """The maximum number of notifications in the next message, by delivery group."""
         return self._batch_limits
 
     def backing_off(self) -> Collection[tuple[str, str]]:
-        """Return the route key and id of each individually rejected notification in backoff."""
+        """Return the route key and id of each rejected notification that is not yet due a retry."""
         now_s = self._now_s()
         return {name for name, (_, not_before_s) in self._refused.items() if now_s < not_before_s}
 
     def is_due(self, part: str) -> bool:
-        """Return False while the part is backing off after a failure."""
+        """Return False while the delivery group `part` is backing off after a failure."""
         return self._now_s() >= self._parts.get(part, (0, 0.0))[1]
 
     def record_success(self, message: Message) -> None:
@@ -72,7 +78,7 @@ class RetryPolicy:
             self._refused[name] = self._next_backoff(before, _REFUSED_S, _REFUSED_S_MAX)
 
     def retain(self, *, parts: Collection[str], notices: Collection[str]) -> None:
-        """Drop the backoff of all other parts and notifications, which are finished."""
+        """Keep only the backoffs of the given delivery groups and notification ids."""
         self._parts = {part: backoff for part, backoff in self._parts.items() if part in parts}
         self._refused = {
             name: backoff for name, backoff in self._refused.items() if name[1] in notices

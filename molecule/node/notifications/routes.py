@@ -32,8 +32,8 @@ class NotificationRoutes:
     async def all(self, *, unread: list[str] | None = None) -> list[Route]:
         """Return all routes, sorted by environment.
 
-        If `unreadable` is given, an environment whose settings cannot be read is appended to it
-        instead of raising an error, and its last known routes are used.
+        If the list `unread` is given, an environment whose settings cannot be read is appended to
+        it instead of raising an error, and its last known routes are used.
         """
         all_routes: list[Route] = []
         for name, environment in sorted(self._state().environments.items()):

@@ -56,8 +56,8 @@ class CompletionWaiter:
     ) -> None:
         """Wait until the executions finish or park, or time runs out, and fill in `results`.
 
-        Set `listens` for callers of a listener, who may get their response before the execution
-        finishes.
+        Set `listens` for a request to an HTTP listener. The wait then also ends when the execution
+        sends its response, which may be before it finishes.
         """
         within_s = min(wait_ms, self._limits.wait_ms_max) / 1000
         waiters: _Waiters = {}

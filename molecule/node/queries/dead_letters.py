@@ -1,7 +1,7 @@
 """Query dead letters, combining their stored rows with their resolution from the state.
 
-The rows contain neither the resolution state nor the key, so these filters are applied row by row,
-up to a limit per page.
+The rows do not say whether a dead letter is resolved, and hold no concurrency or business keys.
+Filters on those are therefore applied row by row, up to a limit per page.
 
 Invariant: a page that ends early still returns the cursor of the next page.
 """

@@ -36,7 +36,9 @@ class Search:
     limit: int
     cursor: str
     part_of: str = ""
-    """The parent whose child executions are listed. If empty, only parked children are included."""
+    """The execution whose parts (child executions) are listed. If empty, the search lists top-level
+    executions and parked parts.
+    """
 
     @property
     def includes_active(self) -> bool:

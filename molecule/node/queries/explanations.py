@@ -96,9 +96,10 @@ class ExplanationQueries:
             after = (rows[-1].log_index, rows[-1].position)
 
     async def _blocking_entry(self, holder: str) -> wait_causes.DecisionRef:
-        """Return the log index and time at which `holder` finished, or else was accepted.
+        """Return the log index and time at which the execution `holder` finished.
 
-        That entry is the reason why `holder` has what other executions are waiting for.
+        If it is unfinished, return those of its acceptance. `holder` blocks other executions, and
+        their explanations cite this log entry.
         """
         ended = await self._store.history_one(holder)
         if ended is not None:

@@ -42,7 +42,7 @@ class SourceQueries:
         return await self._read(f"environment/{environment}", "settings")
 
     async def describe(self, package: bytes, settings: bytes = b"") -> JsonObject:
-        """Return a package's description, including how it fits `settings` if they are given."""
+        """Have a worker describe a process package, and check it against `settings` if given."""
         request = w.DescribeVersion(package=package, environment_settings=settings)
         reply = await self._ask_worker(w.WorkerRequest(describe=request))
         if reply.code:
