@@ -94,7 +94,10 @@ class Data:
         return key
 
     def checking_keys(self) -> Sequence[Ed25519PublicKey]:
-        """Return the public key of each key; raise `StepError` unless all are Ed25519."""
+        """Return the public keys that verify signatures, one per configured key.
+
+        Raises `StepError` unless all keys are Ed25519.
+        """
         keys = []
         for reference, text in self._pairs():
             key = _load_pem(text)

@@ -82,7 +82,10 @@ class Fit:
 def of_repository(
     read: ParsedRepository, files: Mapping[str, bytes], process: ProcessName, limits: Limits
 ) -> Description:
-    """Describe the version that `process`, which must be defined in `read`, would build to."""
+    """Describe the version that would be built for one process of a parsed repository.
+
+    The repository, `read`, must define `process`.
+    """
     sources = {path: files[path].decode("utf-8-sig") for path in sorted(read.files[process])}
     return _describe(read.definitions[process], sources, limits)
 

@@ -146,8 +146,8 @@ class _Builder:
     registry: Registry
     limits: Limits
     is_built: bool = False
-    """True when opening a built version. Its functions may then keep names that a later release has
-    made built-in.
+    """True when opening an already built version. Its user-defined functions may then have names
+    that a later release gave to built-in functions.
     """
     findings: list[Finding] = field(default_factory=list)
     warnings: list[Finding] = field(default_factory=list)
@@ -406,9 +406,10 @@ class _Builder:
 
 
 def contents(package: bytes) -> dict[str, Any]:
-    """Decode a package into `process`, its `file`, and all source `files` by path.
+    """Decode a package into a dict with the keys `process`, `file` and `files`.
 
-    Raises `DamagedData` if the bytes are not a package.
+    They hold the process name, the path of its file, and all source files by path. Raises
+    `DamagedData` if the bytes are not a package.
     """
     try:
         content = orjson.loads(package)

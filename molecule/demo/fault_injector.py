@@ -25,7 +25,11 @@ PROBE: Final = "probe"
 
 
 class FaultInjector:
-    """Injects faults into one node at a time, and counts the probe executions that it submits."""
+    """Injects faults into one node at a time.
+
+    After each fault it submits a probe execution to measure how soon the cluster accepts work
+    again. `probes` counts these executions.
+    """
 
     def __init__(self, cluster: LocalCluster, observer: Observer) -> None:
         self._cluster = cluster

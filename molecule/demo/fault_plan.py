@@ -127,7 +127,7 @@ class Placement:
 
 
 def has_left(before: Placement, now: Placement) -> bool:
-    """Return whether an execution is no longer assigned to the victim that had it `before`."""
+    """Return whether an execution has left the faulted node since the observation `before`."""
     return now.node != before.node or now.attempts != before.attempts or now.state != "ASSIGNED"
 
 

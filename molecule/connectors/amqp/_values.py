@@ -38,7 +38,10 @@ def _decode_string(value: bytes) -> tuple[int, Any]:
 
 
 def _decode_table(value: bytes) -> tuple[int, Any]:
-    """Decode the headers; return the raw bytes as `unreadable` if no document can hold them."""
+    """Decode a header table; if it is malformed or too deep, return its raw bytes.
+
+    The bytes are returned as a single header named `unreadable`.
+    """
     try:
         end, table = _ORIGINAL_DECODERS["table"](value)
         if _is_within_depth(table, _DEPTH_MAX):

@@ -38,7 +38,7 @@ class BaseDelete:
         self._stamp = config.optional_template("stamp")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Build the request from the file's path and its expected stamp."""
+        """Build the request from the file's path and its expected version marker (`stamp`)."""
         name = self._path.text(document, context.names)
         check_name(name)
         stamp = self._stamp.text(document, context.names) if self._stamp else ""
@@ -46,7 +46,10 @@ class BaseDelete:
 
 
 def deletion_reply(name: str, file: FileInfo | None, stamp: str) -> Reply:
-    """Return a reply whose `deleted` is true if the file exists and matches `stamp`."""
+    """Return a reply whose `deleted` is true if the file exists in the expected version.
+
+    `stamp` is the expected version marker. An empty one matches any version.
+    """
     should_delete = file is not None and stamp in ("", file.stamp)
     outcome = (
         "deleted" if should_delete else "not deleted, stamp differs" if file else "did not exist"

@@ -25,7 +25,9 @@ _VERSION_LENGTH_MAX: Final = 100
 _READ_BYTES: Final = 1024 * 1024
 _SUFFIX: Final = ".part"
 _NO_VERSION: Final = "~"
-"""The prefix of names that have no version. It is not a base64 character."""
+"""Marks the temporary file name of a download that has no usable `ETag`. It is not a base64
+character, so it cannot collide with an encoded `ETag`.
+"""
 _RANDOM_BYTES: Final = 8
 _MODE: Final = 0o666
 
@@ -75,7 +77,10 @@ class PartialFile:
         return str(self._digest.hexdigest())
 
     def restart(self, version: str) -> None:
-        """Start downloading `version` from its first byte, and delete other versions."""
+        """Restart the download from its first byte, for the content whose `ETag` is `version`.
+
+        Partial files of other versions are deleted.
+        """
         with self._disk_errors():
             name = _encode_version(version) if version else ""
             self.version = version if name else ""
@@ -143,7 +148,7 @@ class PartialFile:
 
 
 def _encode_version(version: str) -> str:
-    """Encode `version` for use in a file name, or return "" if it is too long."""
+    """Encode an `ETag` for use in a file name, or return "" if it is too long."""
     if len(version) > _VERSION_LENGTH_MAX:
         return ""
     return base64.urlsafe_b64encode(version.encode()).decode()

@@ -36,7 +36,9 @@ from molecule.model.errors import InvalidConfig, StepError
 _CHUNK_BYTES: Final = 256 * 1024
 PART_BYTES: Final = 8 * 1024 * 1024
 _PARTS_MAX: Final = 1_024
-"""Limited because every checkpoint lists all parts of a stored file."""
+"""The maximum number of chunks in a file that is stored in the cluster. The limit exists because
+every checkpoint lists all of them.
+"""
 
 FIELDS: Final[Mapping[str, Field]] = {
     "path": Field.template("Path of the file, relative to the connection root."),
@@ -149,7 +151,7 @@ class FileRead(BaseRead):
 async def store_parts(
     parts: AsyncIterator[bytes], name: str, keep: Callable[[bytes], Awaitable[DocumentRef]]
 ) -> Stored:
-    """Store a file in the cluster, one part at a time."""
+    """Store a large file in the cluster chunk by chunk, and return references to the chunks."""
     references: list[DocumentRef] = []
     async for content in parts:
         if len(references) >= _PARTS_MAX:
@@ -163,7 +165,10 @@ async def store_parts(
 
 
 def stored_reply(stored_file: Stored, name: str, *, is_unchanged: bool) -> Reply:
-    """Return the reply for a stored file; raise `StepError` if it changed while read."""
+    """Return the reply for a large file that was copied into the cluster's document store.
+
+    Raises `StepError` if the file changed while it was being read.
+    """
     if not is_unchanged:
         message = f"{name}: the file changed while it was being read"
         raise StepError(message, error_class=ErrorClass.TRANSIENT_DEFINITE, error_code="changed")

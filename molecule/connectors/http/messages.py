@@ -84,9 +84,10 @@ def status_error(
     *,
     treat_503_as_definite: bool = False,
 ) -> StepError:
-    """Return the error for an unsuccessful status.
+    """Return the `StepError` for an unsuccessful HTTP status.
 
-    `treat_503_as_definite` is the connection setting of that name.
+    With `treat_503_as_definite`, a 503 response to a write is taken as proof that nothing happened,
+    even without a `Retry-After` header.
     """
     is_write = request.body["method"] not in SAFE_METHODS
     # A proxy also returns 503 if the target received the request and then disconnected. A

@@ -132,7 +132,11 @@ class TokenCache:
         return Token(text, requested_at + lifetime_s - margin_s, requested_at + lifetime_s)
 
     def _token_error(self, status: int, payload: Mapping[str, Any]) -> StepError:
-        """Return an error with only the OAuth2 code, as the rest may echo the credentials."""
+        """Return the error for a failed access token request.
+
+        Only the OAuth2 error code is quoted, because the rest of the response may echo the
+        credentials.
+        """
         code = str(payload.get("error", ""))
         reason = code if _CODE.fullmatch(code) else "no token"
         is_transient = status == 429 or status >= 500

@@ -32,15 +32,16 @@ _BATCH_BYTES: Final = 1024
 
 # Error codes of the Kafka protocol.
 _STORED: Final = frozenset({0, 46})
-"""The message was stored, now or by an earlier send."""
+"""The Kafka result codes which mean that the message was stored, now or by an earlier send."""
 _STALE_IDENTITY: Final = frozenset({45, 47, 59})
 """The broker no longer knows this producer ID, or expected another sequence number."""
 _RETRYABLE: Final = frozenset({5, 8, 14, 15, 16, 19, 89}) | _STALE_IDENTITY
-"""Nothing was stored, and a retry may succeed."""
+"""The Kafka error codes which mean that nothing was stored and a retry may succeed."""
 _TOO_LARGE: Final = frozenset({10, 18})
 _UNKNOWN: Final = frozenset({-1, 3, 6, 7, 13, 20, 56})
-"""The message may have been stored. This includes 3 and 6: a broker that loses leadership returns
-them for messages that it already wrote and that its successor may have.
+"""The Kafka error codes after which the message may have been stored. They include 3 (unknown
+partition) and 6 (not the leader): a broker that loses leadership returns these for messages that it
+already wrote and that its successor may have.
 """
 
 
@@ -114,7 +115,10 @@ class Delivery:
     async def _send_once(
         self, client: "AIOKafkaClient", topic_partition: "TopicPartition", batch: bytes
     ) -> tuple[int, int]:
-        """Send the batch once; return the error code and offset, or -1 without a response."""
+        """Send the batch once and return the error code and offset.
+
+        Both are -1 if no response arrives.
+        """
         from aiokafka.errors import KafkaError
         from aiokafka.protocol.produce import ProduceRequest
 

@@ -25,7 +25,9 @@ if TYPE_CHECKING:
 
 _SMTP_PORTS: Final = {"smtp": 587, "smtps": 465}
 _IMAP_PORTS: Final = {"imap": 143, "imaps": 993}
-"""In both maps, the first scheme starts in plain text and upgrades with STARTTLS."""
+"""The default port of each IMAP URL scheme. As in `_SMTP_PORTS`, the first scheme starts in plain
+text and upgrades with STARTTLS.
+"""
 _POOL_MAX: Final = 100
 _LOGIN_TIMEOUT_S: Final = 20.0
 _FIRST_FAILURE_CODE: Final = 400
@@ -186,9 +188,10 @@ class Mail:
 
 
 async def _log_in(smtp: "SMTP", user: str, password: str) -> None:
-    """Try each shared authentication method in turn, and raise the best error if all fail.
+    """Log in, trying in turn each authentication method that client and server support.
 
-    A server may disconnect after rejecting one method.
+    If all fail, the last rejection is raised, unless an earlier one was temporary. A server may
+    disconnect after rejecting one method; that rejection is then raised instead of the disconnect.
     """
     from aiosmtplib import SMTPAuthenticationError, SMTPServerDisconnected
 

@@ -30,7 +30,7 @@ from molecule.expression.expression import data_error
 # 7-bit content passes through every server unchanged.
 _POLICY: Final = policy.SMTP.clone(cte_type="7bit")
 _PARTS_MAX: Final = 1_000
-"""The limit when parsing, because a small email can contain very many parts."""
+"""The maximum number of MIME parts in a parsed email. Even a small email can contain very many."""
 _CONTROL_CATEGORIES: Final = frozenset({"Cc", "Cs", "Zl", "Zp"})
 """The Unicode categories of controls, surrogates, and line and paragraph separators."""
 
@@ -46,9 +46,11 @@ _PARSE_ERRORS: Final = (
 )
 """The `email` package raises many different exceptions for malformed input."""
 _HEADER_LENGTH_MAX: Final = 32 * 1024
-"""Enough for hundreds of recipients."""
+"""The default length limit of a parsed header, which is enough for hundreds of recipients."""
 _ADDRESS_HEADER_LENGTH_MAX: Final = 96 * 1024
-"""Enough for over a thousand addresses, which use a faster but less lenient parser."""
+"""The length limit of address headers, which is enough for over a thousand addresses. Long ones are
+read with a faster but less lenient parser.
+"""
 _CONTENT_HEADER_LENGTH_MAX: Final = 4 * 1024
 _TEXT_HEADER_LENGTH_MAX: Final = 100_000
 """The limit for headers such as the subject, whose encoded words are also slow to decode."""

@@ -22,7 +22,9 @@ if TYPE_CHECKING:
     from obstore.store import ObjectStore
 
 _MARKER_KEY: Final = "moleculekey"
-"""The metadata key. It has only letters, because Azure allows the fewest characters."""
+"""The name of the metadata entry that holds the hash of the effect key. It has only letters,
+because Azure is the most restrictive about such names.
+"""
 _PART_BYTES: Final = 8 * 1024 * 1024
 _CONCURRENT_PARTS: Final = 4
 
@@ -139,7 +141,10 @@ def _effect_marker(key: EffectKey) -> str:
 
 
 async def _read_marker(store: "ObjectStore", name: str) -> str | None:
-    """Return the object's effect marker: "" if it has none, None if it is missing."""
+    """Return the effect key hash in an object's metadata.
+
+    The result is "" if the object has no such hash, and None if the object does not exist.
+    """
     try:
         response = await store.get_async(name, options={"head": True})
     except FileNotFoundError:

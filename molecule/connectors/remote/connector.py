@@ -167,7 +167,10 @@ class Login:
 
 @dataclass(slots=True)
 class Fence:
-    """The fencing check of one call. A failure after it has passed has an unknown outcome."""
+    """Runs the fencing check of one call and records whether it passed.
+
+    Once it has passed, the request may have been sent, so a later failure has an unknown outcome.
+    """
 
     check: Callable[[], None]
     has_passed: bool = False

@@ -28,7 +28,9 @@ _PORT_MAX: Final = 65_535
 _PORT: Final = 22
 _KEEPALIVE_S: Final = 15
 _AUTH_FAILURE_TEXT: Final = "authentication fail"
-"""Part of the disconnect message of servers that allow fewer attempts than login methods."""
+"""Text that identifies a disconnect as a failed login. A server disconnects like this if the client
+tries more login methods than it allows attempts.
+"""
 
 
 @connector(

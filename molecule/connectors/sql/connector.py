@@ -212,7 +212,10 @@ class Sql:
     async def columns(
         self, connection: "AsyncConnection", table: str, wanted: Collection[str]
     ) -> Mapping[str, str]:
-        """Return the declared type of each column, reloading if a wanted one is not cached."""
+        """Return the declared type of each column of a table.
+
+        The types are cached, and read again if a column in `wanted` is not in the cache.
+        """
         cached = self._columns.get(table, {})
         if not set(wanted) <= cached.keys():
             cached = await self.dialect.read_columns(connection, table)

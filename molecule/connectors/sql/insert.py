@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
 
 _VALUES_MAX: Final = 1_000
-"""The limit per statement. Databases accept some tens of thousands of values, but building the
-statement blocks the event loop.
+"""The maximum number of values per INSERT statement. Databases accept some tens of thousands, but
+building the statement blocks the event loop.
 """
 
 

@@ -129,7 +129,11 @@ async def read_rows(result: "CursorResult[Any]", *, rows_max: int) -> list[dict[
 
 
 def shape_output(rows: list[dict[str, Any]], mode: str) -> tuple[Any, ...]:
-    """Shape rows as the `rows` setting requests; `one` raises a data error unless 1 row."""
+    """Convert query rows to output values, according to the step's `rows` setting.
+
+    `all` gives a single list of all rows; other modes give one value per row. `one` raises a data
+    error unless there is exactly one row.
+    """
     if mode == "one" and len(rows) != 1:
         raise data_error(f"rows: expected exactly one row, got {len(rows)}", field="rows")
     return (rows,) if mode == "all" else tuple(rows)

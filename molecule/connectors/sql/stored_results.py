@@ -1,7 +1,7 @@
-"""Store an effect's result in the target database, so that a retry returns the same.
+"""Store an effect's result in the target database, so that a retry can return it again.
 
-The result is written in the same transaction as the effect and its key, so it exists exactly if the
-effect does. It is used only for results that the database produces, such as generated keys.
+The result is written in the same transaction as the effect and its effect key, so it exists exactly
+if the effect does. It is used only for results that the database produces, such as generated keys.
 """
 
 from typing import TYPE_CHECKING, Any, Final

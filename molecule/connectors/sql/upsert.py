@@ -20,7 +20,9 @@ if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
 
 _LOCK_SLOTS: Final = 256
-"""The number of lock slots per table, which limits the locks that one transaction takes."""
+"""The number of locks per table that rows are hashed to, which limits how many locks one
+transaction takes.
+"""
 
 
 @operation(

@@ -56,7 +56,10 @@ def warn(root: YamlNode, findings: Findings, folder: str) -> None:
 
 
 def _is_secret_reference(text: str) -> bool:
-    """Return True for a secret reference. A purely alphanumeric word may be a password."""
+    """Return True if `text` looks like a reference to a secret rather than the secret itself.
+
+    A word of only letters and digits does not count, because it may be a password.
+    """
     return text.startswith(LOCAL_PREFIXES) or (is_name(text) and not text.isalnum())
 
 

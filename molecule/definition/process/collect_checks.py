@@ -10,7 +10,11 @@ from molecule.definition.syntax.value_reader import ValueReader
 def check_options(
     root: YamlNode, reader: ValueReader, options: Options, steps: Sequence[StepNode]
 ) -> None:
-    """Report an `overlap` that would skip the collected list or cancel its contributors."""
+    """Report `overlap: skip` or `overlap: replace` in a process with a `collect` step.
+
+    `collect` starts a new execution for the collected list. `skip` would drop that execution, and
+    `replace` would cancel the ones that supplied the documents.
+    """
     if options.overlap in ("skip", "replace") and any(step.spec.at_top for step in steps):
         what = (
             f"{options.overlap} cannot be used with a collect step, which starts an execution "

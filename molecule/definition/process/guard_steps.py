@@ -24,7 +24,11 @@ _NAME: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
 def read_guard(
     node: YamlNode, reader: ValueReader, where: str, *, around: GatePolicy
 ) -> GatePolicy:
-    """Return this guard's gate. `around` is any enclosing guard's gate, which is an error."""
+    """Parse a `guard` step's circuit breaker and limits, and return them as a gate.
+
+    `around` is the gate of the enclosing guard, if any. Guards cannot be nested, so such a gate is
+    reported as an error.
+    """
     name = node.items.get("name")
     if around.is_gated:
         what = (

@@ -35,7 +35,10 @@ class NamedPathParser:
     def read(
         self, scope: "StepScope", paths: dict[str, tuple[StepNode, ...]]
     ) -> Mapping[str, Config] | None:
-        """Return each path's configuration, or None on error. Prepend its steps to `paths`."""
+        """Parse the named paths and return each one's configuration, or None on error.
+
+        The steps of each named path are added to `paths`, before the entries that it already has.
+        """
         field = self.spec.named_paths
         if field is None:
             return {}

@@ -50,7 +50,11 @@ _PERCENT_MAX: Final = 100
 
 
 def read_options(node: YamlNode | None, reader: ValueReader) -> Options:
-    """Return the options. Invalid ones get defaults, which is safe since nothing is built."""
+    """Parse and return the options of a process.
+
+    An invalid option is reported and replaced by its default. That is safe, because a process with
+    errors is never built.
+    """
     if node is None or not reader.is_map(node, "options"):
         return Options()
     reader.reject_unknown_fields(node, (*OPTION_NAMES, _SPILL), "options")

@@ -101,7 +101,10 @@ class StepParser:
         return self._check_connection(field_node, f"{where}.connection", connector, component.type)
 
     def _connections(self, node: YamlNode, component: Component, where: str) -> tuple[str, ...]:
-        """Return a step's connections. A missing second one is reported with the other fields."""
+        """Validate and return the names of the connections that a step uses.
+
+        If a required second connection is missing, the general field validation reports that.
+        """
         spec = component.spec
         if not isinstance(spec, Spec) or not spec.connection:
             return ()

@@ -93,7 +93,11 @@ class CallParser:
     where: str
 
     def read(self, scope: "StepScope") -> dict[str, tuple[StepNode, ...]] | None:
-        """Return the path `process`, plus `returns` if the result has a schema; None on error."""
+        """Parse the called process and return its steps by path name, or None on error.
+
+        The path `process` holds its steps. If its result has a schema, the path `returns` validates
+        it.
+        """
         if self.spec.calls is None:
             return {}
         field_node = self.node.items.get(self.spec.calls)

@@ -182,10 +182,10 @@ class ProcessStamper:
     """The trigger's component instance."""
 
     def stamp(self, documents: Sequence[Document], *, now_ms: int) -> Stamp:
-        """Return the stamp of a submission, which is empty if there are no documents.
+        """Compute a submission's concurrency key, tracked values and idempotency key.
 
-        Raises a `StepError` that names the field. Its class is `data` if a value cannot be used as
-        a string and `limit` if it is too long.
+        All are empty if there are no documents. Raises a `StepError` that names the field. Its
+        class is `data` if a value cannot be used as a string and `limit` if it is too long.
         """
         if not documents:
             return Stamp()

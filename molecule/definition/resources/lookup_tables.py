@@ -9,7 +9,9 @@ from molecule.component.contract import Table
 from molecule.definition.syntax.findings import Findings
 
 _LINE: Final = re.compile(r"[^\r\n]*(?:\r\n|\r|\n)|[^\r\n]+")
-"""`str.splitlines` is not used, because it also splits at Unicode line separators."""
+"""Matches one line of a CSV file. `str.splitlines` is not used, because it also splits at Unicode
+line separators.
+"""
 
 
 def read_table(name: str, content: bytes, findings: Findings) -> Table | None:

@@ -89,7 +89,10 @@ _HEARTBEAT_MS_MIN: Final = 10_000
 def read_routes(
     nodes: Mapping[str, YamlNode], reader: ValueReader, *, environment: str
 ) -> dict[str, Any]:
-    """Return the routes in stored form: `written` is the source and `route` the parsed value."""
+    """Parse the notification routes and return them by name, as the cluster stores them.
+
+    Each is a dict with the YAML as written (`written`) and the parsed settings (`route`).
+    """
     routes: dict[str, Any] = {}
     for name, node in list(nodes.items())[_ROUTES_MAX:]:
         reader.report(

@@ -26,14 +26,14 @@ class OpenApproval:
 
 
 def encode(question: Question) -> dict[str, Any]:
-    """Return a question's part of the position tree."""
+    """Encode an approval question as JSON data for a checkpoint."""
     fields = asdict(question)
     stored = {name: fields[name] for name in ("choices", "show", "on_timeout")}
     return {**stored, "notify": question.notify} if question.notify else stored
 
 
 def restore(tree: Mapping[str, Any]) -> Question:
-    """Rebuild a question from its part of the position tree."""
+    """Rebuild an approval question from its JSON data in a checkpoint."""
     return Question(
         choices=tuple(tree["choices"]),
         show=tree["show"],

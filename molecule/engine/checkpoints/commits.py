@@ -2,8 +2,8 @@
 
 One commit is in flight at a time, and the next one batches everything that has accumulated since.
 
-Invariant: a commit's checkpoint contains exactly the effects that its confirmations confirm, and
-the request of each of its intents.
+Invariant: when an effect's outcome is reported to the cluster, it is in the same commit as the
+first checkpoint that reflects it. A checkpoint also holds the request of each intent in its commit.
 """
 
 from collections.abc import Sequence as SequenceOf
@@ -51,7 +51,11 @@ class Committer:
             run.instructions.append(self._finish(run))
 
     def on_committed(self, run: Run, number: int) -> None:
-        """Send the requests that waited for this commit, unless they were dropped meanwhile."""
+        """Send the requests that waited for this commit.
+
+        A request whose enclosing block has meanwhile failed or ended is reported as not sent
+        instead.
+        """
         invariant(
             number == self._number,
             "received an acknowledgement for an unknown commit",

@@ -1,6 +1,6 @@
-"""Convert an operation's frame to and from its part of the position tree.
+"""Serialize the progress of an operation step (its frame) for a checkpoint, and restore it.
 
-Invariant: the request of an in-flight `once` effect is stored in the position, so that a repeat
+Invariant: the request of an in-flight `once` effect is stored in the checkpoint, so that a repeat
 sends the same request. Other requests are computed again.
 """
 
@@ -23,7 +23,10 @@ def encode(
     documents: Callable[[DocumentList], list[Any]],
     block: Callable[[Block], dict[str, Any]],
 ) -> dict[str, Any]:
-    """Return the tree of a frame; `documents` encodes a list and `block` encodes raw bytes."""
+    """Encode an operation's frame as JSON data for a checkpoint.
+
+    The callbacks `documents` and `block` encode a document list and a block of bytes.
+    """
     tree: dict[str, Any] = {
         "next": frame.next,
         "outputs": documents(frame.outputs),
@@ -57,7 +60,10 @@ def restore(
     documents: Callable[[list[Any]], DocumentList],
     request: Callable[[Mapping[str, Any]], Request],
 ) -> Effects:
-    """Rebuild a frame from its tree; `documents` and `request` are the decoders."""
+    """Rebuild an operation's frame from its JSON data in a checkpoint.
+
+    The callbacks `documents` and `request` decode a document list and a request.
+    """
     frame = Effects(sequence, node, tree["next"], documents(tree["outputs"]))
     frame.tries, frame.retries = tree["tries"], tree.get("retries", 0)
     frame.started_at_ms, frame.duration_us = tree.get("started", 0), tree.get("spent", 0)

@@ -1,7 +1,7 @@
-"""Rebuild an execution's frames from the position tree that `positions.py` writes.
+"""Rebuild an execution's frames from the JSON that `positions.py` writes into a checkpoint.
 
-Invariant: trees written by earlier releases remain readable, so every newer field has a default
-here.
+Invariant: checkpoints written by earlier releases remain readable, so every newer field has a
+default here.
 """
 
 from collections.abc import Mapping
@@ -36,7 +36,7 @@ from molecule.model.naming.ids import Digest, DocumentId
 
 
 class FrameDecoder:
-    """Rebuilds frames from one position tree."""
+    """Rebuilds an execution's frames from the JSON data of one checkpoint."""
 
     def __init__(
         self,

@@ -1,4 +1,4 @@
-"""Convert a paused frame to and from its part of the position tree.
+"""Serialize the state of a waiting step (its frame) for a checkpoint, and restore it.
 
 Invariant: timestamps are in cluster time, so they mean the same to every owner.
 """
@@ -16,7 +16,10 @@ from molecule.engine.state.pending_document import Pending
 
 
 def encode(frame: Paused, documents: Callable[[DocumentList], list[Any]]) -> dict[str, Any]:
-    """Return the tree of a paused frame; `documents` encodes a list."""
+    """Encode a waiting step's frame as JSON data for a checkpoint.
+
+    The callback `documents` encodes a document list.
+    """
     return {
         "pending": {
             str(place): {
@@ -45,7 +48,10 @@ def restore(
     tree: Mapping[str, Any],
     documents: Callable[[list[Any]], DocumentList],
 ) -> Paused:
-    """Rebuild a paused frame from its tree; `documents` decodes a list."""
+    """Rebuild a waiting step's frame from its JSON data in a checkpoint.
+
+    The callback `documents` decodes a document list.
+    """
     frame = Paused(sequence, node, started_at_ms=tree["started"])
     frame.detail = tree.get("detail", "")
     frame.failed = failures.from_dict(tree["failure"]) if tree["failure"] else None

@@ -145,7 +145,7 @@ def restore(
     blobs: Mapping[Digest, bytes],
     parts: Mapping[int, tuple[Document, ...]] | None = None,
 ) -> None:
-    """Load the frames of a position into a run that has none yet."""
+    """Restore an execution's frames and counters from a checkpoint into a new `Run`."""
     tree = _parse(position)
     reader = FrameDecoder(blobs, run, parts or {})
     run.done, run.undoable = reader.documents(tree.get("done", [])), tree.get("undoable", 0)
@@ -167,7 +167,10 @@ def restore(
 
 
 def _has_open_work(root: Sequence) -> bool:
-    """Return True if a dropped root still has an open effect, child execution or compensation."""
+    """Return True if a stopped branch must still be written to the checkpoint.
+
+    That is the case while it has an unfinished effect, child execution or compensation.
+    """
     return any(_is_open(part.inner) for part in walk(root))
 
 
@@ -193,7 +196,7 @@ def _parse(position: bytes) -> dict[str, Any]:
 
 
 class _FrameEncoder:
-    """Builds one position tree and collects the blobs that it refers to."""
+    """Encodes frames as the JSON data of one checkpoint, and collects the blobs it refers to."""
 
     def __init__(self, stored: Collection[Digest]) -> None:
         self._stored = stored

@@ -1,4 +1,4 @@
-"""Convert a streaming frame to and from its part of the position tree.
+"""Serialize the progress through a streamed file for a checkpoint, and restore it.
 
 The current batch of records is not stored, but read again from its cursor.
 
@@ -28,7 +28,7 @@ class RecordRange:
 
 
 def encode(block: Streamed) -> dict[str, Any]:
-    """Return the tree of a streaming frame, without its documents."""
+    """Encode a streaming frame, without its documents, as JSON data for a checkpoint."""
     return {
         "streamed": block.node.path,
         "next": block.next,
@@ -40,7 +40,7 @@ def encode(block: Streamed) -> dict[str, Any]:
 
 
 def restore(block: Streamed, tree: Mapping[str, Any]) -> None:
-    """Load a tree into a newly created frame."""
+    """Load the streaming progress from a checkpoint into a newly created frame."""
     block.next, block.is_last, block.emitted = tree["next"], tree["last"], tree["told"]
     block.cursor = _decode_cursor(tree["cursor"])
     block.batch_start = _decode_cursor(tree["began"]) if tree["began"] is not None else None

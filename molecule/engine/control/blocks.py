@@ -281,7 +281,7 @@ def _apply_on_error_to_uncaught(run: Run, block: Try) -> bool:
 
 
 def _merge_output(block: Try, documents: DocumentList) -> None:
-    """Merge the output of one stage into the block's output, in input order."""
+    """Merge the output of a `try` body or catch into the block's output, in input order."""
     if documents:
         inputs = block.sequence.documents.items
         block.outputs = DocumentList(merge_in_order(inputs, block.outputs.items, documents.items))
@@ -349,9 +349,10 @@ def _fail(run: Run, block: Scope, failure: Failure) -> None:
 
 
 def _all_inputs_returned(run: Run, block: Scope) -> bool:
-    """Return True if every input has a descendant that left through `return`.
+    """Return True if each input, or a document derived from it, has left through `return`.
 
-    No input is then left to carry the failure, so it must propagate instead of being lost.
+    `on_error` then has no document to apply to, so the block's failure must propagate instead of
+    being lost.
     """
     returned = early_return.returned_documents(run, block.sequence)
     return bool(returned) and all(

@@ -47,7 +47,10 @@ def unwind(run: Run, sequence: Sequence, failure: Failure) -> None:
 
 
 def resume_drained(run: Run) -> bool:
-    """Continue the draining blocks that have nothing in flight; return True if work is ready."""
+    """Continue the blocks that were waiting for their in-flight work and now have none.
+
+    Returns True if the interpreter has a sequence to advance or a failure to propagate.
+    """
     drains, run.drains = run.drains, []
     for block in drains:
         if block.sequence.dropped and not isinstance(block, Effects):

@@ -69,9 +69,10 @@ def on_path_failed(run: Run, block: Branches, name: str, failure: Failure) -> No
 
 
 def dropped_paths(block: Branches) -> list[str]:
-    """Return the paths that were dropped because they failed or enough others ended.
+    """Return the paths that were stopped because they failed or enough others ended.
 
-    This also applies to a detached branch, whose path may have been copied after it was dropped.
+    A block's copy for an in-doubt document can have such a path too, if it was copied after the
+    path was stopped.
     """
     return [name for name, child in block.active.items() if child.dropped]
 
@@ -86,7 +87,11 @@ def remove_drained_paths(run: Run, block: Branches) -> bool:
 
 
 def _merge_detached(run: Run, block: Branches) -> bool:
-    """Handle a detached branch that ended its path; True if another frame continues for it."""
+    """Handle an in-doubt document that has finished its path on its own copy of the block.
+
+    Returns True if this copy must not continue, because another copy or the original block is still
+    responsible for the document. Another copy takes over this copy's results.
+    """
     (document,) = block.inputs
     others = detached_branches.copies_of(run, block, document.id)
     if others:
@@ -151,7 +156,7 @@ def _finish(run: Run, block: Branches) -> None:
 
 
 def _transfer(block: Branches, other: Branches, document: Document) -> None:
-    """Transfer this block's results and remaining paths for `document` to `other`."""
+    """Move a document's results and unstarted paths to `other`, another copy of the block."""
     for name, outputs in block.ended.items():
         own = (item for item in outputs if _descends(item, {document.id}))
         other.ended[name] = _merge_outputs(other, other.ended.get(name), own)

@@ -28,7 +28,9 @@ from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.runtime.execution_states import ExecutionState
 
 _STAGES: Final = frozenset({BODY, PROCESS})
-"""The stages of a block that can be entered directly; the others need the first stage's output."""
+"""The parts of a `try` or `call` in which a redrive may start. The others, such as a catch, depend
+on the outcome of these.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,7 +171,10 @@ def _check_start_step(steps: tuple[StepNode, ...], path: str) -> None:
 
 
 def _locate(steps: tuple[StepNode, ...], path: str) -> list[_StepLocation]:
-    """Return the locations from the top level down to a step; empty if there is no such step."""
+    """Return the locations of a step's enclosing blocks and of the step, outermost first.
+
+    The list is empty if there is no such step.
+    """
     for index, node in enumerate(steps):
         if node.path == path:
             return [_StepLocation(steps, index, "")]
@@ -200,7 +205,7 @@ def _compensated_steps(definition: ProcessDefinition, redrive: RedriveRequest) -
 
 
 def _list_comparing_steps(definition: ProcessDefinition, redrive: RedriveRequest) -> Iterator[str]:
-    """Yield the steps after the start step that compare a whole list with the last (`diff`)."""
+    """Yield the `diff` steps after the start step, which compare a list with the previous one."""
     paths = [node.path for node in definition.all_steps()]
     first = paths.index(redrive.begins_at) if redrive.begins_at in paths else 0
     for place, node in enumerate(definition.all_steps()):

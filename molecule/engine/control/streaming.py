@@ -114,7 +114,11 @@ def _finish_batch(block: Streamed) -> None:
 
 
 def _pass_unsplit(run: Run, block: Streamed, continuing: list[Document] | None) -> None:
-    """Pass the current document to the `foreach` unsplit, or skip it if nothing continues."""
+    """Pass `continuing` to the `foreach` in place of the current document's records.
+
+    This is used if the document bypassed the `split` or failed in it. An empty list skips the
+    document, and None means that the whole step has failed.
+    """
     if continuing is None:
         return
     block.is_last = True

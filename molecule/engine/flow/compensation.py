@@ -1,8 +1,9 @@
 """Implement `undo` (saga compensation) for a failed `try` body or a failed execution.
 
-An effect is registered when it is known to have happened, in the same position that confirms it, so
-the entry survives a change of owner. The entry belongs to the innermost `try` whose body ran the
-effect. When that body succeeds or is left, the entry moves to the enclosing scope.
+When an effect is known to have happened, a compensation entry is registered for it. The entry is
+stored in the same checkpoint as the effect's outcome, so it survives a change of owner. It belongs
+to the innermost `try` whose body ran the effect. When that body succeeds or is left, the entry
+moves to the enclosing scope.
 
 Invariant: compensation starts only when the outcome of every effect in the scope is known, and each
 effect is compensated once.
@@ -39,7 +40,10 @@ _OPEN: Final = (Stage.PERFORMING, Stage.VERIFYING, Stage.IN_DOUBT)
 
 
 def register_effect(run: Run, frame: Effects, values: tuple[Any, ...] | None) -> None:
-    """Register the current document's effect for compensation; `values` is None if unknown."""
+    """Register the current document's effect for compensation.
+
+    `values` is the target's reply, or None if the reply is unknown.
+    """
     if not frame.node.undo:
         return
     run.undoable += 1
@@ -62,9 +66,10 @@ def register_effect(run: Run, frame: Effects, values: tuple[Any, ...] | None) ->
 
 
 def _pin_parent(run: Run, sequence: Sequence, document: Document) -> str:
-    """Store the document's `$parent` under a unique id if `undo` could find another version.
+    """Save the document's current `$parent`, so that its `undo` steps later see the same value.
 
-    Returns that id, or an empty string if none is needed.
+    This is needed only if several different documents with the parent's id were split. Returns the
+    unique id under which the parent was saved, or an empty string if it was not.
     """
     if not run.process.definition.reads_parent:
         return ""
@@ -89,7 +94,10 @@ def move_to_enclosing(run: Run, sequences: Iterable[Sequence]) -> None:
 
 
 def collect_from_dropped(run: Run) -> None:
-    """Move the entries of dropped detached branches to the run, since positions omit those."""
+    """Move the compensation entries of stopped detached branches to the execution level.
+
+    Checkpoints omit such branches, so their entries would otherwise be lost.
+    """
     for root in run.roots[1:] if run.undoable else ():
         if root.dropped:
             run.done.extend(_take_entries(root))
@@ -106,14 +114,17 @@ def start_for_body(run: Run, block: Try, failure: Failure) -> bool:
 
 
 def start_with(run: Run, block: Try, entries: DocumentList) -> None:
-    """Start compensating these entries of the block's body."""
+    """Start compensating the given effects of a `try` body."""
     block.stage = UNDO
     block.inner = Sequence((), DocumentList(), block, UNDO)
     _start(run, block.inner, entries)
 
 
 def take_caught_entries(block: Try) -> DocumentList:
-    """Remove and return the body's entries for documents that failed individually."""
+    """Remove and return the compensation entries of documents that failed in a `try` body.
+
+    This applies to a `try` with `each: true`, in which documents fail individually.
+    """
     if not block.caught or not block.done:
         return DocumentList()
     entries = [entry for entry in block.done if block.caught.find_ancestor(entry.id) is not None]
@@ -136,7 +147,7 @@ def start_for_execution(run: Run, failure: Failure) -> bool:
 
 
 def on_entry_compensated(run: Run, block: Compensation) -> None:
-    """Continue with the next entry, or with the enclosing frame, after one compensation."""
+    """Start the next compensation after one has finished, or continue if none is left."""
     block.left -= 1
     _start_next(run, block)
 
@@ -200,12 +211,12 @@ def _may_need_compensation(run: Run, frame: Effects) -> bool:
 
 
 def in_order(entries: Iterable[Document]) -> DocumentList:
-    """Return the entries in the order in which their effects were registered."""
+    """Sort compensation entries into the order in which their effects were registered."""
     return DocumentList(sorted(entries, key=lambda entry: int(entry.value["number"])))
 
 
 def steps_of(run: Run, entry: Document) -> tuple[StepNode, ...]:
-    """Return the `undo` steps for an entry."""
+    """Return the `undo` steps of the step that registered a compensation entry."""
     path = entry.value["step"]
     every = run.process.definition.all_steps()
     return next((step.undo for step in every if step.path == path), ())
@@ -243,7 +254,10 @@ def _take_entries(top: Sequence) -> list[Document]:
 
 
 def _has_body(block: Block) -> TypeGuard[Try]:
-    """Return True for a `try` in its body, excluding a `guard`, which only propagates errors."""
+    """Return True if the block is a `try` that is currently running its body.
+
+    A `guard` uses the same frame class but does not count, because it only propagates errors.
+    """
     return isinstance(block, Try) and block.stage == BODY and not block.node.spec.guards
 
 

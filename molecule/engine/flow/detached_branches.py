@@ -140,7 +140,10 @@ def record_block_in_timeline(
 
 
 def sibling_frames(run: Run, block: Scope) -> list[Scope]:
-    """Return the frames of the same scope under other roots, excluding dropped ones."""
+    """Return the other frames of this block: its original and its detached copies.
+
+    Frames whose sequence has been stopped are omitted.
+    """
     own = root_of(block.sequence)
     return [
         part.inner
@@ -161,7 +164,7 @@ def copies_of(run: Run, block: Scope, document: DocumentId) -> list[Scope]:
 
 
 def rejoin_all(run: Run, block: Scope) -> None:
-    """Drop the detached branches of a failed block's inputs.
+    """Stop the detached branches on which a failed block's in-doubt inputs were running.
 
     These documents failed with the rest. The outcome of their effects must still be determined, but
     they continue from this block, not on their detached branches.
@@ -187,7 +190,11 @@ def rejoin(run: Run, block: Scope, document: Document) -> None:
 
 
 def return_outputs(ours: Block | None, theirs: Block | None) -> None:
-    """Move back the output that a `try` in its `finally` had transferred to a detached branch."""
+    """Move pending `try` outputs from a detached branch to another copy of the same blocks.
+
+    A document that is detached inside `finally` takes its output from the `try` body with it. That
+    output moves from `ours` and its enclosing blocks to the matching blocks of `theirs`.
+    """
     while isinstance(ours, Scope) and isinstance(theirs, Scope):
         if isinstance(ours, Try) and isinstance(theirs, Try) and ours.outputs:
             inputs = theirs.inputs.items
@@ -220,10 +227,10 @@ def must_wait_for_detached(run: Run, sequence: Sequence) -> bool:
 
 
 def wake_waiting_roots(run: Run, ended: Sequence) -> None:
-    """Wake the roots that may have been waiting for the root that just ended.
+    """Wake a branch that may have been waiting at a whole-list step for the branch `ended`.
 
-    Detached branches of earlier attempts check for themselves when they resume. If they were
-    started earlier, they would be resumed in the middle of an effect and send it twice.
+    Detached branches of earlier attempts are not woken, because they check for themselves when they
+    resume. Waking one early would start it in the middle of an effect, which would be sent twice.
     """
     if len(run.roots) == 1:
         return

@@ -34,9 +34,10 @@ def apply_when_empty(run: Run, sequence: Sequence) -> None:
 
 
 def _placeholder(run: Run, sequence: Sequence, node: StepNode) -> Document:
-    """Create the placeholder as a descendant of the list's first document.
+    """Create the empty document on which a step with `when_empty` runs.
 
-    This lets `$parent` and the enclosing blocks attribute it to an input.
+    Its id descends from the first document that the list originally had, so that `$parent` and the
+    enclosing blocks can attribute it to an input.
     """
     trigger = run.inputs[0].properties.get(TRIGGER_PROPERTY) if run.inputs else None
     properties = {} if trigger is None else {TRIGGER_PROPERTY: trigger}

@@ -90,7 +90,7 @@ def catch_document(run: Run, sequence: Sequence, document: Document, failure: Fa
 
 
 def catch_all(run: Run, block: Try, failure: Failure) -> None:
-    """Record the failure for every document that remains in the block's current stage."""
+    """Record a failure for every input that the current body or catch of a `try` handles."""
     for document in block.inputs:
         entry = block.caught.find(document.id)
         if block.stage == BODY or (entry is not None and _catch_of(block, entry) == block.stage):
@@ -112,7 +112,7 @@ def remove_failed(sequence: Sequence) -> None:
 
 
 def has_failed_input(sequence: Sequence, document: Document) -> bool:
-    """Return True if the document's input has failed in an enclosing `try`."""
+    """Return True if an enclosing `try` has recorded a failure for the document or its ancestor."""
     failed_lists = (_failed_inputs(block) for block in _enclosing_blocks(sequence))
     return any(
         gone is not None and gone.find_ancestor(document.id) is not None for gone in failed_lists
@@ -120,7 +120,10 @@ def has_failed_input(sequence: Sequence, document: Document) -> bool:
 
 
 def next_catch(block: Try, remaining: DocumentList) -> tuple[str, DocumentList] | None:
-    """Return the next catch that has documents, with those of `remaining` that it handles."""
+    """Return the name and documents of the next catch to run, or None if there is none.
+
+    A catch runs for those documents in `remaining` whose failure it matches.
+    """
     if not block.caught:
         return None
     names = [name for name in block.node.paths if name.startswith(CATCH)]
@@ -134,7 +137,7 @@ def next_catch(block: Try, remaining: DocumentList) -> tuple[str, DocumentList] 
 
 
 def _record_failure(run: Run, block: Try, document: Document, failure: Failure) -> None:
-    """Record that an input failed, and rejoin any of its detached descendants."""
+    """Record that an input of a `try` failed, and stop any detached branches of that input."""
     detached_branches.rejoin(run, block, document)
     entry = Document(document.id, failure.to_dict())
     if block.stage == BODY and block.caught.find(document.id) is None:
@@ -200,7 +203,11 @@ def _per_document_catcher(sequence: Sequence, document: Document, failure: Failu
 
 
 def _can_fail_individually(block: Try, document: Document, failure: Failure) -> bool:
-    """Return True if the single failure is handled and other documents can continue."""
+    """Return True if only this document needs to fail, rather than its whole step.
+
+    That requires a catch or `on_error` that handles the failure, and other documents that can
+    continue.
+    """
     if stops_failure(block, failure) and block.stage == BODY:
         others = len(block.inputs) - len(block.lost) - len(block.caught)
         if others <= 1:

@@ -15,9 +15,11 @@ def mark_missing(
     *,
     is_wanted: bool = False,
 ) -> None:
-    """Mark this list and the enclosing ones as lacking a document, up to where it `comes_back`.
+    """Mark the sequence's document list, and the lists around it, as lacking a document.
 
-    `is_wanted` means that the process ended the document on purpose.
+    Marking stops at the first enclosing block for which `comes_back` returns True, because the
+    document rejoins the others there. `is_wanted` means that the process ended the document on
+    purpose.
     """
     at: Sequence | None = sequence
     while at is not None:

@@ -1,7 +1,7 @@
 """Build the context in which a step runs, and evaluate `when` conditions and effect keys.
 
-Invariant: every value is derived from the position and the execution's facts, so a repeated step
-sees the same values.
+Invariant: every value is derived from checkpointed state and the execution's fixed properties, so a
+repeated step sees the same values.
 """
 
 from collections.abc import Iterable

@@ -56,7 +56,10 @@ def with_values(
 def with_documents(
     node: StepNode, document: Document, emitted: list[Document]
 ) -> list[Document] | Failure:
-    """Return the documents that continue after a local step emitted `emitted` for one document."""
+    """Apply a local step's `output` setting to the documents that it emitted for one input.
+
+    Returns the documents that continue, or a failure if the result cannot be stored.
+    """
     match node.output.mode:
         case OutputMode.KEEP:
             return [document]

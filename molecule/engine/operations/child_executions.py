@@ -43,7 +43,11 @@ _READ_AT_ONCE_MAX: Final = 10_000
 
 
 def read_batch_size(run: Run, node: StepNode) -> int:
-    """Return the batch size, or its unit, in which a `foreach` reads a stored document."""
+    """Return the number of streamed records to read as one unit for this `foreach`.
+
+    That is the size of one iteration, or of several concurrent ones if the `foreach` is
+    distributed. Each read returns a multiple of it.
+    """
     size: int = node.component.size
     if not run.facts.spreads or not node.component.spread:
         return size
@@ -165,7 +169,7 @@ def _unpack_result(run: Run, sequence: Sequence, signal: StoredSignal) -> Docume
 
 
 def _parents(run: Run, sequence: Sequence, item: DocumentList) -> Iterator[Document]:
-    """Yield the `$parent` documents of an item, if any expression uses `$parent`."""
+    """Yield the `$parent` of each document of an iteration, if any expression uses `$parent`."""
     if not run.process.definition.reads_parent:
         return
     around = (*enclosing_parents(sequence), run.parents)

@@ -3,7 +3,8 @@
 The executions are started one at a time like any effect (`effects.py`), then awaited together like
 signals (`waits.py`).
 
-Invariant: the mapping from documents to executions is in the position as soon as the reply is.
+Invariant: any checkpoint that records a dispatch as done also records which execution was started
+for that document.
 """
 
 from typing import Any, Final

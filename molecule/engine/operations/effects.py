@@ -144,7 +144,11 @@ def _may_repeat(run: Run, frame: Effects) -> bool:
 
 
 def _resolve_after_restore(run: Run, frame: Effects) -> None:
-    """Treat an effect that may have happened before a restore like one of a lost owner."""
+    """Resolve a `once` effect that may have happened in the data-loss window of a restore.
+
+    The effect is taken as done if the execution's `assume` setting is `done`. Otherwise `verify`
+    decides, or the effect is in doubt if the step has no `verify`.
+    """
     if run.facts.assume == "done":
         run.confirm(frame.key, "verified_done")
         _act_on(run, frame, EffectOutcome.HAPPENED, "")

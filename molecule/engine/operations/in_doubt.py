@@ -50,7 +50,7 @@ _RESOLUTIONS: Final = {
 
 
 def recorded_outcome(intent: OpenIntent) -> EffectOutcome:
-    """Return the outcome that the cluster has recorded from a confirmation or an operator."""
+    """Return an effect's outcome as recorded in the cluster by a worker or an operator."""
     return _RESOLUTIONS.get(intent.resolution, EffectOutcome.UNKNOWN)
 
 
@@ -132,7 +132,8 @@ def leave_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> bool:
 def _is_split_from_reused_input(frame: Effects) -> bool:
     """Return True if the document was split from an input that an enclosing block reuses.
 
-    Two such documents on separate branches would each carry that input and repeat its effects.
+    Such a document must not be detached. If two were, each branch would get a copy of that input
+    and repeat its effects.
     """
     document = frame.sequence.documents[frame.next]
     block = frame.sequence.parent
@@ -144,7 +145,10 @@ def _is_split_from_reused_input(frame: Effects) -> bool:
 
 
 def _reuses_inputs(block: Scope) -> bool:
-    """Return True if the block uses its inputs again, not only the documents derived from them."""
+    """Return True if the block needs its original inputs again after running its steps.
+
+    That applies to a `repeat`, and to a block with a catch, `finally` or `into`.
+    """
     if isinstance(block, Try):
         has_more = any(name == FINALLY or name.startswith(CATCH) for name in block.node.paths)
         return has_more or bool(block_results.into_field(block.node))

@@ -24,14 +24,18 @@ def finish_document(frame: Effects, outputs: list[Document]) -> None:
 
 
 def count_result(run: Run, frame: Effects) -> None:
-    """Count one external result, which later effects may depend on."""
+    """Count a request's outcome as a result to checkpoint before any effect depends on it."""
     run.progress.results += 1
     if frame.node.effect is not Effect.PURE:
         run.progress.effects = run.progress.results
 
 
 def is_reply_retained(frame: Effects) -> bool:
-    """Return True for a cluster operation, whose reply the cluster retains until confirmed."""
+    """Return True if the step writes to the cluster's own state, such as a key table.
+
+    The cluster returns the same reply to every repeat of such a request, until the worker confirms
+    it.
+    """
     return frame.node.spec.inside == "cluster" and frame.node.effect is not Effect.PURE
 
 

@@ -14,8 +14,8 @@ from molecule.model.runtime import clock_slew
 from molecule.model.settings.gate_policy import NO_GATE
 
 _DOUBLINGS_MAX: Final = 5
-"""Gives half a minute even with the shortest timeout; no commit takes longer while there is a
-leader.
+"""How often the time allowed for sending a request may double. This gives half a minute even with
+the shortest timeout, and no commit takes longer while there is a leader.
 """
 
 

@@ -1,10 +1,11 @@
-"""Handle waits that end by time, signal or leader: retry delays, `wait`, `await`, closed gates.
+"""Pause steps for retry delays, `wait`, `await` and closed connection gates.
 
-A short wait stays in the worker. If nothing else is in flight and the next deadline is further
-away, the attempt ends as WAITING and releases its slot (`checkpoints/commits.py`).
+A wait ends at its due time, when a signal arrives, or when the leader resumes the execution. A
+short wait stays in the worker. If nothing else is in flight and the next deadline is further away,
+the attempt ends as WAITING and releases its slot (`checkpoints/commits.py`).
 
-Invariant: a paused frame is stored in the position, so its due time and try count survive a change
-of owner.
+Invariant: a paused frame is stored in the checkpoint, so its due time and try count survive a
+change of owner.
 """
 
 from collections.abc import Iterable, Mapping
@@ -34,7 +35,9 @@ _GATE_REASONS: Final = (
     WaitReason.CONNECTION_PAUSED,
 )
 _OTHER_GATE_DELAY_FACTOR: Final = 10
-"""The delay before other gates are checked again, as a multiple of `wait_in_worker_ms_max`."""
+"""The polling delay for the remaining gates when an execution waits at several but can queue at
+only one, as a multiple of `wait_in_worker_ms_max`.
+"""
 TIMEOUT_CODE = "await_timeout"
 """The error code of a document whose signal did not arrive in time."""
 

@@ -127,7 +127,10 @@ class RunStep:
 
 @dataclass(frozen=True, slots=True)
 class ReadParts:
-    """Read the next records of a stored document from the cursor, in a multiple of `size`."""
+    """Read the next records of a stored document, starting at `cursor`.
+
+    Records are read in multiples of `size`.
+    """
 
     call: int
     step: StepNode
@@ -165,9 +168,10 @@ class PerformRequest:
 
 @dataclass(frozen=True, slots=True)
 class Commit:
-    """Commit all fields as one command, confirmations first, and reply with `Committed`.
+    """Commit a checkpoint with its effect outcomes, intents and other updates as one command.
 
-    At most one commit is in flight. If the command is rejected, the attempt ends without a reply.
+    The outcomes (`confirmations`) are applied first, and the shell replies with `Committed`. At
+    most one commit is in flight. If the command is rejected, the attempt ends without a reply.
     """
 
     number: int

@@ -37,5 +37,8 @@ def parent_steps(node: StepNode) -> tuple[StepNode, ...]:
 
 
 def child_steps(node: StepNode) -> tuple[StepNode, ...]:
-    """Return the child's steps: only the `foreach`, since the parent applies `on_error`."""
+    """Return the steps of a child execution: only the `foreach` itself.
+
+    Its `when`, `when_empty` and `on_error` are reset, because the parent applies them.
+    """
     return (replace(node, when=None, when_empty=None, on_error=OnError.FAIL),)

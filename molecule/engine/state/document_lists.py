@@ -29,7 +29,7 @@ INLINE_BYTES_MAX: Final = 2048
 
 
 class Block:
-    """A run of encoded documents.
+    """Consecutive documents of a list, encoded together for a checkpoint.
 
     `reference` is None if the block is small enough to be inline. `holds` lists the chunks of any
     stored documents in it.
@@ -186,7 +186,10 @@ class DocumentList:
         return [*self._sealed, *self._rest]
 
     def _join(self) -> None:
-        """Merge the most recent blocks into one, because every position lists all blocks."""
+        """Merge the most recent encoded blocks into one, to keep checkpoints small.
+
+        Every checkpoint lists all blocks.
+        """
         last = self._sealed[-_MERGED_BLOCKS:]
         contents = [block.content[1:-1] for block in last]
         if sum(map(len, contents)) > _MERGED_BYTES_MAX:
@@ -230,11 +233,11 @@ class Parents:
             self.add(document)
 
     def get(self, name: DocumentId) -> Document | None:
-        """Return the most recently split version of a document, or None."""
+        """Return the parent document most recently registered under this id, or None."""
         return self._by_id.get(name)
 
     def first(self, name: DocumentId) -> Document | None:
-        """Return the first split version of a document, or None."""
+        """Return the parent document first registered under this id, or None."""
         return self._first.get(name) or self._by_id.get(name)
 
     def add_unique(self, document: Document) -> DocumentId:
@@ -308,7 +311,7 @@ def merge_in_order(
 def reinsert(
     inputs: Sequence[Document], others: Sequence[Document], detached: Iterable[Document]
 ) -> list[Document]:
-    """Reinsert detached documents among the others, each before the first that follows it.
+    """Merge documents that continued separately (`detached`) back into a list, in input order.
 
     Documents split from the same input are placed in the order in which they were split.
     """

@@ -57,8 +57,8 @@ class Sequence:
     dropped: bool = False
     """Whether its scope has failed, so that work in flight is awaited and nothing new starts."""
     first: DocumentId | None = None
-    """The id of the first document it started with. `NO_DOCUMENT` if it had none, or if a document
-    failed individually or was detached; no step may then treat the list as empty
+    """The id of the first document that the sequence started with. `NO_DOCUMENT` if it had none, or
+    if a document failed individually or was detached; no step may then treat the list as empty
     (`flow/empty_lists.py`).
     """
     is_incomplete: bool = False
@@ -109,7 +109,10 @@ class Prepared:
 
 @dataclass(slots=True, eq=False)
 class Effects:
-    """The frame of an operation, which handles one document at a time; `next` is its index."""
+    """The progress of an operation step, which handles one document at a time.
+
+    `next` is the index of the current document.
+    """
 
     sequence: Sequence
     node: StepNode
@@ -316,7 +319,10 @@ class Repeat:
     started_at_ms: int = 0
 
     def steps(self, name: str) -> tuple[StepNode, ...]:
-        """Return the steps of the named child; during a delay, the block's own step."""
+        """Return the steps of the child sequence `name`.
+
+        These are the loop body, or the `repeat` step itself for the delay between iterations.
+        """
         return (self.node,) if name == DELAY else self.node.paths["steps"]
 
 
@@ -337,7 +343,7 @@ class Compensation:
 
     @property
     def current(self) -> Document:
-        """The entry that is being compensated."""
+        """The compensation entry of the effect that is being undone."""
         return self.entries[self.left - 1]
 
 
@@ -384,7 +390,10 @@ def enclosing_repeats(sequence: Sequence) -> list[Repeat]:
 
 
 def enclosing_parents(sequence: Sequence) -> list[Parents]:
-    """Return the parent registries of the enclosing blocks that have one, innermost first."""
+    """Return the `$parent` lookup tables of the enclosing blocks, innermost first.
+
+    Only `repeat`, `branch`, `parallel` and streaming blocks have their own.
+    """
     registries = []
     at = sequence
     while (block := at.parent) is not None:

@@ -53,7 +53,7 @@ from molecule.model.naming.ids import DocumentId, EffectKey, ExecutionId, Signal
 
 @dataclass(frozen=True, slots=True)
 class ExecutionFacts:
-    """The properties of an execution that are the same for every attempt, apart from its process.
+    """The properties of an execution that are the same in every attempt, such as its id and seed.
 
     `settle_ms` is the lease plus a margin, after which a stopped owner can no longer send anything.
     """
@@ -102,11 +102,12 @@ class UnsentUpdates:
 
 @dataclass(slots=True)
 class Progress:
-    """Counters of external results, which show what each commit covers.
+    """Counters that track which external results have been checkpointed and committed.
 
-    `results` counts all external results. `effects` is its value at the last result with an effect,
-    `checkpointed` its value in the last checkpoint, and `committed` its value in the last committed
-    checkpoint.
+    An external result is anything that could differ in another attempt, such as a reply or a
+    signal. `results` counts them all. The other counters hold the value that `results` had at the
+    last result of a non-pure effect (`effects`), at the last checkpoint (`checkpointed`), and at
+    the last committed checkpoint (`committed`).
     """
 
     spent_us: int = 0
@@ -154,15 +155,21 @@ class Run:
         self.waiting_for_key: list[Effects] = []
         """The operations waiting for another effect with the same key."""
         self.drains: list[Scope | Effects] = []
-        """The blocks with dropped sequences, which are waiting for their in-flight work to end."""
+        """The blocks in which some sequences were stopped, and which wait for the work still in
+        flight there to end.
+        """
         self.roots: list[Sequence] = []
         """The execution's main sequence, followed by the roots of its detached branches."""
         self.deferred_roots: list[Sequence] = []
         """The detached branches of earlier attempts, which resume when everything else is done."""
         self.doubts: list[Effects] = []
-        """The operations with an in-doubt effect, each the innermost frame under its root."""
+        """The operations with an in-doubt effect. Each is the innermost frame of the main sequence
+        or of a detached branch.
+        """
         self.open: dict[EffectKey, OpenIntent] = {}
-        """The intents of earlier owners that this owner has not reached yet."""
+        """The intents that earlier attempts left open and whose steps this attempt has not reached
+        yet, by effect key.
+        """
         self.done = DocumentList()
         """The compensable effects that belong to no `try`; see `flow/compensation.py`."""
         self.undoable = 0
@@ -280,7 +287,7 @@ class Run:
         self.raised.append((sequence, failure))
 
     def close(self, failure: Failure | None) -> None:
-        """Start nothing new: fail the execution, or end it early if `failure` is None."""
+        """Fail the execution, or end it early if `failure` is None, so that no new step starts."""
         if self.is_closing:
             return
         self.failure = failure
@@ -329,7 +336,10 @@ class Run:
             self.drains.append(block)
 
     def register_parent(self, sequence: Sequence, document: Document) -> None:
-        """Register a document as `$parent` of its descendants; in a `repeat`, per iteration."""
+        """Register a document that is being split as the `$parent` of its descendants.
+
+        Inside a `repeat`, the registration belongs to the current iteration.
+        """
         remember = Parents.add
         for registry in (*enclosing_parents(sequence), self.parents):
             if not registry.of_path:
@@ -347,7 +357,11 @@ class Run:
         self.open.pop(key, None)
 
     def record_in_timeline(self, sequence: Sequence, node: StepNode, note: StepNote) -> None:
-        """Queue a timeline entry, unless a limit is exceeded; the last row reports that."""
+        """Queue a timeline entry, unless it exceeds the timeline's row or iteration limit.
+
+        Steps inside `verify` and in iterations beyond the limit are recorded only if they fail.
+        Compensations are exempt from both limits.
+        """
         iterations_max = self.limits.timeline_iterations_max
         is_late = any(block.round > iterations_max for block in enclosing_repeats(sequence))
         compensation = enclosing_compensation(sequence)

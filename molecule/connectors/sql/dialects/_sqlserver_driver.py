@@ -132,7 +132,7 @@ class _ModuleAdapter(AsyncAdapt_dbapi_module):
                 self.__dict__.setdefault(name, value)
 
     def connect(self, *_address: Any, connecting: Callable[[], Any], **_options: Any) -> Any:
-        """Connect by calling `connecting`, which already knows the address."""
+        """Open a connection with the `connecting` callback, ignoring SQLAlchemy's arguments."""
         opened: Any = Connection().connect(connecting)
         return await_only(_ConnectionAdapter.create(self, opened))
 

@@ -81,7 +81,10 @@ class Dialect(Protocol):
         ...
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
-        """Lock the name `row` until commit, so one writer at a time checks if it exists."""
+        """Take a lock named `row` until commit, whether or not the table row exists yet.
+
+        Concurrent upserts then check for the row one at a time.
+        """
         ...
 
     async def check_no_id_reuse(

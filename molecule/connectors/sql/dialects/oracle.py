@@ -171,7 +171,7 @@ class Oracle:
         }
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
-        """Lock the row of the locks table that the name hashes to."""
+        """Emulate a lock named `row` by locking the `molecule_locks` row that it hashes to."""
         from sqlalchemy import text
 
         await self._create_tables(connection)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
 
 _ROWS_MAX: Final = 1_000
-"""The limit per statement, because encoding the rows blocks the event loop."""
+"""The maximum number of rows per statement, because encoding the rows blocks the event loop."""
 _JSON: Final = ("json", "jsonb")
 _LOCK: Final = """
     SELECT pg_advisory_xact_lock(hashtextextended(name, 0))

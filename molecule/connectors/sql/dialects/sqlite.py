@@ -169,7 +169,10 @@ class Sqlite:
         )
 
     def value(self, name: str, value: Any, declared: str) -> Any:
-        """Return the value if it fits the column. SQLite itself would store `NA` as INTEGER."""
+        """Return the value if it fits the column's type; otherwise raise a data error.
+
+        SQLite itself would accept a string such as `NA` in an INTEGER column.
+        """
         value = check_storable(name, value)
         is_number = any(word in declared for word in _NUMERIC_TYPE_PARTS)
         if is_number and isinstance(value, str | bytes) and not _is_number(value):

@@ -37,7 +37,9 @@ _SESSION: Final = (
     "SET LANGUAGE us_english; SET XACT_ABORT ON; "
     "EXEC sp_set_session_context N'molecule_writer', N'{writer}'"
 )
-"""Selects English, because the driver reports error messages but not error numbers."""
+"""The SQL that sets up each session. It selects English, because the driver reports no error
+numbers and errors must be classified by their message.
+"""
 _CLAIM: Final = f"""
     INSERT INTO {EFFECTS_TABLE} (effect_key) SELECT :effect_key WHERE NOT EXISTS (
         SELECT 1 FROM {EFFECTS_TABLE} WITH (UPDLOCK, HOLDLOCK) WHERE effect_key = :effect_key
@@ -49,7 +51,9 @@ _LOCK: Final = """
         @LockOwner = 'Transaction', @LockTimeout = :wait_ms;
     SELECT @got AS got
 """
-"""Reads a table first, to start the transaction that will own the lock."""
+"""The SQL that takes an application lock. It reads a table first, to start the transaction that
+will own the lock.
+"""
 _COLUMNS: Final = """
     SELECT c.name AS name, TYPE_NAME(c.system_type_id) AS kind FROM sys.columns c
     WHERE c.object_id = OBJECT_ID(:table_name) ORDER BY c.column_id
@@ -152,7 +156,8 @@ class SqlServer:
     async def _create_tables(self, connection: "AsyncConnection") -> None:
         """Create missing bookkeeping tables in the current transaction.
 
-        The transaction may roll back, so only a later one records that the tables exist.
+        This transaction may still roll back, so the tables are cached as existing only when a later
+        call finds them.
         """
         await self.lock_row(connection, EFFECTS_TABLE)
         self._has_tables = True
