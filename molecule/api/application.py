@@ -90,9 +90,9 @@ def build(
 ) -> FastAPI:
     """Build the REST application, which forwards requests to `node_client`.
 
-    Tests pass their own `retry_timing`. `expired` returns a message if the HTTPS certificate has
-    expired, otherwise "". `take_certificate` reloads the certificate from its files. If `spans` is
-    None, tracing is disabled.
+    The callback `expired` returns a message if the HTTPS certificate has expired, otherwise "". The
+    callback `take_certificate` reloads that certificate from its files. If `spans` is None, tracing
+    is disabled. Tests pass their own `retry_timing`.
     """
     api = ApiContext(
         node_client=node_client,

@@ -39,7 +39,11 @@ async def read_all(
     *,
     ended_within_s: float,
 ) -> None:
-    """Record readiness, node status, execution states, key lookups and counters."""
+    """Query the cluster at the end of a chaos run and add the responses to the history.
+
+    The queries cover readiness, node status, execution states, the executions of each idempotency
+    key, and the conservation counters.
+    """
     for url in cluster.urls:
         answered = await becomes_ready(cluster, url, within_s=_PROBE_WITHIN_S)
         recorder.add(Probed, node=url, answered=answered)

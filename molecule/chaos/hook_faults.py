@@ -29,8 +29,8 @@ class HookFault:
     hook: Hook
     nodes: tuple[str, ...]
     takes_majority: bool = False
-    """The victims are a majority. No leader is left to mark them down, so the absence of a leader
-    confirms the fault.
+    """Whether the victims are a majority of the voters. No leader is then left to mark them down,
+    so the absence of a leader confirms the fault.
     """
     _incarnations_before: dict[str, int] = field(default_factory=dict)
     _targets_all_nodes: bool = False
@@ -83,8 +83,8 @@ class HookFault:
     async def _leaderless_evidence(self) -> dict[str, Any] | None:
         """Return evidence that the cluster has no leader, or None.
 
-        If any node was spared, one must report that there is no leader. A missing response proves
-        nothing, because the network path to the cluster may have failed.
+        Unless every node is a victim, some node must respond and report that there is no leader. A
+        missing response proves nothing, because the network path to the cluster may have failed.
         """
         leaders = await asyncio.gather(*map(self.cluster.reported_leader, self.cluster.urls))
         if any(leaders):

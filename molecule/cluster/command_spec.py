@@ -1,4 +1,4 @@
-"""The types of one row in the command table, `commands.COMMANDS`."""
+"""Define the types that describe one replicated command in the table `commands.COMMANDS`."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -16,7 +16,7 @@ _M = TypeVar("_M", bound=Message)
 
 
 class Sender(Flag):
-    """Who may send a command. The leader rejects a peer that matches none of a row's flags."""
+    """The kinds of node that may send a command. The leader rejects it from any other peer."""
 
     LEADER = auto()
     """The leader proposes the command in its own process. No peer matches this flag."""
@@ -51,10 +51,11 @@ def define(
     since: int = 0,
     history: Callable[[ClusterState, _M], Description | None] | None = None,
 ) -> CommandSpec:
-    """Return a table row; mypy checks that each function takes the type `message`.
+    """Define a replicated command for the table `commands.COMMANDS`.
 
-    `senders` is an allow list, or a function that derives one from the message. `since` is the
-    rules version that introduced the command, or 0 if every release has it. `history` describes
-    the command for `cluster changes`; without it the command gets no entry.
+    The signature lets mypy check that each function accepts the protobuf type `message`. `senders`
+    is an allow list, or a function that derives one from the message. `since` is the rules version
+    that introduced the command, or 0 if every release has it. The function `history` describes the
+    command for `cluster changes`; without it the command gets no change history entry.
     """
     return CommandSpec(message, handler, senders, since, history)

@@ -45,7 +45,10 @@ async def read_value(request: Request, *, limits: Limits, limit: str) -> Any:
 
 
 async def receive(request: Request, *, limits: Limits, limit: str, allowed: int) -> bytes:
-    """Read a body of at most `allowed` bytes. `limit` is the name reported if it is larger."""
+    """Read a request body of at most `allowed` bytes.
+
+    If the body is larger, raises `LimitExceeded` with `limit` as the name of the exceeded setting.
+    """
     declared = request.headers.get("content-length", "")
     parts: list[bytes] = []
     size = 0

@@ -65,7 +65,7 @@ def response_models() -> tuple[type[BaseModel], ...]:
 def request_body_docs(
     model: type[BaseModel], extra: Mapping[str, Any] | None = None
 ) -> dict[str, Any]:
-    """Return `extra` with `model` added as the operation's request body."""
+    """Return a route's `openapi_extra`: the entries of `extra`, plus `model` as the body."""
     _REQUEST_MODELS[model.__name__] = model
     schema = {"$ref": _REF.format(model=model.__name__)}
     body = {"required": True, "content": {"application/json": {"schema": schema}}}

@@ -27,7 +27,10 @@ _METHODS = ("DELETE", "GET", "PATCH", "POST", "PUT")
 _SCHEMES = {"basic": "Basic", "hmac": "Signature"}
 """The `WWW-Authenticate` scheme for each kind of listener authentication."""
 IDEMPOTENCY_KEYS = "keys"
-"""The request state entry with the idempotency keys under which it may have been accepted."""
+"""The name under which the ASGI request state stores the request's idempotency keys.
+
+A response to an internal error includes these keys, because the submissions may have been accepted.
+"""
 _BODY_LEFT_UNREAD = frozenset({408, 413})
 
 
@@ -71,7 +74,10 @@ class Problem:
     facts: Mapping[str, object] = field(default_factory=dict)
 
     def document(self, *, request: str = "") -> dict[str, object]:
-        """Return the problem's fields. Facts come last and never override a standard field."""
+        """Return the response body as a dictionary of RFC 9457 problem details.
+
+        The entries of `facts` are appended as extension fields and never override a standard field.
+        """
         members: dict[str, object] = {
             "type": f"urn:molecule:problem:{self.code}",
             "title": self.code.replace("_", " "),

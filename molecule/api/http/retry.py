@@ -56,10 +56,11 @@ async def call_with_retries(
     repeat_unknown: bool = True,
     is_settled: Callable[[Answer], bool] = lambda _: True,
 ) -> Answer:
-    """Call `call(seconds left)` and retry transient failures for up to `within_s`.
+    """Call the node process, retrying transient failures for up to `within_s` seconds.
 
-    A response is also retried until `is_settled` accepts it. At the deadline, return the last
-    response or raise the last error.
+    Each attempt passes the remaining seconds to `call`. If the predicate `is_settled` returns False
+    for a response, the call is retried too. At the deadline, return the last response or raise the
+    last error.
     """
     deadline_s = retry_timing.now_s() + within_s
     while True:

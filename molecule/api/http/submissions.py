@@ -56,7 +56,9 @@ class SubmissionTarget:
     retry_of: str = ""
     """The id of a finished execution whose process, environment and input are reused."""
     listener: str = ""
-    """The listener that received the submission and whose rules apply: `POST /orders/{order}`."""
+    """The listener that received the submission, such as `POST /orders/{order}`. Its rules
+    apply.
+    """
     admitted: str = ""
     """The listener authentication that the caller passed: `hmac` or `basic`."""
 
@@ -173,17 +175,18 @@ async def submit(
 ) -> list[SubmissionOutcome]:
     """Send submissions and return their outcomes in order, before the caller's deadline.
 
-    The deadline is `wait_ms`, or `gateway_wait_for_leader_ms` if only acceptance is awaited.
-    Until then, submissions with transient rejections are retried under their keys.
+    The deadline is `wait_ms`, or `gateway_wait_for_leader_ms` if the caller waits only for
+    acceptance. Until then, a submission that gets a transient rejection is sent again with the same
+    idempotency key.
 
-    At the deadline, these rejections are reported as `OutcomeUnknown`. With `as_refused`, they are
-    reported unchanged if no attempt had an unknown outcome.
+    A transient rejection that remains at the deadline is reported as `OutcomeUnknown`. If
+    `as_refused` is true and no attempt had an unknown outcome, it is reported unchanged instead.
     """
     answers: dict[str, SubmissionOutcome] = {}
     was_unknown = False
 
     async def attempt(left_s: float) -> bool:
-        """Send the unresolved submissions. Return True if none needs another retry."""
+        """Send the submissions that have no final outcome yet. Return True if all now have one."""
         nonlocal was_unknown
         unresolved = [
             item

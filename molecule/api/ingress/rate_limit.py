@@ -37,7 +37,11 @@ class ListenerRateLimiter:
                 self._charge((route.environment, route.process, client), per_s, limit, now_s)
 
     def _charge(self, key: tuple[str, str, str], per_s: float, limit: int, now_s: float) -> None:
-        """Charge one request `per_s / limit` seconds, allowing a debt of up to `per_s`."""
+        """Count one request against a limit of `limit` requests per `per_s` seconds.
+
+        Each request moves the entry's GCRA arrival time forward by `per_s / limit` seconds. Raises
+        `Overloaded` if that time would be more than `per_s` seconds in the future.
+        """
         until_s = max(self._paid_until_s.pop(key, now_s), now_s) + per_s / limit
         too_early_s = until_s - now_s - per_s
         if too_early_s > per_s / limit / 1000:  # Tolerate rounding errors.
@@ -51,7 +55,10 @@ class ListenerRateLimiter:
         self._paid_until_s[key] = until_s
 
     def _evict(self, now_s: float) -> None:
-        """Evict entries without debt, then the least recently used until at most half remain."""
+        """Free memory by forgetting clients whose full request allowance has been restored.
+
+        The least recently seen clients are then dropped until the table is at most half full.
+        """
         owing = [entry for entry in self._paid_until_s.items() if entry[1] > now_s]
         self._paid_until_s = dict(owing[-(self._callers_max // 2) :])
 

@@ -1,6 +1,6 @@
 """Match requests to listeners, using a short-lived cache of the node process's routes.
 
-Invariant: a listener that was applied before a request arrived is always found, because a cache
+Invariant: a listener that was deployed before a request arrived is always found, because a cache
 miss triggers a read of everything committed by then.
 """
 
@@ -50,8 +50,8 @@ class RouteTable:
         self._requested_s: float | None = None
         """The time when the cached routes were requested."""
         self._fresh_s: float | None = None
-        """The start of the last fresh read. The cache contains everything applied before
-        that time.
+        """When the last linearizable read started. The cache has all routes deployed before
+        then.
         """
         self._fresh_lock = asyncio.Lock()
         self._refresh_lock = asyncio.Lock()
@@ -102,7 +102,7 @@ class RouteTable:
         return [(route, match) for route, match in matched if match is not None]
 
     async def _load_fresh(self, arrived_s: float) -> None:
-        """Load all routes applied before `arrived_s`. This may wait for a leader."""
+        """Load all routes deployed before the time `arrived_s`. This may wait for a leader."""
         # One read serves all waiters: a read that started after a request arrived is fresh enough.
         async with self._fresh_lock:
             if self._fresh_s is not None and self._fresh_s > arrived_s:
@@ -112,7 +112,11 @@ class RouteTable:
             self._requested_s = self._fresh_s = requested_s
 
     async def _refresh(self, arrived_s: float) -> None:
-        """Refresh the routes from this node's replica, without waiting behind `_load_fresh`."""
+        """Reload the routes from this node's replica, which may be stale.
+
+        A separate lock is used, so that the reload is not delayed by a read that is waiting for a
+        leader.
+        """
         async with self._refresh_lock:
             if self._requested_s is not None and self._requested_s > arrived_s:
                 return

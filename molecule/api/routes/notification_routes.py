@@ -59,7 +59,7 @@ def router(api: ApiContext) -> APIRouter:
         openapi_extra=query_parameters.parameter_docs(_SHOW),
     )
     async def route(request: Request, environment: Name, route: Name) -> Response:
-        """Get a notification route, including its last delivery of an active notification."""
+        """Get a notification route, including when it last sent a still-active notification."""
         return await api.read(
             request, operations.GET_NOTIFICATION_ROUTE, name=f"{environment}/{route}", query=_SHOW
         )

@@ -32,7 +32,10 @@ _METRICS_RESPONSE: Final[dict[int | str, dict[str, Any]]] = {
 
 
 def router(api: ApiContext, metrics: GatewayMetrics, expired: Callable[[], str] = str) -> APIRouter:
-    """Build the router for probes. `expired` returns a message if the HTTPS certificate expired."""
+    """Build the router for health probes and metrics.
+
+    The callback `expired` returns a message if the HTTPS certificate has expired, otherwise "".
+    """
     routes = APIRouter(tags=["probes"])
 
     @routes.get("/livez", **response_docs(Alive))

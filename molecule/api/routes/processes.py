@@ -123,7 +123,7 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
         openapi_extra=request_body_docs(SettleKeyBody),
     )
     async def settle_key(request: Request, process: ProcessText) -> Response:
-        """Release a concurrency key that is held for dead letters, once they are dealt with."""
+        """Release a concurrency key that dead letters block, once they are dealt with."""
         return await api.run_action(request, operations.SETTLE_KEY, process, model=SettleKeyBody)
 
 

@@ -4,7 +4,11 @@ from pydantic import BaseModel
 
 
 class DeadlineBreaches(BaseModel):
-    """A process's deadline breaches of one kind: `late`, `documents` or `never_ran`."""
+    """How often a process missed its deadline in one particular way, and the latest occurrence.
+
+    `kind` is `late` (an execution did not finish in time), `documents` (the document count was
+    outside the expected range) or `never_ran` (a schedule did not fire in time).
+    """
 
     kind: str
     times: int

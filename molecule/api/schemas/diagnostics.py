@@ -41,7 +41,11 @@ class Why(_Answer):
 
 
 class MovedExecution(_Answer):
-    """An execution that was on a lost node, with its fencing token there and its next state."""
+    """An execution that was assigned to a node when that node was lost.
+
+    `token` is the fencing token of that assignment, and `became` is the state that the execution
+    entered as a result.
+    """
 
     execution: str
     token: int
@@ -52,8 +56,9 @@ class MovedExecution(_Answer):
 class Postmortem(_Answer):
     """A failover report: how the loss of a node incarnation was detected, and its impact.
 
-    `executions` lists the first of the executions counted in `moved`. `without_leader_ms` is 0 if
-    the node was not the leader, or if the next leader had not heard from it.
+    `moved` counts the executions that were taken from the node, and `executions` lists up to 256 of
+    them. `without_leader_ms` is how long the cluster had no leader. It is 0 if the lost node was
+    not the leader, or if the next leader had not heard from it.
     """
 
     id: str

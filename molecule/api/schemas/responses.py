@@ -347,7 +347,10 @@ class GroupShape(_Answer):
 
 
 class LearnerShape(_Answer):
-    """A learner: a member that does not vote yet. Its progress is 0 unless the leader responds."""
+    """A learner: a joining node that receives the log but does not vote yet.
+
+    Its replication progress is reported as 0 unless the responding node is the leader.
+    """
 
     id: str
     log_index: int

@@ -49,7 +49,11 @@ class RetentionShape(BaseModel):
 
 
 class PurgedClass(BaseModel):
-    """The number of executions that finished before a cutoff and had data of one class."""
+    """The result of a purge for one retention class.
+
+    `executions` counts the executions that finished before the cutoff `before_at_ms` and had data
+    of this class.
+    """
 
     model_config = ConfigDict(defer_build=True, extra="allow", populate_by_name=True)
 

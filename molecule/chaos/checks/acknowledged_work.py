@@ -1,7 +1,7 @@
-"""I1: all acknowledged work reaches exactly one terminal state, and no rejected work exists.
+"""Check that acknowledged work reaches exactly one terminal state (invariant I1).
 
-In addition, an idempotency key always maps to the same execution, and the conservation counters add
-up.
+I1 also requires that a rejected submission creates no execution, that an idempotency key always
+maps to the same execution, and that the conservation counters add up.
 
 Invariant: a submission with an `unknown` outcome may or may not exist; only a rejected one must not
 exist. No idempotency key expires during a run.
@@ -18,7 +18,10 @@ from molecule.model.runtime.execution_states import PARKED, TERMINAL, ExecutionS
 
 
 def violations(history: History) -> Iterator[Violation]:
-    """Yield the violations of I1 that are visible through the public API."""
+    """Yield each case of lost, duplicated or unfinished work that the public API reveals.
+
+    These are the violations of invariant I1: acknowledged work reaches exactly one terminal state.
+    """
     yield from _check_idempotency(history)
     yield from _check_key_conflicts(history)
     yield from _check_key_lookups(history)
@@ -39,7 +42,7 @@ def states_that_may_remain(history: History) -> frozenset[ExecutionState]:
 
 
 def i1_violation(rule: str, detail: str, *, ids: tuple[str, ...], lines: set[int]) -> Violation:
-    """Return a violation of I1 with its evidence."""
+    """Build a violation of invariant I1 (acknowledged work) that cites these history lines."""
     return Violation("I1", rule, detail, ids, sorted_lines(lines))
 
 
@@ -69,7 +72,7 @@ def _more_than_one(rule: str, by_key: dict[str, dict[str, set[int]]]) -> Iterato
 
 
 def _check_key_conflicts(history: History) -> Iterator[Violation]:
-    """Check that resending the same body with the same key is never a key conflict."""
+    """Check that resending a body with the same idempotency key is never a key conflict."""
     digests: dict[str, set[str]] = defaultdict(set)
     for submit, _ in history.submissions:
         digests[submit.idempotency_key].add(submit.digest)
@@ -83,7 +86,7 @@ def _check_key_conflicts(history: History) -> Iterator[Violation]:
 
 
 def _check_key_lookups(history: History) -> Iterator[Violation]:
-    """Check that looking up an acknowledged key finds the acknowledged execution."""
+    """Check that looking up an idempotency key finds the execution acknowledged for it."""
     for read in history.each(KeyRead):
         key = read.idempotency_key
         acknowledged = history.acknowledged.get(key)
@@ -98,7 +101,7 @@ def _check_key_lookups(history: History) -> Iterator[Violation]:
 
 
 def _check_rejected(history: History) -> Iterator[Violation]:
-    """Check that a key has no execution if all of its requests were rejected."""
+    """Check that an idempotency key has no execution if all of its requests were rejected."""
     rejected: dict[str, set[int]] = defaultdict(set)
     may_exist: set[str] = set()
     for ask, operation in history.execution_requests:
@@ -119,11 +122,12 @@ def _check_rejected(history: History) -> Iterator[Violation]:
 
 
 def _check_lost(history: History) -> Iterator[Violation]:
-    """Check that every node that was read at the end knows every acknowledged execution.
+    """Check that every node that was queried at the end knows every acknowledged execution.
 
-    The harness lists all executions of a node, so an absent one is lost; a node that reported its
-    counters counts as read. `molecule chaos` asks for each execution, so only a `NotFound` record
-    proves a loss, and a missing response is a coverage gap.
+    The project's harness lists all executions of each node. An execution is then lost if it is
+    missing from a node that reported any executions or its counters. In contrast, `molecule chaos`
+    asks for each execution separately. Only a `NotFound` record then proves a loss, and a missing
+    response is a coverage gap.
     """
     not_found: dict[str, set[str]] = defaultdict(set)
     for record in history.each(NotFound):

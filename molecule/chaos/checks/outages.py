@@ -1,7 +1,8 @@
 """Measure how long clients could not submit work around each fault.
 
-Invariant: an outage that starts during a fault, or shortly after it, counts in full. Only the part
-after the next fault starts is attributed to that next fault.
+Invariant: an outage that starts during a fault, or shortly after it, is attributed to that fault
+even if it lasts longer. If the next fault starts during the outage, the rest of the outage is
+attributed to the next fault.
 """
 
 from bisect import bisect_left, bisect_right

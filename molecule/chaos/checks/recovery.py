@@ -1,6 +1,7 @@
-"""I8: after the last fault, every node responds, the backlog drains and work is accepted.
+"""Check that the cluster recovers after the last fault (invariant I8).
 
-The recovery time is measured for each fault. I1 reports individual stuck executions.
+Every node must respond, the backlog must drain and new work must be accepted. The recovery time is
+measured for each fault. Individual stuck executions are reported by `acknowledged_work.py`.
 
 Invariant: only submissions sent after a fault ended count towards its recovery. A user's hook that
 fails to heal a fault is a coverage gap and not a violation by the cluster.
@@ -30,7 +31,7 @@ class Recovery:
 
 
 def violations(history: History) -> Iterator[Violation]:
-    """Yield the violations of I8 that are visible through the public API."""
+    """Yield each failure to recover from faults (invariant I8) that the public API reveals."""
     if not history.is_complete:
         return
     excused = {

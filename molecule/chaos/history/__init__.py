@@ -1,4 +1,4 @@
 """The history of a chaos run: its records, file format, reader and writer.
 
-Start with `records.py`, which defines the records, and `model.py`, which queries them.
+Start with `records.py`, which defines the records, and `queries.py`, which queries them.
 """

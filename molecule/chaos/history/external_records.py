@@ -27,7 +27,10 @@ class Publish(Value):
 
 
 class Due(Record):
-    """The times at which a schedule had to fire once, computed from when it was enabled."""
+    """The times at which a schedule trigger was expected to fire, exactly once each.
+
+    They are computed from the time when the schedule was enabled.
+    """
 
     kind: Literal["due"] = "due"
     schedule: str
@@ -44,7 +47,7 @@ class Trouble(Record):
 
 
 class Held(Record):
-    """An effect stored on a server at the end of the run: a row or a stream entry.
+    """A table row or stream entry that an effect wrote to a real server, read after the run.
 
     The records of one table or stream are in the order in which the server stored them.
     """
@@ -52,7 +55,7 @@ class Held(Record):
     kind: Literal["held"] = "held"
     place: str
     idempotency_key: str
-    """The idempotency key of the execution that the effect names as its source."""
+    """The idempotency key of the execution that wrote the row or entry, as stored in it."""
 
 
 class Deployed(Record):

@@ -19,19 +19,20 @@ FORMAT: Final = 3
 HARNESS_FIELDS: Final = frozenset(
     ("commit", "workload", "processes", "bounds", "demands", "names_senders", "parked_may_remain")
 )
-"""The header fields that only the project's harness sets."""
+"""The header fields that the project's chaos harness sets and `molecule chaos run` does not."""
 
 
 class DeclaredStep(Value):
     """A step that calls the recording target once in every completed execution.
 
-    Its name is unique within its process, including nested steps.
+    The recording target is the mock server that logs effects. The step's name is unique within its
+    process, including nested steps.
     """
 
     step: str
     effect: Effect
     takes_key: bool = False
-    """The target applies each effect key only once."""
+    """Whether the target deduplicates requests, applying each effect key only once."""
 
 
 class DeclaredProcess(Value):
@@ -40,11 +41,11 @@ class DeclaredProcess(Value):
     steps: tuple[DeclaredStep, ...] = ()
     """The steps that call the target, in execution order."""
     may_be_replaced: bool = False
-    """`overlap: replace`: a later submission may cancel an execution."""
+    """Whether a later submission may cancel an execution (`overlap: replace`)."""
     ordered: bool = False
     """Executions with the same concurrency key run serially (`limit` 1, `on_park: block`)."""
     may_restart: bool = False
-    """`failover: restart`: committed steps may run again."""
+    """Whether committed steps may run again after a failover (`failover: restart`)."""
     holds: tuple[str, ...] = ()
     """Tables or streams on real servers that each store one effect per completed execution."""
     gives_back: bool = False
@@ -54,50 +55,56 @@ class DeclaredProcess(Value):
 
 
 class Demands(Value):
-    """The minimum counts that make a run conclusive. The first six are never 0."""
+    """The minimum number of events of each kind that a run needs in order to be conclusive.
+
+    The minimums from `submissions` to `moved_executions` cannot be 0.
+    """
 
     submissions: int = Field(default=100, ge=1)
-    """Acknowledged submissions."""
+    """The minimum number of acknowledged submissions."""
     completed: int = Field(default=100, ge=1)
     effects: int = Field(default=100, ge=1)
     faults: int = Field(default=1, ge=1)
-    """Confirmed faults that overlapped with work."""
+    """The minimum number of confirmed faults that overlapped with work."""
     unknown_answers: int = Field(default=1, ge=1)
     moved_executions: int = Field(default=1, ge=1)
     late_words: int = Field(default=0, ge=0)
-    """Rejected stale commands from former owners, for runs in which such owners resume."""
+    """The minimum number of rejected stale commands, for runs in which former owners resume."""
     register_reads: int = Field(default=0, ge=0)
     register_writes: int = Field(default=0, ge=0)
-    """Register writes that were acknowledged as having changed the value."""
+    """The minimum number of register writes that were acknowledged as having changed the value."""
     ordered_executions: int = Field(default=0, ge=0)
-    """Executions that followed another with the same concurrency key and may have waited for it."""
+    """The minimum number of executions that followed another with the same concurrency key and may
+    have waited for it.
+    """
     firings: int = Field(default=0, ge=0)
     cancelled: int = Field(default=0, ge=0)
     messages: int = Field(default=0, ge=0)
-    """Messages that a broker acknowledged."""
+    """The minimum number of published messages that a broker acknowledged."""
     held: int = Field(default=0, ge=0)
-    """Effects stored on real servers at the end of the run."""
+    """The minimum number of effects found on real servers at the end of the run."""
     deployments: int = Field(default=0, ge=0)
-    """Deployments that were accepted under load."""
+    """The minimum number of deployments that were accepted under load."""
 
 
 class Bounds(Value):
     """The tolerances that the checkers apply to the cluster under test."""
 
     late_effect_ms: int = Field(ge=0)
-    """How long a former owner's request may still arrive after it lost the execution: the lease,
-    the margin and the longest step timeout.
+    """How long a former owner's request may still arrive after it lost the execution. This is the
+    sum of the lease, its safety margin and the longest step timeout.
     """
     recovery_ms_max: int | None = None
     """The limit from the end of a fault to the next accepted submission; None for no limit."""
     goals_times: int | None = None
-    """The factor by which an outage may exceed its goal in the execution contract. None on a
-    machine too small for all nodes: outages are then unlimited, and false node losses are only
-    reported.
+    """The factor by which an outage may exceed the recovery time goal in the execution contract.
+
+    It is None if the machine is too small to run all nodes. Outages then have no limit, and a
+    healthy node that is declared lost is reported but is not a violation.
     """
     timed_out_ms: int | None = None
-    """The delay after which a repeat counts as a timeout on an overloaded machine and needs no
-    fault.
+    """The interval after which a resent request is explained by a step timeout, even without a
+    fault. It is set only on an overloaded machine.
     """
     memory_growth_bytes_max: int = 128 * 2**20
     descriptors_growth_max: int = 32
@@ -111,8 +118,10 @@ class Header(Record):
     kind: Literal["header"] = "header"
     format: Literal[3] = FORMAT
     writer: Literal["command", "harness"] = "harness"
-    """`command` is `molecule chaos run`, which sees only the public API and writes each record as
-    it happens. `harness` is the project's own harness, which owns the cluster, lists all its
+    """The program that wrote the history.
+
+    `command` is `molecule chaos run`, which sees only the public API and writes each record as it
+    happens. `harness` is the project's own harness, which owns the cluster, lists all its
     executions and writes the file after the run.
     """
     seed: int
@@ -134,7 +143,7 @@ class Header(Record):
     kinds_demanded: tuple[str, ...] = ()
     """The fault kinds that were requested by name. Each must be injected at least once."""
     names_senders: bool = True
-    """Whether the kernel can identify the worker that sent an effect on this machine."""
+    """Whether this machine's kernel can tell which worker process sent a request to the target."""
     parked_may_remain: bool = False
     """In-doubt and quarantined executions may remain, because the run does not resolve them."""
 

@@ -94,7 +94,7 @@ class InjectedFault:
 
     @property
     def aim(self) -> str:
-        """The role of the victims. Format 2 stores it in the evidence."""
+        """The role of the victims, such as `leader`. History format 2 stores it in the evidence."""
         evidence = {} if self.confirmed is None else self.confirmed.evidence
         return self.began.aim or str(evidence.get("aim", ""))
 

@@ -54,7 +54,11 @@ class HistoryRecorder:
         *,
         url: str = "",
     ) -> Answered:
-        """Record a request and its outcome, which `perform` returns as fields of `Answered`."""
+        """Record a client request, send it by awaiting `perform`, and record its outcome.
+
+        The callback `perform` returns the fields of the `Answered` record. If it raises or is
+        cancelled, the outcome is recorded as unknown.
+        """
         operation = next(self._operations)
         self.add(Invoked, operation=operation, client=client, ask=ask, url=url)
         fields: dict[str, Any] = {"outcome": Outcome.UNKNOWN, "code": "abandoned"}

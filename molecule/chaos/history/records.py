@@ -65,7 +65,9 @@ class Submit(Value):
     digest: str = ""
     order_key: str = ""
     about: str = ""
-    """The subject named in the input document. The effects of its steps name it too."""
+    """The `name` field of the input document. Each effect of the execution repeats it, which
+    reveals an effect that was sent with another execution's document.
+    """
 
 
 class Cancel(Value):
@@ -83,14 +85,17 @@ class Show(Value):
 
 
 class Read(Value):
-    """Read the current value of a register. Possibly stale reads are not recorded as this."""
+    """A request for the current value of a register, which is checked for linearizability.
+
+    Reads that are allowed to return stale data are not recorded as `Read`.
+    """
 
     action: Literal["read"] = "read"
     register_name: str
 
 
 class Write(Value):
-    """Set a register; None deletes it."""
+    """A request to set the value of a register. A value of None deletes it."""
 
     action: Literal["write"] = "write"
     register_name: str
@@ -98,7 +103,7 @@ class Write(Value):
 
 
 class Swap(Value):
-    """Compare and swap a register; None means no value."""
+    """A compare-and-swap request on a register. None stands for an empty register."""
 
     action: Literal["swap"] = "swap"
     register_name: str
@@ -137,7 +142,9 @@ class Answered(Record):
     value: JsonValue = None
     """The value that a read returned."""
     digest: str = ""
-    """The digest of the single result document returned to a waiting caller, as in `Submit`."""
+    """The digest of the single result document returned to a waiting caller. It is comparable with
+    `Submit.digest`.
+    """
     matched: bool | None = None
     """For a swap, whether the register held the expected value and was updated."""
 
@@ -146,18 +153,18 @@ class Answered(Record):
 
 
 class EffectSeen(Record):
-    """A request with an effect arrived at the recording target."""
+    """An effect's request arrived at the recording target, the mock server that steps call."""
 
     kind: Literal["effect"] = "effect"
     target: str
     effect_key: str
     origin: str
-    """The execution that the effect key names."""
+    """The execution ID contained in the effect key."""
     step: str
     digest: str
     """The digest of the request body."""
     applied: bool
-    """False if the target had already seen the key and changed nothing."""
+    """False if the target had already seen the effect key and changed nothing."""
     about: str = ""
     node: str = ""
     """The node whose worker sent the request; empty if the connection was already closed."""
@@ -173,7 +180,10 @@ class EffectOver(Record):
 
 
 class FaultBegan(Record):
-    """Injection of a fault has started. `unseats`: the leader must lose its leadership."""
+    """Injection of a fault has started.
+
+    If `unseats` is true, the fault is expected to make the leader lose its leadership.
+    """
 
     kind: Literal["fault_began"] = "fault_began"
     fault: int
@@ -185,7 +195,7 @@ class FaultBegan(Record):
     """How the fault was injected. `hook` is a command that the user supplied."""
     unseats: bool = False
     delays_words: bool = False
-    """The victims' worker commands are delivered only after the fault."""
+    """Whether the fault delays the victims' worker commands until after it has ended."""
 
 
 class FaultConfirmed(Record):
@@ -291,8 +301,9 @@ class Word(Record):
 class Ending(Record):
     """The final state of an execution according to one node; one record per queried node.
 
-    In all final reads, `node` is an address if the writer knows the node only by its address. A
-    writer that reads only the state and the reason leaves the other fields empty.
+    If the writer of the history knows a node only by its address, `node` holds that address, here
+    and in the other records of the final phase. A writer that reads only the state and the reason
+    leaves the other fields empty.
     """
 
     kind: Literal["ending"] = "ending"
@@ -304,7 +315,7 @@ class Ending(Record):
     idempotency_key: str = ""
     order_key: str = ""
     origin: str = ""
-    """The execution that the effect keys name: this one, or the original for a retry."""
+    """The execution ID used in the effect keys: this execution's, or for a retry the original's."""
     schedule: str = ""
     nominal_at_ms: int | None = None
 
@@ -384,7 +395,11 @@ class Probed(Record):
 
 
 class Measured(Record):
-    """Resource usage of a process: `base` repeatedly during warm-up, `end` at the end."""
+    """The memory, file descriptors and tasks that one OS process of a node uses.
+
+    `moment` is `base` for the samples taken during warm-up, and `end` for the one at the end of the
+    run.
+    """
 
     kind: Literal["measured"] = "measured"
     node: str
@@ -397,7 +412,11 @@ class Measured(Record):
 
 
 class Stored(Record):
-    """Disk usage of a node: `base` before the faults, `end` after the backlog drained."""
+    """The disk usage of a node.
+
+    `moment` is `base` for the sample taken before the faults, and `end` for the one after the
+    backlog drained.
+    """
 
     kind: Literal["stored"] = "stored"
     node: str
@@ -406,7 +425,10 @@ class Stored(Record):
 
 
 class Searched(Record):
-    """An artefact was searched for the canary secret; `found` lists the matching files."""
+    """The result of searching an artefact of the run for leaks of a planted (canary) secret.
+
+    `found` lists the files that contain the secret.
+    """
 
     kind: Literal["searched"] = "searched"
     artefact: str

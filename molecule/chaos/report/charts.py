@@ -69,7 +69,10 @@ def _bar(name: str, x: float, y: float, width: float, height: float) -> str:
 def render_histograms(
     rows: Iterable[dict[str, Any]], cost: str, *, bins_from_ms: Sequence[int]
 ) -> str:
-    """Render a histogram of `cost` per fault kind and victim."""
+    """Render one histogram per row, where a row covers one fault kind and victim role.
+
+    `cost` names the field of each row that holds the distribution to draw.
+    """
     markup = "".join(
         _histogram(f"{row['kind'].replace('_', ' ')}: {row['aim']}", row[cost], bins_from_ms)
         for row in rows

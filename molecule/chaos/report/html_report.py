@@ -161,7 +161,10 @@ def _fault_row(fault: dict[str, Any]) -> tuple[str, ...]:
 
 
 def render_table(heads: Sequence[tuple[str, bool]], rows: Iterable[Sequence[str]]) -> str:
-    """Render a table. Cells are HTML, and `heads` marks the numeric columns."""
+    """Render an HTML table from cells that are already HTML.
+
+    Each item of `heads` is a column title and whether that column is numeric.
+    """
     marks = [' class="n"' if is_number else "" for _, is_number in heads]
     top = "".join(f"<th{mark}>{name}</th>" for mark, (name, _) in zip(marks, heads, strict=True))
     body = "".join(

@@ -158,7 +158,10 @@ def differences(before: Mapping[str, Any], after: Mapping[str, Any]) -> list[str
 
 
 def _diff_lines(value: Any) -> list[str]:
-    """Serialize a value into lines for diffing, with one line per list item if it is short."""
+    """Serialize a value into JSON lines for diffing.
+
+    Each list item takes one line, unless it is too long and is indented over several.
+    """
     rendered: list[str] = []
     for item in value if isinstance(value, list) else [value]:
         line = orjson.dumps(item, option=orjson.OPT_SORT_KEYS).decode()

@@ -22,7 +22,9 @@ from molecule.cli.client.polling import pause
 PATH: Final = "/api/v1/bulk-actions"
 _POLL_INTERVAL_S: Final = 0.5
 _CONCLUSIVE_CODES: Final = ("not_found", "purged", "invalid_input")
-"""Error codes that describe the resource being polled, and not the node that was asked."""
+"""Error codes that are a definite answer about the polled resource. Other polling errors may be
+specific to the node that was asked, so they are reported as an unknown outcome.
+"""
 
 
 @Parameter(name="*")

@@ -77,7 +77,10 @@ class NodeSnapshot:
     metrics: Metrics = field(default_factory=lambda: Metrics(""))
 
     def response(self, path: str) -> View:
-        """Return the response for a probe or a path under `/api/v1`, or an empty mapping."""
+        """Return this node's response for a path, or an empty mapping if there is none.
+
+        `path` names a health probe or a resource under `/api/v1`.
+        """
         return self.responses.get(path, {})
 
 

@@ -81,7 +81,11 @@ class Context:
 
 
 def find(named: Path | None, *, start: Path) -> Context:
-    """Load the named context, else `MOLECULE_CONTEXT`, else the nearest at or above `start`."""
+    """Find and load the context file that describes how to connect to a cluster.
+
+    Use the path `named` if it is given, and otherwise the path in `MOLECULE_CONTEXT`. If neither is
+    set, search the folder `start` and then its parents.
+    """
     if named is None and os.environ.get(CONTEXT_VARIABLE):
         named = Path(os.environ[CONTEXT_VARIABLE])
     if named is not None:

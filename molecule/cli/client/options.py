@@ -74,7 +74,7 @@ PAGE = PageOptions()
 
 
 def non_empty(**parameters: str | None) -> dict[str, str]:
-    """Return the parameters that have a non-empty value."""
+    """Return the keyword arguments whose value is neither None nor an empty string."""
     return {name: text for name, text in parameters.items() if text}
 
 

@@ -134,7 +134,10 @@ def _heading(column: str) -> str:
 
 
 def format_timestamp(at_ms: int) -> str:
-    """Format a timestamp in UTC with milliseconds, 0 as `-`, and out-of-range values raw."""
+    """Format a timestamp in UTC with milliseconds.
+
+    Zero is shown as `-`, and a value that is out of range as a plain number.
+    """
     if not at_ms:
         return "-"
     if not 0 < at_ms <= MS_MAX:

@@ -18,8 +18,10 @@ _BACKUP: Final = "/api/v1/cluster/backup"
 _SHOW: Final = ApiRequest("show the last backup", "GET", _BACKUP)
 _PAUSE_S: Final = 0.5
 _IDLE_POLLS_MAX: Final = 60
-"""Polls without a running backup before it counts as failed. Each node reports only on itself, and
-several nodes may share one address.
+"""How many consecutive polls may find no running backup before the backup counts as failed.
+
+One poll is not enough, because each node reports only its own backup and several nodes may share
+one address.
 """
 _PROBE_TIMEOUT_S: Final = 5.0
 _COLUMNS: Final = ("environment", "process", "count", "trigger", "missed")

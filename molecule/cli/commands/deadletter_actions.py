@@ -164,7 +164,7 @@ def _fetch_one(cluster: ClusterClient, dead_letter_id: str) -> dict[str, Any]:
 
 
 def _fetch_open(cluster: ClusterClient, query: Mapping[str, str]) -> list[dict[str, Any]]:
-    """Return all matching open dead letters, oldest first to preserve the order per key."""
+    """Return all matching open dead letters, oldest first to preserve concurrency key order."""
     dead_letters: list[dict[str, Any]] = []
     parameters = {**query, "state": "open", "limit": _PAGE_SIZE, "fresh": "true"}
     while True:
@@ -178,7 +178,10 @@ def _fetch_open(cluster: ClusterClient, query: Mapping[str, str]) -> list[dict[s
 def _plan_groups(
     cluster: ClusterClient, resolution: _Resolution, dead_letters: list[dict[str, Any]]
 ) -> list[dict[str, Any]]:
-    """Count dead letters by process, step and error, with the redrive plan of each oldest one."""
+    """Group dead letters by process, step and error, and count each group.
+
+    For a redrive, each group also gets the redrive plan of its oldest dead letter.
+    """
     count: Counter[tuple[str, ...]] = Counter()
     oldest: dict[tuple[str, ...], str] = {}
     for record in dead_letters:

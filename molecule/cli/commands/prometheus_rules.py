@@ -33,7 +33,10 @@ _UNLESS_MAINTENANCE: Final = (
 
 
 def rules(*, faster: int = 1) -> dict[str, Any]:
-    """Build the rule file. `faster` divides the time that conditions must hold, for testing."""
+    """Build the content of the Prometheus rule file.
+
+    The time for which each condition must hold is divided by `faster`, so that tests need not wait.
+    """
     return {
         "groups": [
             {

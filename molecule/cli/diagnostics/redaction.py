@@ -37,8 +37,8 @@ ALLOWED: Final[Mapping[str, frozenset[str]]] = {
     "timeline": _TIMELINE_FIELDS,
     "deadletters": _DEAD_LETTER_FIELDS,
 }
-"""Allowed fields by the last segment of the API path. Other responses keep all but
-`_FREE_TEXT_FIELDS`.
+"""The fields that a support bundle may include, by the last segment of the API path. Responses from
+other paths keep every field except `_FREE_TEXT_FIELDS`.
 """
 _FREE_TEXT_FIELDS: Final = frozenset(
     {

@@ -1,6 +1,6 @@
 """The `molecule top` command: a live terminal dashboard of the cluster.
 
-`top_frame.py` renders each frame. Nodes are polled at most once per second.
+`top_rendering.py` renders each frame. Nodes are polled at most once per second.
 """
 
 import sys

@@ -48,7 +48,9 @@ class Layout:
     timing_profile: str = "normal"
     slots: int = 128
     peers: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    """Address overrides by dialling node and peer, so that tests can insert a proxy."""
+    """The address that a node uses to reach a peer, by node ID and then peer ID. Tests override it
+    to insert a proxy.
+    """
     labels: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     """The labels of each node, which `placement` rules match against."""
 
@@ -111,7 +113,10 @@ def exists(folder: Path) -> bool:
 
 
 def create(folder: Path, layout: Layout) -> ClusterFolder:
-    """Create all files of a new cluster, writing the one that `exists` checks for last."""
+    """Create all files of a new local cluster.
+
+    The node list is written last, because its presence marks the folder as a complete cluster.
+    """
     count = layout.nodes + layout.worker_nodes
     ports = free_ports(2 * count, first=layout.first_port)
     _check_ports_free(ports)
@@ -249,7 +254,7 @@ def _write_node_list(folder: Path, nodes: Sequence[LocalNode]) -> None:
 
 
 def _read_existing_context(path: Path) -> dict[str, Any]:
-    """Read the current context so that user additions, notably `production`, are preserved."""
+    """Read the context file so that fields added by the user, such as `production`, are kept."""
     try:
         context = json.loads(path.read_text(encoding="utf-8"))
     except (OSError, ValueError):
@@ -274,10 +279,11 @@ def new_master_key() -> str:
 
 
 def free_ports(count: int, *, first: int | None) -> list[int]:
-    """Return `count` consecutive ports from `first` (unchecked), or else random free ports.
+    """Choose `count` ports for local nodes.
 
-    Random ports lie outside the ephemeral range, so the kernel does not reassign them while a node
-    is down.
+    If `first` is given, return consecutive ports starting there, without checking that they are
+    free. Otherwise return random free ports. These lie outside the ephemeral range, so the kernel
+    does not reassign them while a node is down.
     """
     if first is not None:
         return list(range(first, first + count))

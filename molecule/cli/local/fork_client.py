@@ -16,9 +16,11 @@ from functools import lru_cache
 from typing import Any, Final
 
 _FORK_TIMEOUT_S: Final = 60.0
-"""Long enough to import everything on a heavily loaded machine."""
+"""The timeout of a fork request. It allows for importing Molecule on a heavily loaded machine."""
 _NODE_VARIABLE_PREFIX: Final = "MOLECULE_"
-"""Prefix of the variables that are read when a node runs, rather than when Python starts."""
+"""The prefix of environment variables that are read when a node runs, rather than when Python
+starts. They can therefore differ between the nodes forked from one server.
+"""
 
 _TITLE_PADDING: Final = " " * 1000
 """A padding argument that forked processes overwrite with their own title for `ps`."""

@@ -27,7 +27,9 @@ from molecule.model.errors import InvalidConfig
 from molecule.supervisor import node_supervisor as supervisor
 
 READY_WITHIN_S: Final = 120.0
-"""Generous, to suit a busy machine. A node that cannot run at all is detected immediately."""
+"""How long to wait for a node to become ready. The limit is generous, to suit a busy machine. A
+node that cannot run at all is detected immediately.
+"""
 STOP_WITHIN_S: Final = 25.0
 _LOGIN_RUNTIME_PREFIX: Final = "/run/user/"
 """Folders under this path are removed at logout, along with the sockets of running nodes."""

@@ -21,7 +21,9 @@ from molecule.cli.local import fork_client
 
 _PROCESSES: Final = Path("/proc")
 _KILLED_WITHIN_S: Final = 60.0
-"""A killed process needs CPU time to exit, which can take a while on a busy machine."""
+"""How long to wait for a killed process to exit. Exiting needs CPU time, which can be scarce on a
+busy machine.
+"""
 
 
 @dataclass(frozen=True, slots=True)

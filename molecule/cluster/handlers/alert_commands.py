@@ -3,8 +3,8 @@
 The scheduler on the leader evaluates alert conditions. The state stores what was notified,
 acknowledged and silenced, so that a new leader can continue from there.
 
-Invariant: both tables are limited in size, and a firing alert is never dropped in favour of a
-resolved one.
+Invariant: the numbers of stored alerts and silences are limited, and a firing alert is never
+dropped in favour of a resolved one.
 """
 
 from collections.abc import Mapping
@@ -28,8 +28,8 @@ from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.wire.v1 import commands_pb2 as wire
 
 FIRING_MAX: Final = 500
-"""The limit applies separately to pages and other alerts, so a flood of tickets cannot block a
-page.
+"""The maximum number of firing alerts. Alerts of severity `page` are counted separately from all
+others, so that a flood of less urgent alerts cannot block them.
 """
 RESOLVED_MAX: Final = 200
 SILENCES_MAX: Final = 200

@@ -22,7 +22,9 @@ from molecule.model.runtime.bulk_actions import ACTIONS, DONE, ITEMS_MAX
 from molecule.wire.v1 import commands_pb2 as wire
 
 ITEMS_PER_ROW: Final = 200
-"""Items per row, so that each batch changes only one or two rows however long the list is."""
+"""The number of a bulk action's items stored in one snapshot row. Splitting the list means that a
+batch changes only one or two rows, however long the list is.
+"""
 RUNNING_MAX: Final = 10
 STORED_ITEMS_MAX: Final = 50_000
 """Maximum number of items across all stored bulk actions; the oldest finished ones are dropped
@@ -85,10 +87,10 @@ def begin_bulk(state: ClusterState, command: wire.BeginBulk, changes: Changes) -
 def work_bulk(
     state: ClusterState, command: wire.WorkBulk, changes: Changes, dispatch: Dispatch
 ) -> Outcome:
-    """Process a batch of items and record their outcomes, skipping items that have one.
+    """Process a batch of a bulk action's items and record the outcome of each.
 
-    If the cluster cannot accept an item now, that item and all later ones are deferred, which
-    preserves their order.
+    Items that already have an outcome are skipped. If the cluster cannot accept an item now, that
+    item and all later ones are deferred, which preserves their order.
     """
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})

@@ -1,7 +1,7 @@
 """Record who changed what, when and why, for `cluster changes`.
 
 Each command that changes how the cluster runs gets one entry; executions and documents get none.
-The entries are replicated state, and `change_text.py` provides their wording.
+The entries are replicated state, and `change_history_wording.py` provides their text.
 
 Invariant: an entry is written by the log entry that made the change, so no change lacks one.
 Entries are stored for 30 days, up to `operator_controls.HISTORY_ENTRIES_MAX`.
@@ -34,7 +34,10 @@ before it.
 def build_entry(
     state: ClusterState, body: Message, describe: Callable[[ClusterState, Any], Description | None]
 ) -> ChangeRecord | None:
-    """Return the entry that `describe` gives a command before it is applied, or None."""
+    """Build the change history entry for a command that is about to be applied.
+
+    The function `describe` supplies the wording. Returns None if the command gets no entry.
+    """
     description = describe(state, body) if state.rules_version >= RULES else None
     if description is None:
         return None
@@ -53,7 +56,7 @@ def build_entry(
 def add(
     state: ClusterState, entry: ChangeRecord | None, outcome: Outcome, changes: Changes
 ) -> None:
-    """Store the entry of a command if the command was applied and was not a repeat."""
+    """Add a command's entry to the change history, unless it was rejected or was a repeat."""
     if entry is None or not isinstance(outcome, Applied) or outcome.facts.get("repeated"):
         return
     entries = state.controls.history

@@ -1,7 +1,7 @@
-"""Describe commands for the change history; `commands.COMMANDS` names the function of each.
+"""Describe commands for the change history. `commands.COMMANDS` maps each to its function here.
 
-Invariant: these strings are replicated state, so they cannot change without a new rules version.
-To change what users read, edit `views/display_text.py`.
+Invariant: these strings are replicated state, so they cannot change without a new rules version. To
+change what users read, edit `views/display_text.py`.
 """
 
 from typing import Final
@@ -14,7 +14,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 _SHORT_VERSION_LENGTH: Final = 12
 
 Description = tuple[str, str, str]
-"""The kind, subject and text of an entry."""
+"""The kind, subject and text of a change history entry."""
 
 
 def activation(state: ClusterState, command: wire.ActivateVersion) -> Description:

@@ -30,7 +30,10 @@ _KEY_RULES: Final = 6
 
 
 def begin_part(state: ClusterState, command: wire.BeginPart, changes: Changes) -> Outcome:
-    """Accept a part for an effect of its parent, unless that effect has already started one."""
+    """Start a child execution for one iteration of a distributed `foreach`.
+
+    If the parent repeats the command with the same effect key, no second child is started.
+    """
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_begin_parts(execution, command.token):
         return fencing.reject_stale(
@@ -76,10 +79,10 @@ def begin_part(state: ClusterState, command: wire.BeginPart, changes: Changes) -
 
 
 def wait_for_children(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Make a parent wait for its unfinished parts when its owner tries to end it.
+    """Make a parent wait for its unfinished child executions when its owner tries to end it.
 
-    The owner does not know about these parts, because an earlier owner started them or this one
-    failed. Once they finish, a new attempt continues from the last checkpoint.
+    The owner is unaware of these children, because an earlier owner started them or the current
+    attempt failed. Once they finish, a new attempt continues from the last checkpoint.
     """
     execution.token_ended = execution.token
     ends = (
@@ -129,9 +132,10 @@ def _new_part(
 
 
 def _unused_key(state: ClusterState, part: ExecutionId) -> IdempotencyKey:
-    """Return an unused idempotency key for a part.
+    """Return an unused idempotency key for a child execution.
 
-    Callers can choose any key, and expiry would break if two executions shared one.
+    API callers can choose any key, so the default may be taken. Expiring old keys relies on no two
+    executions sharing one.
     """
     key = IdempotencyKey(f"part:{part}")
     while state.rules_version >= _KEY_RULES and key in state.keys:

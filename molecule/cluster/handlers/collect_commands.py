@@ -30,13 +30,15 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 COLLECTED: Final = "collected"
 _LAST_DOCUMENT_RULES: Final = 6
-"""First rules version in which the last document of a list is exempt from the queue limits."""
+"""First rules version in which the document that completes a `collect` list is exempt from the
+queue limits.
+"""
 
 
 def collect_document(
     state: ClusterState, command: wire.CollectDocument, changes: Changes
 ) -> Outcome:
-    """Add a document to its list; the last document starts the execution for the list."""
+    """Add a document to a `collect` step's list, and start an execution if that completes it."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_collect(execution, command.token):
         return fencing.reject_stale(
@@ -82,7 +84,7 @@ def collect_document(
 
 
 def end_collection(state: ClusterState, command: wire.EndCollection, changes: Changes) -> Outcome:
-    """Start the execution for a list that has timed out, with the documents collected so far."""
+    """Start an execution with the documents gathered so far when a `collect` list times out."""
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     name = QueueName(command.environment, command.name)
@@ -95,7 +97,10 @@ def end_collection(state: ClusterState, command: wire.EndCollection, changes: Ch
 
 
 def queue_name(execution: Execution, step: str, key: str) -> QueueName:
-    """Return the queue name of a document's list; it uses a digest because keys can be long."""
+    """Return the name of the queue that stores a `collect` step's list for one grouping key.
+
+    The name contains a digest of the key, because keys can be long.
+    """
     suffix = join_row_key((execution.process, step, fingerprint(key).hex()))
     return QueueName(execution.environment, f"{collection_timers.PREFIX}{suffix}")
 
@@ -140,7 +145,7 @@ def _submit_list(
     changes: Changes,
     *last: tuple[str, int],
 ) -> Outcome:
-    """Submit the execution for a list; a rejection leaves the list unchanged.
+    """Submit an execution whose input is a `collect` list; a rejection leaves the list as is.
 
     `last` is an optional final document that is not in the list yet, with its enqueue time.
     """

@@ -18,9 +18,10 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 
 def take_place(state: ClusterState, command: wire.TakePlace, changes: Changes) -> Outcome:
-    """Take a slot for a request, or reject it with the reason its execution must wait.
+    """Take a concurrency slot of a connection, or reject with the reason for having to wait.
 
-    Without an admission pass, an execution overtakes waiting ones only if it was accepted before
+    An execution that the connection gate has just admitted from its wait queue holds a pass and may
+    take any free slot. Any other execution overtakes waiting ones only if it was accepted before
     them. Requesting the same slot again is idempotent.
     """
     execution = state.executions.get(ExecutionId(command.execution))
@@ -62,7 +63,10 @@ def take_place(state: ClusterState, command: wire.TakePlace, changes: Changes) -
 
 
 def give_place(state: ClusterState, command: wire.GivePlace, changes: Changes) -> Outcome:
-    """Release the slot of a finished request; harmless if repeated or if the execution ended."""
+    """Release a connection's concurrency slot after its request has finished.
+
+    The command is harmless if it is repeated or if the execution has ended.
+    """
     connection = state.connections.get((command.environment, command.connection))
     if connection is None or _slot_name(command) not in connection.places:
         return Applied()

@@ -36,10 +36,10 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 FAILOVERS: Final = ("resume", "restart", "hold", "fail")
 CRASH_BUDGET: Final = 3
-"""Default number of dedicated workers that may crash while running one execution."""
+"""Default number of crashes of its dedicated worker after which an execution is quarantined."""
 
 HOLD_FOR_MS: Final = 600_000
-"""Default time that failover `hold` waits for the node."""
+"""Default time that an execution with `failover: hold` waits for its lost node to return."""
 ISOLATIONS: Final = ("shared", "process")
 
 PAUSE_MODES: Final = ("", "freeze", "stop")
@@ -211,7 +211,8 @@ def activate_version(
 def pause_process(state: ClusterState, command: wire.PauseProcess, changes: Changes) -> Outcome:
     """Pause or resume a process.
 
-    Running executions continue, unless the pause mode makes their owners return them.
+    Running executions continue, except in the modes `freeze` and `stop`, in which their nodes
+    suspend them and give up ownership.
     """
     name = (command.environment, ProcessName(command.process))
     current = state.deployments.get(name)

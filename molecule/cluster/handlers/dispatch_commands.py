@@ -28,7 +28,7 @@ _RESTARTS_MAX: Final = 100
 def dispatch_execution(
     state: ClusterState, command: wire.DispatchExecution, changes: Changes
 ) -> Outcome:
-    """Start an execution for an effect, unless that effect has already started one."""
+    """Start a new execution on behalf of a running one, at most once per effect key."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_dispatch(execution, command.token):
         return fencing.reject_stale(
@@ -92,9 +92,10 @@ def _validate(
 
 
 def _retry_key(state: ClusterState, key: str) -> str:
-    """Return the idempotency key to submit with, skipping failed and cancelled executions.
+    """Return the idempotency key with which a calling execution starts another execution.
 
-    Only a retry of the caller encounters those, because it reuses the effect keys of the first run.
+    A retry of the caller reuses the effect keys of the first run. If `key` therefore belongs to a
+    failed or cancelled execution, a numbered suffix is added so that a new execution starts.
     """
     candidate = key
     for number in range(2, _RESTARTS_MAX):

@@ -1,6 +1,6 @@
-"""Handle commands that announce, confirm and manually resolve effects.
+"""Handle commands that record intents, confirm effects and resolve in-doubt effects.
 
-`fencing.py` checks the tokens.
+`fencing.py` checks the fencing tokens.
 
 Invariant: an in-doubt effect of class `once` is never started again, and it cannot be declared not
 done while one of its requests may be in flight.
@@ -209,10 +209,11 @@ def resolve_effects(state: ClusterState, command: wire.ResolveEffects, changes: 
 def _check_safe_to_resume(
     state: ClusterState, execution: Execution, answers: Mapping[EffectKey, str]
 ) -> Rejected | None:
-    """Return a rejection if these answers would resume the execution too early.
+    """Return a rejection if an operator's answers would resume the execution too early.
 
-    An abandoned request may still arrive. The next checkpoint forgets it, so it could arrive after
-    its compensation or after the next execution of the concurrency key has started.
+    The request of an effect that was answered with `fail` may still be in flight, and the next
+    checkpoint deletes its intent. If the execution resumed now, that request could reach the target
+    after its compensation, or after the next execution with the same concurrency key has started.
     """
     if state.rules_version < stragglers.ABANDONED_RULES or failover.must_fail(state, execution):
         return None
@@ -241,9 +242,10 @@ def _lacks_answers(intents: Collection[Intent]) -> bool:
 
 
 def _is_abandoned(execution: Execution, intents: Collection[Intent]) -> bool:
-    """Return whether all `once` effects were abandoned, so the execution can fail at once.
+    """Return whether the operator answered `fail` for every `once` effect of the execution.
 
-    Abandoning one effect fails only its own document.
+    The execution can then fail immediately, whereas a single `fail` affects only that effect's
+    document. The result is False if the execution has compensation to run or unfinished children.
     """
     if execution.undo or child_executions.any_unfinished(execution):
         return False

@@ -61,7 +61,10 @@ effect blocks it forever.
 def assign_execution(
     state: ClusterState, command: wire.AssignExecution, changes: Changes
 ) -> Outcome:
-    """Revalidate the leader's plan, assign a pending execution and issue its fencing token."""
+    """Assign a pending execution to the node that the leader chose, with a new fencing token.
+
+    The choice is validated again, because the state may have changed since it was made.
+    """
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     execution = state.executions.get(ExecutionId(command.execution))
@@ -102,7 +105,10 @@ def _assignment_blocker(state: ClusterState, execution: Execution, node: Node) -
 def record_checkpoint(
     state: ClusterState, command: wire.RecordCheckpoint, changes: Changes
 ) -> Outcome:
-    """Record the position from which the execution resumes; a repeated sequence is ignored."""
+    """Record the position from which an execution resumes.
+
+    A checkpoint whose sequence number has already been recorded is ignored.
+    """
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_checkpoint(execution, command.token):
         return fencing.reject_stale(
@@ -144,8 +150,8 @@ def _drop_checkpointed_intents(
 ) -> None:
     """Remove the intents whose results the checkpoint now contains.
 
-    An open intent stays, unless it is idempotent and its step has finished, which means it was
-    sent.
+    An unconfirmed intent is kept, unless its effect is idempotent and its step has finished, which
+    means that the request was sent.
     """
     passed = {step.step for step in command.steps}
     intents = ensure_progress(execution).intents

@@ -2,8 +2,8 @@
 
 `connection_gates.py` opens and closes gates, and `rate_limiter.py` computes permit times.
 
-Invariant: these commands change an execution only to consume its admission pass, and no permit is
-issued twice.
+Invariant: no permit is issued twice. The only effect of these commands on an execution is to use up
+the pass that it received when the gate admitted it from the wait queue.
 """
 
 from molecule.cluster.rules import connection_gates, rate_limiter
@@ -66,10 +66,10 @@ def _record_failures(state: ClusterState, connection: Connection, failures: int)
 
 
 def take_permits(state: ClusterState, command: wire.TakePermits, changes: Changes) -> Outcome:
-    """Issue rate-limit permits in request order.
+    """Issue a connection's rate-limit permits, in the order in which they are requested.
 
-    The outcome value is the number of permits. The facts `from_us`, `earliest_us` and `now_us` let
-    the caller recompute their times.
+    The outcome value is the number of permits. The outcome also includes `from_us`, `earliest_us`
+    and `now_us`, from which the caller recomputes when each permit may be used.
     """
     connection = state.connections.get((command.environment, command.connection))
     if connection is None or not connection.policy.has_rate:

@@ -98,7 +98,11 @@ def pause_trigger(state: ClusterState, command: wire.PauseTrigger, changes: Chan
 
 
 def order_trigger(state: ClusterState, command: wire.OrderTrigger, changes: Changes) -> Outcome:
-    """Make a trigger fire now or rewind; it restarts and reads the order from its group."""
+    """Record an operator's request that a trigger fire now or rewind.
+
+    The request is attached to the group that tracks the trigger's progress. The trigger is then
+    restarted and reads the request from there.
+    """
     name = (command.environment, ProcessName(command.process))
     deployment = state.deployments.get(name)
     if deployment is None:
@@ -134,7 +138,10 @@ def order_trigger(state: ClusterState, command: wire.OrderTrigger, changes: Chan
 
 
 def complete_fire_order(state: ClusterState, command: wire.RecordGroup, changes: Changes) -> None:
-    """Clear an order to fire, in the same entry as the submissions that carried it out."""
+    """Clear an operator's request to fire a trigger, once the trigger has carried it out.
+
+    This happens in the same log entry as the resulting submissions.
+    """
     group_id = GroupId(command.group)
     order = state.controls.orders.get(group_id)
     if order is not None and command.fired and order.fire == command.fired:
@@ -143,7 +150,7 @@ def complete_fire_order(state: ClusterState, command: wire.RecordGroup, changes:
 
 
 def cancel_fire_orders(state: ClusterState, changes: Changes) -> None:
-    """Cancel all pending orders to fire."""
+    """Cancel all pending operator requests to fire a trigger."""
     for group_id, order in state.controls.orders.items():
         if order.fire:
             _mark_dirty(changes, "order", group_id)
@@ -151,7 +158,7 @@ def cancel_fire_orders(state: ClusterState, changes: Changes) -> None:
 
 
 def remove_order(state: ClusterState, group: GroupId, changes: Changes) -> None:
-    """Remove the order of a group that is being deleted."""
+    """Remove the fire or rewind request of a trigger's event group that is being deleted."""
     if state.controls.orders.pop(group, None) is not None:
         _mark_dirty(changes, "order", group)
 
@@ -175,7 +182,10 @@ def pause_queue(state: ClusterState, command: wire.PauseQueue, changes: Changes)
 
 
 def purge_queue(state: ClusterState, command: wire.PurgeQueue, changes: Changes) -> Outcome:
-    """Remove the oldest items that are not taken; the fact `left` says whether more remain."""
+    """Remove a batch of the oldest queue items that no execution has taken.
+
+    The outcome's `left` field is true if more items remain to be purged.
+    """
     name = QueueName(command.environment, command.queue)
     if name in state.collections:
         # The documents belong to a `collect` step that is waiting for them.

@@ -25,7 +25,10 @@ RELEASABLE: Final = PARKED - {_S.IN_DOUBT}
 
 
 def release_parked(state: ClusterState, command: wire.ReleaseParked, changes: Changes) -> Outcome:
-    """Return a parked execution to PENDING and reset its crash count; isolation continues."""
+    """Return a parked execution to PENDING and reset its crash count.
+
+    If the execution was isolated in a dedicated worker after a crash, it stays isolated.
+    """
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or execution.state not in RELEASABLE:
         return _wrong_state(state, command.execution)
@@ -72,7 +75,10 @@ def fail_parked(state: ClusterState, command: wire.FailParked, changes: Changes)
 
 
 def end_hold(state: ClusterState, command: wire.EndHold, changes: Changes) -> Outcome:
-    """End an expired failover hold, so that the execution may run on any node."""
+    """Stop waiting for a lost node once the time limit of `failover: hold` has expired.
+
+    The execution may then run on any node.
+    """
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     execution = state.executions.get(ExecutionId(command.execution))

@@ -2,8 +2,8 @@
 
 `item_queues.py` makes the changes.
 
-Invariant: a repeated command adds its item only once, and an effect gets the same items again until
-its execution has finished.
+Invariant: a repeated command adds its item only once. A step that takes items again with the same
+effect key gets the same items, until its execution has finished.
 """
 
 from collections.abc import Iterable
@@ -28,7 +28,7 @@ _TAKEN_BYTES_MAX: Final = 1024 * 1024
 
 
 def put_item(state: ClusterState, command: wire.PutItem, changes: Changes) -> Outcome:
-    """Add a value to a queue for an effect, unless that effect has already added it."""
+    """Add a value to a queue on behalf of an execution, at most once per effect key."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_use_queues(execution, command.token):
         return fencing.reject_stale(
@@ -68,7 +68,11 @@ def put_item(state: ClusterState, command: wire.PutItem, changes: Changes) -> Ou
 
 
 def take_items(state: ClusterState, command: wire.TakeItems, changes: Changes) -> Outcome:
-    """Give the next items of a queue to an effect, or return the items it took before."""
+    """Take the next items of a queue on behalf of an execution.
+
+    If the command is repeated with the same effect key, it returns the items that were taken
+    before.
+    """
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_use_queues(execution, command.token):
         return fencing.reject_stale(

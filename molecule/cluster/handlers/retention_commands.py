@@ -3,8 +3,8 @@
 The command commits retention cutoffs and releases document references in batches. Each voter
 deletes the rows before a cutoff at its own pace.
 
-Invariant: cutoffs never move back and never pass cluster time, so an execution that finishes later
-is never before one.
+Invariant: a cutoff never moves back and is never later than cluster time. An execution that is
+still running therefore cannot end up with a finish time before a cutoff.
 """
 
 from dataclasses import replace
@@ -20,9 +20,10 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 
 def purge_ended(state: ClusterState, command: wire.PurgeEnded, changes: Changes) -> Outcome:
-    """Advance the cutoffs and release the references of up to `slice_max` expired executions.
+    """Advance the retention cutoffs and release the documents of expired executions.
 
-    The fact `left` says that more remain; repeating the command continues with them.
+    One command handles at most `slice_max` executions. If the outcome's `left` field is true, more
+    remain, and repeating the command continues with them.
     """
     if command.epoch and command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})

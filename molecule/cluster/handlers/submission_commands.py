@@ -41,10 +41,10 @@ from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
 _UNDO_RULES: Final = 6
-"""First rules version in which a replaced execution is compensated."""
+"""First rules version that compensates an execution cancelled by `overlap: replace`."""
 _NAME_RULES: Final = 6
-"""First rules version that rejects ids that could collide with a child execution or another payload
-owner.
+"""First rules version that rejects execution ids with reserved characters. Such an id could collide
+with a child execution's id, or with the name under which another object stores its payloads.
 """
 _RESERVED_ID_CHARACTERS: Final = frozenset({part_ids.SEPARATOR, "/"})
 
@@ -70,9 +70,11 @@ def submit_execution(
     *,
     ignore_overlap: bool = False,
 ) -> Outcome:
-    """Accept an execution once per idempotency key, and assign it at once if its hint is valid.
+    """Accept an execution, once per idempotency key.
 
-    With `ignore_overlap`, the execution queues regardless of the process's `overlap` policy.
+    If the submission suggests a node (its placement hint) and that node is eligible, the execution
+    is assigned to it immediately. With `ignore_overlap`, the execution queues regardless of the
+    process's `overlap` policy.
     """
     is_redrive = command.HasField("redrive")
     previous_outcome = _repeat_outcome(state, command)
@@ -136,7 +138,7 @@ def submit_execution(
 def _cancel_replaced(
     state: ClusterState, older: Execution, changes: Changes, *, replaced_by: str
 ) -> None:
-    """Cancel a replaced execution, after compensation if its version registered any."""
+    """Cancel an execution that a newer one replaces, running its compensation first if any."""
     needs_compensation = bool(older.undo) and state.rules_version >= _UNDO_RULES
     if needs_compensation and older.is_cancelled:
         return
@@ -148,7 +150,11 @@ def _cancel_replaced(
 
 
 def _repeat_outcome(state: ClusterState, command: wire.SubmitExecution) -> Outcome | None:
-    """Return the outcome for a repeated submission: a resolved dead letter or a known key."""
+    """Return the outcome for a submission that repeats an earlier one; None if it is new.
+
+    A submission is a repeat if its idempotency key is known, or if it redrives a dead letter that
+    is already resolved.
+    """
     is_redrive = command.HasField("redrive")
     previous_outcome = (
         dead_letter_commands.previous_redrive_outcome(state, command) if is_redrive else None

@@ -65,7 +65,7 @@ def edit_table(state: ClusterState, command: wire.EditTable, changes: Changes) -
 
 
 def claim_key(state: ClusterState, command: wire.ClaimKey, changes: Changes) -> Outcome:
-    """Claim a key for an effect, unless another effect holds it."""
+    """Claim a deduplication key for an effect, unless another effect has already claimed it."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_use_tables(execution, command.token):
         return fencing.reject_stale(

@@ -19,7 +19,9 @@ from molecule.model.naming.ids import GroupId, NodeId, ProcessName, Token
 from molecule.wire.v1 import commands_pb2 as wire
 
 _MONOTONIC_NAME_RULES: Final = 6
-"""First rules version in which a position stored in a group's name cannot move back either."""
+"""First rules version in which a delayed command cannot overwrite the `name` of a trigger's event
+group. Some triggers store their read position in that field.
+"""
 
 
 def assign_trigger(state: ClusterState, command: wire.AssignTrigger, changes: Changes) -> Outcome:
@@ -64,9 +66,10 @@ def assign_trigger(state: ClusterState, command: wire.AssignTrigger, changes: Ch
 
 
 def record_group(state: ClusterState, command: wire.RecordGroup, changes: Changes) -> Outcome:
-    """Record how far a trigger event has been read; the counters only increase.
+    """Record how far a trigger has read an event with many records, such as a file.
 
-    The command is rejected if the same entry rejected a submission of this trigger as `overloaded`.
+    The position and the counters only increase. The command is rejected if a submission of this
+    trigger in the same log entry was rejected as `overloaded`.
     """
     name = (command.environment, ProcessName(command.process))
     if not fencing.may_fire(state, name, command.trigger_token):
@@ -102,7 +105,7 @@ def record_group(state: ClusterState, command: wire.RecordGroup, changes: Change
 
 
 def settle_group(state: ClusterState, command: wire.SettleGroup, changes: Changes) -> Outcome:
-    """Delete a finished group after the trigger has handled its completion."""
+    """Delete a trigger event's finished group of executions once the trigger has handled it."""
     group = state.groups.get(GroupId(command.group))
     if group is None:
         return Applied(0, {"repeated": True})

@@ -22,14 +22,16 @@ from molecule.wire.v1 import commands_pb2 as wire
 RECORDS_MAX: Final = 1_000
 STEPS_MAX: Final = 100
 PREFIX: Final = "v"
-"""Prefix of volatile execution ids, so that a record never hides a durable execution."""
+"""The prefix of volatile execution ids. It keeps their history rows from being mistaken for those
+of durable executions.
+"""
 
 _STATES: Final = {state.value: state for state in (ExecutionState.COMPLETED, ExecutionState.FAILED)}
 _US_PER_MS: Final = 1_000
 
 
 def record_volatile(state: ClusterState, command: wire.RecordVolatile, changes: Changes) -> Outcome:
-    """Write a history row for each record."""
+    """Write a history row for each finished volatile execution in the command."""
     if len(command.records) > RECORDS_MAX:
         return Rejected("invalid", {"field": "records"})
     if any(not _is_valid(record) for record in command.records):
@@ -71,7 +73,10 @@ def _is_valid(record: wire.VolatileRecord) -> bool:
 def _history_view(
     state: ClusterState, record: wire.VolatileRecord, *, index: int
 ) -> dict[str, Any]:
-    """Build the same view as for a durable execution, leaving inapplicable fields empty."""
+    """Build a volatile execution's history view, with the same fields as a durable one's.
+
+    Fields that do not apply are left empty.
+    """
     submitted_ms = max(0, min(record.submitted_at_ms, state.time_ms))
     took_ms = max(0, record.duration_us) // _US_PER_MS
     ended_ms = min(submitted_ms + took_ms, state.time_ms)
@@ -126,7 +131,10 @@ def _history_view(
 def _timeline(
     state: ClusterState, record: wire.VolatileRecord, ended_ms: int, *, index: int
 ) -> list[dict[str, Any]]:
-    """Build the timeline, which is embedded in the row so that a repeat cannot duplicate it."""
+    """Build a volatile execution's timeline.
+
+    It is embedded in the history row, so that a repeated command cannot duplicate its events.
+    """
     events = [("step", step_records.step_facts(state, step)) for step in record.steps]
     ended: dict[str, Any] = {"state": record.state, "error_code": record.error_code}
     if record.dry_run:
