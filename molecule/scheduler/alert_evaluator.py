@@ -151,7 +151,8 @@ def alert_id(name: str, labels: Labels) -> str:
 def _needs_only_local_metrics(condition: Condition) -> bool:
     """Return whether a new leader can evaluate `condition` before other nodes have reported.
 
-    Otherwise, leader changes less than a minute apart would never raise an alert.
+    Such conditions are evaluated at once. If they waited too, leader changes less than a minute
+    apart would never raise an alert.
     """
     return isinstance(condition, CounterIncrease) and condition.fold is Aggregation.MOST
 

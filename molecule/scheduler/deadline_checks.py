@@ -78,7 +78,11 @@ def plan_deadline_commands(
 
 
 def _deadline_times(process_deadline: Deadline, time_ms: int) -> tuple[int, int] | None:
-    """Return the lateness cutoff and the next due time, which is 0 for a relative deadline."""
+    """Return the acceptance time before which executions are late, and the next due time.
+
+    The next due time is 0 for a relative deadline. Returns None if no deadline is set or it cannot
+    be evaluated on this node.
+    """
     if process_deadline.within_ms:
         return time_ms - process_deadline.within_ms, 0
     if not process_deadline.at:

@@ -61,10 +61,10 @@ def explain(
     leader: str = "",
     slow_start: SlowStart | None = None,
 ) -> dict[str, Any]:
-    """Return all answers for an execution as JSON-compatible data.
+    """Return all `molecule why` answers for an execution as JSON-compatible data.
 
-    `blockers` maps each execution that holds its concurrency key to the decision behind that.
-    `leader` is the leader known to this voter, or an empty string.
+    `blockers` maps each execution that holds this one's concurrency key to the logged decision that
+    explains why it does. `leader` is the leader known to this voter, or an empty string.
     """
     answers: list[Answer] = [
         *_explain_no_leader(view, state, leader),

@@ -16,7 +16,10 @@ from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, L
 
 @dataclass(slots=True)
 class Claim:
-    """One process's claim to slots in a planning pass: its lanes, weight and usage so far."""
+    """One process's demand for worker slots in a planning pass.
+
+    It holds the process's lanes (queues of pending executions), weight and slot usage so far.
+    """
 
     name: DeploymentName
     weight: int
@@ -47,7 +50,10 @@ class Claim:
 
 
 def build_claims(state: ClusterState, lanes: Iterable[Lane], *, slots: int) -> list[Claim]:
-    """Return a claim for each process in `lanes`, with its share of `slots` rounded up."""
+    """Return a `Claim` for each process that has a queue of pending executions in `lanes`.
+
+    Each process's fair share is its weighted fraction of `slots`, rounded up and at least 1.
+    """
     by_process: dict[DeploymentName, Claim] = {}
     for lane in lanes:
         name = (lane.environment, lane.process)

@@ -53,7 +53,7 @@ class NodeSelector:
     ) -> None:
         """Capture the current node capacity. `time_ms` is the cluster time, for `slow_start`."""
         self._leaving = leaving
-        """A node to treat as if it were draining."""
+        """A node to treat as if it were draining, so that it is never chosen."""
         self._nodes = [state.nodes[name] for name in sorted(state.nodes)]
         self._quiet = {
             node.id: is_suspect(liveness, node.id, now_ms=now_ms, timing=timing)
@@ -159,7 +159,11 @@ def explain(
     timing: Timing,
     slow_start: SlowStart | None = None,
 ) -> tuple[NotChosen, ...]:
-    """Return why a pending execution is not running: its key, a pause, or a reason per node."""
+    """Return the reasons why a pending execution is not running.
+
+    Either its concurrency key is held, its process is paused, or each node that was not chosen has
+    its own reason.
+    """
     if not execution.ready_serial:
         return (NotChosen(NO_NODE, _key_held_reason(state, execution)),)
     if run_queues.is_paused(state, execution.environment, execution.process):

@@ -114,7 +114,7 @@ def plan(
 
 
 def obsolete_notifications(state: ClusterState) -> list[str]:
-    """Return the IDs of firing notifications whose cause is over and must be resolved here."""
+    """Return the IDs of notifications that still fire although their alert or approval ended."""
     return [*_obsolete_approvals(state), *_obsolete_alerts(state)]
 
 
@@ -159,7 +159,11 @@ def _obsolete_approvals(state: ClusterState) -> list[str]:
 
 
 class _RouteMatcher:
-    """Finds the routes for notifications, with a cache because alert storms repeat many alike."""
+    """Finds the routes that match a notification.
+
+    Matches are cached, because an alert storm produces many notifications with the same
+    environment, severity and process.
+    """
 
     def __init__(self, routes: Sequence[Route]) -> None:
         self._routes = {route.key: route for route in routes}

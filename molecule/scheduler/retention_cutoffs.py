@@ -38,7 +38,10 @@ def process_cutoffs(
 
 
 def _needed_from_ms(state: ClusterState) -> dict[str, int]:
-    """Return each environment's oldest acceptance time of executions that await others."""
+    """Return, by environment, the acceptance time of the oldest execution that awaits another.
+
+    Such an execution may still read the results of the executions that it started or awaits.
+    """
     needed: dict[str, int] = {}
     for execution in state.executions.values():
         if _reads_other_results(execution):

@@ -27,7 +27,7 @@ _REVOCATION_REASONS: Final = frozenset(
     {"lease_expired", "node_dead", "higher_incarnation", "worker_died"}
 )
 _DONE: Final = frozenset({ExecutionState.COMPLETED, ExecutionState.WAITING})
-"""The states that an execution enters when its node ran it as far as possible."""
+"""The states that count as progress for a node: the execution completed or began to wait."""
 
 
 @dataclass(slots=True)
@@ -39,7 +39,11 @@ class _Losses:
     """How many executions completed or started waiting on the node since the latest loss."""
 
     def remaining(self, node: Node, time_ms: int) -> int:
-        """Return the losses not yet cancelled by quiet time, counted from the node's return."""
+        """Return the number of consecutive lease losses that still count against the node.
+
+        Each `QUIET_MS` since the latest loss or the node's registration, whichever is later,
+        cancels one.
+        """
         quiet_ms = time_ms - max(self.at_ms, node.registered_at_ms)
         return max(0, self.in_a_row - max(0, quiet_ms) // QUIET_MS)
 

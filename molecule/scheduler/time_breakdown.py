@@ -89,5 +89,5 @@ def _add_step(breakdown: TimeBreakdown, event: TimelineEvent) -> None:
 
 
 def last_event(events: Sequence[TimelineEvent], *kinds: str) -> TimelineEvent | None:
-    """Return the latest event of one of these kinds, or None."""
+    """Return the latest timeline event whose kind is in `kinds`, or None."""
     return next((event for event in reversed(events) if event["kind"] in kinds), None)

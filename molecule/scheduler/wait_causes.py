@@ -31,7 +31,9 @@ DecisionRef = tuple[int, int]
 _LISTED_MAX: Final = 10
 _COUNTED_MAX: Final = 10_000
 _TIMING: Final = Timing()
-"""This does not affect the result, because without heartbeats no node counts as silent."""
+"""Default lease timing for node selection. Its values do not matter here, because no heartbeats are
+tracked and so no node counts as unresponsive.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +56,11 @@ def pending_causes(
     blockers: Mapping[str, DecisionRef],
     slow_start: SlowStart | None = None,
 ) -> Iterator[Cause]:
-    """Yield why a pending execution waits: its key, a pause, the nodes, or work ahead of it."""
+    """Yield the reasons why a pending execution is not running.
+
+    The possible reasons are a held concurrency key, a pause, no available node, and other
+    executions ahead of it.
+    """
     execution = state.executions.get(ExecutionId(execution_id))
     if execution is None:
         return
@@ -244,7 +250,11 @@ def _pause_cause(state: ClusterState, execution: Execution) -> Cause | None:
 
 
 def _work_ahead(state: ClusterState, execution: Execution) -> tuple[dict[str, int], str]:
-    """Return facts and text about the work ahead: by priority, process and fair share."""
+    """Return counts and a description of the pending executions ahead of `execution`.
+
+    They cover higher priorities, earlier executions of the same process, and that process's fair
+    share of the slots.
+    """
     mine = run_queues.lane_of(execution)
     lanes = [
         lane

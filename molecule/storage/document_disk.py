@@ -47,7 +47,11 @@ class DocumentDisk:
     """The `documents/` directory. It is owned by the document store's writer thread."""
 
     def __init__(self, folder: Path) -> None:
-        """Open or create the directory. Raises `DamagedData` if it cannot be trusted."""
+        """Open or create the documents directory.
+
+        Raises `DamagedData` if its database is unusable, or is missing although the folder contains
+        documents.
+        """
         self._folder = folder
         self._path = folder / "documents.db"
         self._temporary = folder / "temporary"
@@ -71,7 +75,7 @@ class DocumentDisk:
         self._connection.close()
 
     def newest_touch_ms(self) -> int:
-        """Return the latest persisted time on the store's own clock."""
+        """Return the latest time saved in the database, from which the store's clock resumes."""
         with schema.storage_errors(self._path):
             (touched,) = self._connection.execute(
                 "SELECT max(touched_at_ms) FROM documents"
@@ -97,7 +101,7 @@ class DocumentDisk:
         return path
 
     def commit(self, puts: Sequence[Put], touches: Collection[str], now_ms: int) -> frozenset[str]:
-        """Store `puts` and touch the existing documents in `touches`, in one transaction.
+        """Store `puts` and set the last-use time of the documents in `touches`, in one transaction.
 
         Return the digests from both arguments that now exist.
         """
@@ -166,7 +170,10 @@ class DocumentDisk:
             return frozenset(self._present(digests))
 
     def untouched_since(self, before_ms: int, after: str, limit: int) -> list[str]:
-        """Return the next `limit` digests after `after` not touched since `before_ms`."""
+        """Return up to `limit` digests of documents not stored or pinned after `before_ms`.
+
+        Only digests that sort after `after` are returned, for pagination.
+        """
         with schema.storage_errors(self._path):
             return [
                 digest
@@ -178,7 +185,7 @@ class DocumentDisk:
             ]
 
     def remove(self, digests: Iterable[str], before_ms: int) -> int:
-        """Delete those documents not touched since `before_ms`, and return their number.
+        """Delete those of `digests` not stored or pinned after `before_ms`; return the count.
 
         Each row is deleted before its file.
         """
@@ -202,7 +209,10 @@ class DocumentDisk:
         return len(removed)
 
     def remove_orphans(self, prefix: str) -> int:
-        """Delete the files that a crash left without a row in one subdirectory; count them."""
+        """Delete the files in subdirectory `prefix` that have no database row; return their number.
+
+        A crash can leave such files behind.
+        """
         swept = 0
         with schema.storage_errors(self._folder):
             for path in self._folder.glob(f"{prefix}/*"):

@@ -43,8 +43,8 @@ _T = TypeVar("_T")
 _DIGEST: Final = re.compile(r"[0-9a-f]{64}")
 _BATCH_SIZE: Final = 500
 _HELD_MS_MAX: Final = 86_400_000
-"""The longest hold, so that a caller that hangs (on a lost network share, for example) cannot fill
-the disk.
+"""The longest time for which `DocumentStore.hold` protects documents from garbage collection. It
+keeps a caller that hangs (on a lost network share, for example) from filling the disk.
 """
 _PREFIXES: Final = tuple(f"{number:02x}" for number in range(256))
 
@@ -85,14 +85,14 @@ class DocumentStore:
         self._failed = asyncio.Event()
         self.damaged_total = 0
         self._holds: list[tuple[int, Collection[str]]] = []
-        """The start time and the digests of each active hold."""
+        """The start time and the protected digests of each active `hold` block."""
 
     @classmethod
     async def open(cls, folder: Path, *, limits: Limits, clock_ms: Callable[[], int]) -> Self:
         """Open or create the store in `folder`. `clock_ms` must be monotonic.
 
         Raises `DamagedData` if the directory is locked or not writable, or if its database is
-        corrupt, missing or from a newer version.
+        corrupt, from a newer version, or missing although the folder contains documents.
         """
         return await asyncio.to_thread(cls._open, folder, limits, clock_ms)
 

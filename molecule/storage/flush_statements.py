@@ -35,7 +35,7 @@ _MARK: Final = "UPDATE meta SET value = ? WHERE name = ?"
 
 
 def merge_batches(batches: Sequence[Batch], mark: Mark) -> list[Statement]:
-    """Return the statements that write the latest value of each key, and then the mark."""
+    """Return the SQL statements that write each row's latest value and then the log position."""
     rows = {(row[0], row[1]): row for batch in batches for row in batch.rows}
     payloads = {(row[0], row[1]): row for batch in batches for row in batch.payloads}
     history = {row[0]: row for batch in batches for row in batch.history}

@@ -42,7 +42,9 @@ UNITS: Final = (
     SweepUnit(RetentionClass.FAILED_DOCUMENTS, "CANCELLED"),
     SweepUnit(RetentionClass.TIMELINES),
 )
-"""History comes first, because deleting it also deletes the rest of an execution."""
+"""The units that a retention sweep scans, in order. History comes first, because deleting it also
+deletes the rest of an execution.
+"""
 
 _BY_END: Final = (
     "SELECT execution, ended_at_ms FROM history WHERE ended_at_ms < ? "
@@ -132,7 +134,7 @@ def delete_statements(unit: SweepUnit, selected: Sequence[tuple[Any, ...]]) -> l
 
 
 class Usage(NamedTuple):
-    """The storage used by one class in the state store, counting documents at full size."""
+    """The storage used by one class of data in the state store, counting documents at full size."""
 
     name: str
     """A retention class, `live_documents` or `dead_letters`."""
@@ -174,7 +176,8 @@ def oldest(
 ) -> tuple[str, list[Any]]:
     """Return SQL and values for the latest end time of the `count` oldest executions.
 
-    Only executions of the class, or of `process` if given, that finished in the time range count.
+    Only executions that finished from `from_ms` to before `before_ms` count. They are those of
+    `process` if it is given, and otherwise those of the retention class `name`.
     """
     values = [from_ms, before_ms, count]
     if process:

@@ -30,5 +30,5 @@ def is_intact(row: Sequence[Any]) -> bool:
 
 
 def with_track(row: Sequence[Any], track: Sequence[Sequence[str]]) -> tuple[Any, ...]:
-    """Return the values that the checksum of a history row covers."""
+    """Return a history row followed by its business keys (`track`), as input to its checksum."""
     return (*row, *(part for pair in track for part in pair))

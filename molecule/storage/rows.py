@@ -92,9 +92,9 @@ class DeadLetterRow(NamedTuple):
 class Batch:
     """The changes made by one or more log entries.
 
-    A batch with a `mark` completes everything staged since the previous mark, and `rows` must hold
-    the changed objects as of that index. A batch without a mark is flushed with the next batch that
-    has one.
+    A batch with a `mark` (a log position) completes all batches buffered since the previous mark,
+    and `rows` must hold the changed objects as of that index. A batch without a mark is flushed
+    with the next batch that has one.
     """
 
     mark: Mark | None = None
@@ -104,7 +104,9 @@ class Batch:
     payloads: tuple[PayloadRow, ...] = ()
     dead_letters: tuple[DeadLetterRow, ...] = ()
     letters_gone: tuple[tuple[int, int], ...] = ()
-    """The keys of dead letters to delete. A deletion is staged after the dead letter itself."""
+    """The keys of dead letters to delete. A deletion is always buffered after the dead letter
+    itself.
+    """
 
     @property
     def row_count(self) -> int:

@@ -90,7 +90,7 @@ class SnapshotReader:
         await self.close()
 
     async def chunks(self) -> AsyncGenerator[bytes, None]:
-        """Yield a header with the mark, then all rows, then a trailer with counts and a hash."""
+        """Yield a header with the log position, all rows, and a trailer with counts and a hash."""
         header = snapshot_pb2.SnapshotHeader(
             index=self.mark.index, term=self.mark.term, hash=self.mark.hash, schema=schema.VERSION
         )
@@ -175,7 +175,7 @@ class SnapshotReaders:
 
 
 class SnapshotSink:
-    """Builds the state store of a new generation from chunks. `finish` puts it in place."""
+    """Builds a new state store from snapshot chunks. `finish` gives it its final file name."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -195,7 +195,7 @@ class SnapshotSink:
         await asyncio.to_thread(self._write, chunk)
 
     async def finish(self) -> Mark:
-        """Verify, sync and publish the database under its final name, and return its mark."""
+        """Verify and sync the database, give it its final name, and return its log position."""
         return await asyncio.to_thread(self._finish)
 
     async def abort(self) -> None:

@@ -48,10 +48,10 @@ TIMELINE: Final = (
 
 
 def payloads(count: int) -> str:
-    """Return the SQL that selects `count` payloads by execution and slot.
+    """Return the SQL that selects `count` payloads by their (execution, slot) keys.
 
-    The query uses a join in this order, because SQLite scans the whole table for the equivalent IN
-    clause.
+    The query uses a join with a fixed table order, because SQLite scans the whole table for the
+    equivalent IN clause.
     """
     names = ", ".join(["(?, ?)"] * count)
     return (
@@ -98,7 +98,7 @@ def history(query: HistoryQuery, cursor: str, limit: int) -> tuple[str, list[Any
 
 
 def matches_history_query(row: HistoryRow, query: HistoryQuery, cursor: str) -> bool:
-    """Return whether a staged row matches the same conditions as the `history` query."""
+    """Return whether a row not yet written to SQLite meets the `history` query's conditions."""
     wanted = (
         (query.process, row.process),
         (query.state, row.state),
@@ -154,7 +154,7 @@ def unresolved_dead_letters(resolved: Iterable[str]) -> tuple[str, list[Any]]:
 
 
 def matches_dead_letter_query(row: DeadLetterRow, query: DeadLetterQuery, cursor: str) -> bool:
-    """Return whether a staged row matches the same conditions as the `dead_letters` query."""
+    """Return whether a row not yet written to SQLite meets the `dead_letters` conditions."""
     wanted = (
         (query.process, row.process),
         (query.environment, row.environment),

@@ -149,11 +149,12 @@ class StateStore:
             raise self._broken
 
     async def flush(self) -> Mark:
-        """Write everything up to the last staged mark in one transaction, and return that mark.
+        """Write the buffered batches in one transaction, and return the log position now on disk.
 
-        After `StorageFull`, everything stays staged and the flush can be retried. Any other failure
-        is permanent, because the contents of the disk are unknown: every later flush raises the
-        same error, and the node must stop.
+        Batches after the last one that has a log position (`mark`) stay buffered. After
+        `StorageFull`, everything stays buffered and the flush can be retried. Any other failure is
+        permanent, because the contents of the disk are unknown: every later flush raises the same
+        error, and the node must stop.
         """
         async with self._flushing:
             if self._broken is not None:
@@ -266,7 +267,7 @@ class StateStore:
     async def oldest(
         self, name: RetentionClass, *, from_ms: int, before_ms: int, count: int, process: str = ""
     ) -> int | None:
-        """Return the latest end time among the `count` oldest executions of a class.
+        """Return the latest end time among the `count` oldest executions of a retention class.
 
         Only executions that finished in the given time range count. Return None if there are none.
         """
@@ -296,7 +297,10 @@ class StateStore:
                 yield SnapshotRow(*schema.verify_row(self._path, "snapshot", row))
 
     async def payload(self, execution: str, slot: str) -> PayloadRow | None:
-        """Return the payload in an execution's slot, or None. Staged changes are included."""
+        """Return the payload that an execution stores under the name `slot`, or None.
+
+        Changes not yet written to SQLite are included.
+        """
         staged = self._buffer.payload(execution, slot)
         if staged is not None:
             return None if staged.inline is None and staged.digest is None else staged
@@ -326,7 +330,10 @@ class StateStore:
     async def timeline(
         self, execution: str, *, after: tuple[int, int] = _TIMELINE_START, limit: int
     ) -> tuple[TimelineRow, ...]:
-        """Return an execution's events after `after`, oldest first, including staged ones."""
+        """Return an execution's events that follow the position `after`, oldest first.
+
+        Events not yet written to SQLite are included.
+        """
         self._check_limit(limit)
         # Read the buffer first. A flush between the two reads can then duplicate a row, but never
         # hide it.
@@ -339,7 +346,7 @@ class StateStore:
     async def history_one(self, execution: str) -> HistoryRow | None:
         """Return the history row of an execution, or None if it is unfinished or purged.
 
-        Staged rows are included.
+        Rows not yet written to SQLite are included.
         """
         staged = self._buffer.history(execution)
         if staged is not None:
@@ -356,7 +363,10 @@ class StateStore:
         return schema.verify_row(self._path, table, columns)
 
     async def history(self, query: HistoryQuery, *, cursor: str = "", limit: int) -> HistoryPage:
-        """Return a page of finished executions, newest first, including staged ones."""
+        """Return a page of finished executions, newest first.
+
+        Rows not yet written to SQLite are included.
+        """
         self._check_limit(limit)
         # Read the buffer first, as in `timeline`. Rows that are in both places are merged.
         staged = [
@@ -375,7 +385,10 @@ class StateStore:
     async def dead_letters(
         self, query: DeadLetterQuery, *, cursor: str = "", limit: int
     ) -> DeadLetterPage:
-        """Return a page of dead letters, newest first, including staged ones."""
+        """Return a page of dead letters, newest first.
+
+        Dead letters not yet written to SQLite are included.
+        """
         self._check_limit(limit)
         staged = [
             row
@@ -401,7 +414,10 @@ class StateStore:
         return await self._scan(*sql_queries.unresolved_dead_letters(resolved))
 
     async def dead_letter(self, log_index: int, position: int) -> DeadLetterRow | None:
-        """Return the dead letter with this key, or None. Staged changes are included."""
+        """Return the dead letter at this log index and position, or None.
+
+        Changes not yet written to SQLite are included.
+        """
         if (log_index, position) in self._buffer.deleted_dead_letters:
             return None
         staged = self._buffer.dead_letter(log_index, position)

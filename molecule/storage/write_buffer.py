@@ -1,4 +1,4 @@
-"""An in-memory buffer that makes staged rows readable before they are flushed to disk.
+"""An in-memory buffer that makes rows readable before they are flushed to disk.
 
 Invariant: a row leaves the buffer only after its transaction has committed. A reader that checks
 the buffer first and the disk second therefore misses nothing.
@@ -20,7 +20,10 @@ from molecule.storage.rows import (
 
 
 class WriteBuffer:
-    """The staged, unflushed batches. Only the state store modifies it, on its event loop."""
+    """The batches not yet written to SQLite.
+
+    Only the state store modifies the buffer, on its event loop.
+    """
 
     def __init__(self, mark: Mark = EMPTY_MARK) -> None:
         self._batches: deque[Batch] = deque()
@@ -37,7 +40,7 @@ class WriteBuffer:
         self.size_bytes = 0
 
     def stage(self, batch: Batch) -> None:
-        """Add a batch. Its mark must not be lower than the previous one."""
+        """Add a batch. Its log position (`mark`) must not be lower than the previous one."""
         if batch.mark is not None:
             invariant(
                 batch.mark.index >= self._last.index,
@@ -64,7 +67,11 @@ class WriteBuffer:
         self.deleted_dead_letters.update(batch.letters_gone)
 
     def ready(self) -> tuple[Batch, ...]:
-        """Return the batches up to the last one with a mark, oldest first; empty if none has."""
+        """Return the batches that can be flushed, oldest first.
+
+        These are all batches up to the last one that has a log position (`mark`). The result is
+        empty if no batch has one.
+        """
         batches = tuple(self._batches)
         for count in range(len(batches), 0, -1):
             if batches[count - 1].mark is not None:
@@ -97,23 +104,26 @@ class WriteBuffer:
         self.deleted_dead_letters.difference_update(batch.letters_gone)
 
     def payload(self, execution: str, slot: str) -> PayloadRow | None:
-        """Return the latest staged row for this slot. A row with no body marks a deletion."""
+        """Return the latest buffered row for an execution's payload named `slot`, or None.
+
+        A row with no body marks a deletion.
+        """
         return self._payloads.get((execution, slot))
 
     def timeline(self, execution: str) -> tuple[TimelineRow, ...]:
-        """Return the staged timeline events of an execution, oldest first."""
+        """Return the buffered timeline events of an execution, oldest first."""
         return tuple(self._timeline.get(execution, ()))
 
     def history_rows(self) -> tuple[HistoryRow, ...]:
-        """Return all staged history rows, in no particular order."""
+        """Return all buffered history rows, in no particular order."""
         return tuple(self._history.values())
 
     def history(self, execution: str) -> HistoryRow | None:
-        """Return the staged history row of an execution, or None."""
+        """Return the buffered history row of an execution, or None."""
         return self._history.get(execution)
 
     def dead_letters(self) -> tuple[DeadLetterRow, ...]:
-        """Return all staged dead letters that are not being deleted, in log order."""
+        """Return all buffered dead letters that are not being deleted, in log order."""
         return tuple(
             dead_letter
             for key, dead_letter in self._dead_letters.items()
@@ -121,5 +131,5 @@ class WriteBuffer:
         )
 
     def dead_letter(self, log_index: int, position: int) -> DeadLetterRow | None:
-        """Return the staged dead letter with this key, or None."""
+        """Return the buffered dead letter at this log index and position, or None."""
         return self._dead_letters.get((log_index, position))

@@ -21,7 +21,7 @@ from molecule import kernel_calls
 
 _PR_SET_CHILD_SUBREAPER: Final = 36
 _FORK_TIMEOUT_S: Final = 60.0
-"""Long enough to import everything on a heavily loaded machine."""
+"""Timeout for a fork request, long enough to import everything on a heavily loaded machine."""
 _SERVER_ATTEMPTS: Final = 3
 """Consecutive fork server failures after which children are always started directly."""
 _REAP_DELAY_S: Final = 1.0

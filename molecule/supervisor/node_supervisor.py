@@ -56,7 +56,9 @@ _GRACE_AFTER_DRAIN_S: Final = 12.0
 """Shutdown time allowed to the node process in addition to `stop_drain_ms_max`."""
 _REPORT_S: Final = 10.0
 _REPORT_STOPPING_S: Final = 2.0
-"""Short, because when the whole cluster is stopping, no node may be left to take the report."""
+"""Timeout for reporting a node process's exit during shutdown. It is short, because when the whole
+cluster is stopping, no node may be left to receive the report.
+"""
 
 
 def supervisor_command(settings: str) -> tuple[list[str], dict[str, str]]:

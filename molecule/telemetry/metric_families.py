@@ -38,7 +38,9 @@ class Family:
 
 _CONNECTION: Final = ("environment", "connection")
 _DURATION_BUCKETS: Final = (0.005, 0.025, 0.1, 0.25, 1.0, 2.5, 10.0, 30.0, 120.0)
-"""There are few buckets, because each is a series for every process and step type."""
+"""Histogram buckets for durations. There are few, because each bucket adds a series for every
+process and step type.
+"""
 
 DOCUMENTS: Final = Family(
     "molecule_documents_total",

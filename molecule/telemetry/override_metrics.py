@@ -32,7 +32,7 @@ class OverrideMetrics:
         )
 
     def update(self, mode: str, paused: Mapping[str, int], items_open: int) -> None:
-        """Set the maintenance mode, the paused counts and the number of open bulk items."""
+        """Set the maintenance mode and the counts of paused resources and open bulk items."""
         self._maintenance.set(_MODES[mode])
         self._open.set(items_open)
         for kind, count in paused.items():

@@ -19,9 +19,10 @@ gc.set_threshold(1_000_000, 20, 100)
 
 
 def freeze_heap(*, objects: int) -> None:
-    """Exclude all existing objects from garbage collection and set the threshold to `objects`.
+    """Exclude all existing objects from garbage collection, and set how often it runs.
 
-    A high threshold is safe because requests and executions leave no reference cycles.
+    `objects` is the number of new objects that triggers a collection. A high number is safe,
+    because requests and executions leave no reference cycles.
     """
     gc.freeze()
     gc.set_threshold(objects, 20, 100)

@@ -50,5 +50,5 @@ class VolatileMetrics:
         self._retried.labels(self._process(process)).inc()
 
     def dropped(self, count: int) -> None:
-        """Count dropped history records."""
+        """Count history records of volatile executions that were dropped instead of stored."""
         self._dropped.inc(count)

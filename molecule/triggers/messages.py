@@ -116,7 +116,10 @@ class Intake:
         )
 
     def admit(self, document: Document, names: Names) -> str:
-        """Return the value of `dedup`. A trigger's own `admit` delegates to this method."""
+        """Return the document's idempotency key from the `dedup` expression, or "" if unset.
+
+        A trigger's own `admit` delegates to this method.
+        """
         return self._dedup.text(document, names) if self._dedup is not None else ""
 
     async def take(self, context: TriggerContext, messages: Sequence[Message]) -> None:
@@ -220,9 +223,10 @@ async def submit_each(
 ) -> dict[int, str]:
     """Commit all submissions except those that the cluster rejects permanently.
 
-    Returns the reason for each rejection, by index. `group` is the group that the submissions
-    belong to, and must not record any progress. `in_vain` is extended with the results of
-    `context.submit`.
+    Returns the reason for each rejection, by index. `group` names the submission group (such as one
+    file) that they belong to, and must not record any progress. If `in_vain` is given, the ids of
+    earlier executions with the same idempotency keys that failed or were cancelled are appended to
+    it.
     """
     if not submissions:
         return {}

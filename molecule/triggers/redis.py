@@ -87,7 +87,7 @@ class RedisStream:
         """
 
     def admit(self, document: Document, names: Names) -> str:
-        """Return the value of `dedup` for the document."""
+        """Return the document's idempotency key from the `dedup` expression, or "" if unset."""
         return self._intake.admit(document, names)
 
     async def run(self, context: TriggerContext) -> None:
@@ -166,9 +166,9 @@ class RedisStream:
         return bool(entries)
 
     def _message(self, id_: bytes, raw_fields: Sequence[bytes] | None) -> Message:
-        """Convert an entry.
+        """Convert a Redis stream entry to a `Message`.
 
-        One that was deleted before it was read is empty, and not valid input.
+        An entry that was deleted before it was read has empty content, which is not valid input.
         """
         pairs = raw_fields or ()
         fields = dict(zip(pairs[::2], pairs[1::2], strict=True))

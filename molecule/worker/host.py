@@ -65,8 +65,8 @@ class WorkerHost:
         self._registry = registry
         self._executions: dict[str, _Attempt] = {}
         self._final_acks: dict[int, asyncio.Task[None]] = {}
-        """The tasks that acknowledge stopped attempts whose concurrency key is awaited, by fencing
-        token.
+        """The tasks that acknowledge stop orders, by fencing token. A stop is acknowledged when
+        other executions are waiting for the stopped execution's concurrency key.
         """
         self._last_interrupted_token = 0
         """The highest fencing token of an attempt that ended in the middle of a step."""
@@ -272,7 +272,10 @@ class WorkerHost:
             current.task.cancel()
 
     def _forget_held_back(self, order: w.StopExecution | w.StopTrigger) -> None:
-        """Discard a held-back run order with the same (unique) fencing token as a stop order."""
+        """Discard the postponed run order that has the same fencing token as this stop order.
+
+        Run orders are postponed until the worker receives its first lease.
+        """
         self._held_back = [
             held
             for held in self._held_back

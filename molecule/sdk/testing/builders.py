@@ -104,9 +104,10 @@ def make_client(
 
 @dataclass
 class Fence:
-    """A `before_send` that counts its calls in `asked`.
+    """A fake `before_send` callback: the fencing check that precedes each request.
 
-    If `down` is set, it raises `StaleToken`, as it does on a node that has lost the execution.
+    It counts its calls in `asked`. If `down` is set, it raises `StaleToken`, like the real check on
+    a node that has lost the execution.
     """
 
     down: bool = False

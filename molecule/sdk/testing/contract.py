@@ -139,7 +139,10 @@ def check_errors_documented(component: Component, _registry: Registry) -> None:
 
 
 def check_example(component: Component, registry: Registry) -> None:
-    """Run the example of a step, or prepare that of an operation, and compare it with `gives`."""
+    """Check that the example in a component's spec produces its documented output (`gives`).
+
+    A step is run. For an operation, the request is only prepared and not sent.
+    """
     example = _example(component)
     step = make_step(example.config, registry, example.processes)
     context = make_context(tables=example.tables)

@@ -33,7 +33,10 @@ class TriggerIdle(Exception):
 
 @dataclass
 class FakeCluster:
-    """The committed state, which survives restarts of a trigger."""
+    """An in-memory fake of the cluster's committed state, which survives trigger restarts.
+
+    A group is the progress record of one event that produces many executions, such as a file.
+    """
 
     executions: dict[str, TriggerSubmission] = field(default_factory=dict)
     """The accepted submissions, by idempotency key."""
@@ -42,9 +45,11 @@ class FakeCluster:
     """The position and reason of each dead letter."""
     settled: list[str] = field(default_factory=list)
     settled_keys: set[str] = field(default_factory=set)
-    """Executions of settled groups, which a new group of the same name does not count."""
+    """The idempotency keys of executions whose group was deleted by `settle`. A new group of the
+    same name does not count them.
+    """
     failed: set[str] = field(default_factory=set)
-    """The keys of the executions that count as failed."""
+    """The idempotency keys of the executions that count as failed."""
     accepts_max: int = 1_000
     """A batch with more submissions than this is rejected."""
     finished: bool = False
@@ -55,7 +60,7 @@ class FakeCluster:
     round: int = 0
 
     def take(self, submissions: Sequence[TriggerSubmission], group: GroupRecord | None) -> None:
-        """Commit submissions and the progress of their group, dropping duplicates."""
+        """Commit submissions and an optional progress record, dropping duplicate submissions."""
         if len(submissions) > self.accepts_max:
             raise SubmissionRefused("limit_exceeded", "too many")
         for submission in submissions:
@@ -77,7 +82,7 @@ class FakeCluster:
             self.bad += [(record.place, record.reason) for record in group.bad_records]
 
     def progress(self, name: str) -> GroupProgress:
-        """Return the committed progress of a group."""
+        """Return the committed progress of a submission group, such as the records of one file."""
         group = self.groups.get(name)
         if group is None:
             return GroupProgress()
@@ -98,7 +103,7 @@ class FakeCluster:
         )
 
     def settle(self, name: str) -> None:
-        """Delete a group and keep its executions."""
+        """Delete the progress record of a submission group, and keep its executions."""
         self.groups.pop(name, None)
         self.settled.append(name)
         self.settled_keys.update(self._keys_of(name))
@@ -107,7 +112,7 @@ class FakeCluster:
         return [key for key in self.executions if key.startswith(f"{name}/")]
 
     def go_back(self, group: str, through: int, **changed: Any) -> None:
-        """Rewind a group as an operator would, so that replayed events count as new."""
+        """Rewind a group's progress as an operator would, so that replayed events count as new."""
         self.groups[group] = replace(self.groups[group], through=through, **changed)
         self.round += 1
 
@@ -131,7 +136,7 @@ class FieldStamper:
     by: str = ""
 
     def stamp(self, documents: Sequence[Document], *, now_ms: int) -> Stamp:
-        """Return the stamp of a submission."""
+        """Return a `Stamp` that holds the submission's concurrency key, if `by` is set."""
         del now_ms
         return Stamp(str(documents[0].value[self.by])) if self.by else Stamp()
 
@@ -164,7 +169,7 @@ class FakeTriggerContext(TriggerContext):
     async def submit(
         self, submissions: Sequence[TriggerSubmission], group: GroupRecord | None = None
     ) -> Sequence[str]:
-        """Commit the submissions and return the keys of those that failed earlier."""
+        """Commit the submissions, and return the idempotency keys of those that failed earlier."""
         self._maybe_crash()
         keys = {submission.idempotency_key for submission in submissions}
         failed_before = sorted(keys & self.cluster.executions.keys() & self.cluster.failed)
@@ -173,12 +178,12 @@ class FakeTriggerContext(TriggerContext):
         return failed_before
 
     async def group(self, group: str) -> GroupProgress:
-        """Return the committed progress of a group."""
+        """Return the committed progress of a submission group, such as the records of one file."""
         self._maybe_crash()
         return self.cluster.progress(group)
 
     async def settle_group(self, group: str) -> None:
-        """Delete a finished group."""
+        """Delete the progress record of a finished submission group."""
         self._maybe_crash()
         self.cluster.settle(group)
         self._maybe_crash()
@@ -207,15 +212,15 @@ class FakeTriggerContext(TriggerContext):
             raise TriggerIdle
 
     def report_lag(self, messages: int) -> None:
-        """Record the lag in `lags`."""
+        """Append the number of messages waiting at the source to `lags`."""
         self.lags.append(messages)
 
     def report_fired(self, late_ms: int) -> None:
-        """Record the delay in `fired_late_ms`."""
+        """Append how late a scheduled execution was accepted to `fired_late_ms`."""
         self.fired_late_ms.append(late_ms)
 
     def report_missed(self, times: int) -> None:
-        """Add to `missed`."""
+        """Add the number of skipped schedule occurrences to `missed`."""
         self.missed += times
 
     def now_ms(self) -> int:

@@ -76,7 +76,7 @@ class Diff:
         self._compare = config.optional_expression("compare")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
-        """Build a request that holds the whole list with its keys."""
+        """Build a request that holds every document of the list with its `by` key."""
         entries: dict[str, list[Any]] = {}
         for item in document_lists.unpack_documents(document):
             key = self._by.text(item, context.names)

@@ -99,9 +99,9 @@ class Split:
         return [Emit(None, part_of(document, index, value)) for index, value in enumerate(parts)]
 
     def declared(self) -> ReadOptions:
-        """Return the settings for reading stored bytes.
+        """Return the options for parsing a stored binary document into records.
 
-        Raises `StepError` (class `data`) if the step splits by `path`.
+        Raises `StepError` (class `data`) if the step splits by `path` instead of `format`.
         """
         if self._format is None:
             raise data_error("path: stored bytes have no fields; set format instead", field="path")

@@ -125,7 +125,11 @@ class TablePut:
         )
 
     def _condition(self, document: Document, names: Names) -> tuple[str, str]:
-        """Return the condition in the cluster's terms, and the expected value."""
+        """Return the write condition as the cluster names it, and the expected value as JSON.
+
+        The condition is empty for an unconditional write. The value is empty unless the condition
+        is `equals`.
+        """
         if self._equals is not None:
             return "equals", canonical_json(self._equals.value(document, names), "equals")
         if self._was is not None:

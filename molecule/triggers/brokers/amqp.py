@@ -94,7 +94,7 @@ class AmqpMessages:
         self._intake = Intake(config, "amqp")
 
     def admit(self, document: Document, names: Names) -> str:
-        """Return the value of `dedup` for the document."""
+        """Return the document's idempotency key from the `dedup` expression, or "" if unset."""
         return self._intake.admit(document, names)
 
     async def run(self, context: TriggerContext) -> None:

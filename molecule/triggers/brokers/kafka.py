@@ -88,7 +88,7 @@ class KafkaTopics:
             raise InvalidConfig("topics: must list at least one topic")
 
     def admit(self, document: Document, names: Names) -> str:
-        """Return the value of `dedup` for the document."""
+        """Return the document's idempotency key from the `dedup` expression, or "" if unset."""
         return self._intake.admit(document, names)
 
     async def run(self, context: TriggerContext) -> None:

@@ -28,7 +28,7 @@ _BATCH_SIZE: Final = 50
 
 
 class _MailIntake(Intake):
-    """An `Intake` that parses each message as an email."""
+    """Parses each fetched message as an email, and submits it like a broker message."""
 
     def __init__(self, config: Config) -> None:
         self._trigger = "mail"
@@ -85,7 +85,7 @@ class MailTrigger:
             )
 
     def admit(self, document: Document, names: Names) -> str:
-        """Return the value of `dedup` for the document."""
+        """Return the document's idempotency key from the `dedup` expression, or "" if unset."""
         return self._intake.admit(document, names)
 
     async def run(self, context: TriggerContext) -> None:
@@ -116,7 +116,10 @@ class MailTrigger:
     async def _take(
         self, context: TriggerContext, mailbox: Mailbox, id_prefix: str, uids: Sequence[int]
     ) -> Sequence[int]:
-        """Submit the emails and return the UIDs handled, or none if the server returned none."""
+        """Fetch and submit these emails, mark them as processed, and return their UIDs.
+
+        Emails that the server did not return are left out of the result.
+        """
         mails = await mailbox.fetch(uids, each_bytes_max=_EACH_BYTES_MAX, bytes_max=_BATCH_BYTES)
         await self._intake.take(context, [self._message(id_prefix, mail) for mail in mails])
         taken = [mail.uid for mail in mails]

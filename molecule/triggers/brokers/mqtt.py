@@ -81,7 +81,7 @@ class MqttMessages:
         self._intake = Intake(config, "mqtt")
 
     def admit(self, document: Document, names: Names) -> str:
-        """Return the value of `dedup` for the document."""
+        """Return the document's idempotency key from the `dedup` expression, or "" if unset."""
         return self._intake.admit(document, names)
 
     async def run(self, context: TriggerContext) -> None:

@@ -16,8 +16,8 @@ from dataclasses import dataclass, field
 from typing import Final, Protocol
 
 _ERA_IDS_MAX: Final = 65_535 // 2
-"""Maximum number of packet ids per era. With half of the range, messages that are in flight at the
-end of an era cannot share an id with those at its start.
+"""Maximum number of packet ids per era (a period in which no packet id repeats). With half of the
+range, messages that are in flight at the end of an era cannot share an id with those at its start.
 """
 
 
@@ -34,17 +34,27 @@ class Packet(Protocol):
 
 @dataclass(slots=True)
 class EraTracker:
-    """Tracks the packet ids seen on one connection. `before` is the previous connection's era."""
+    """Derives unique message ids from the packet ids seen on one MQTT connection.
+
+    A message id combines the packet id with the number of its era, a period in which no packet id
+    repeats. `before` is the previous connection's era.
+    """
 
     before: int
     is_reused: bool = False
     """True if the broker was seen to reuse packet ids immediately."""
     current: int = 0
-    """The current era; 0 if none has started on this connection."""
+    """The number of the current era (a period in which no packet id repeats); 0 if none has started
+    on this connection.
+    """
     _seen: set[int] = field(default_factory=set)
 
     def covers(self, packets: Sequence[Packet]) -> int:
-        """Return how many leading packets can get an id before a new era must start."""
+        """Return how many of the first packets can get a message id in the current era.
+
+        An era is a period in which no packet id repeats. A new one must start for the remaining
+        packets.
+        """
         seen = set(self._seen)
         for count, packet in enumerate(packets):
             if packet.dup or not packet.qos:
@@ -55,13 +65,19 @@ class EraTracker:
         return len(packets)
 
     def start(self, era: int) -> None:
-        """Start a new era, which must be committed before any of its ids is used."""
+        """Start a new era, a period in which no packet id repeats.
+
+        Its number must be committed before any of its message ids is used.
+        """
         self.is_reused = self.is_reused or 0 < len(self._seen) < _ERA_IDS_MAX
         self.current = era
         self._seen.clear()
 
     def message_id(self, packet: Packet) -> str | None:
-        """Return the message id of a covered packet, or None for an unidentifiable redelivery."""
+        """Return a packet's message id, or None for a redelivery that cannot be identified.
+
+        The packet must be among those that `covers` counted.
+        """
         if not packet.dup:
             self._seen.add(packet.mid)
         if packet.mid in self._seen:

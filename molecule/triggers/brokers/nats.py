@@ -74,7 +74,7 @@ class NatsStream:
         self._intake = Intake(config, "nats")
 
     def admit(self, document: Document, names: Names) -> str:
-        """Return the value of `dedup` for the document."""
+        """Return the document's idempotency key from the `dedup` expression, or "" if unset."""
         return self._intake.admit(document, names)
 
     async def run(self, context: TriggerContext) -> None:
@@ -188,7 +188,10 @@ class NatsStream:
         return self._build_message(f"{id_prefix}/{number}", raw.subject, raw.data, headers, at)
 
     def _read_message(self, raw: "RawStreamMsg", id_prefix: str) -> Message:
-        """Convert a message read directly from the stream, with the same result as `_message`."""
+        """Convert a message read directly from the stream into a `Message`.
+
+        The result is the same as if the consumer had delivered the message.
+        """
         lines = base64.b64decode(raw.hdrs or b"").decode("utf-8", "replace").split("\r\n")
         pairs = (line.partition(":") for line in lines[1:] if line)
         headers = {name: value.strip() for name, _, value in pairs}

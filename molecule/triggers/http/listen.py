@@ -103,7 +103,7 @@ class HttpListen:
             self._authenticator.check(request, keys, now_ms=now_ms)
 
     def admit(self, document: Document, names: Names) -> str:
-        """Validate the body and return the value of `dedup`, or "" if it is not set.
+        """Validate the body and return the idempotency key from `dedup`, or "" if it is not set.
 
         Raises `StepError` (class `data`) if the request is rejected.
         """

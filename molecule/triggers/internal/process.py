@@ -71,5 +71,8 @@ class Process(ItemTrigger):
         }
 
     def facts(self, item: QueuedItem) -> Mapping[str, Any]:
-        """Return the event again as `$trigger`, because steps may change the document."""
+        """Return the completion event as the value of `$trigger`.
+
+        The document holds the event too, but steps may change the document.
+        """
         return {"name": "process", **self.value(item)}

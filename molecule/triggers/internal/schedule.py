@@ -46,8 +46,8 @@ _SLEEP_S_MAX: Final = 30.0
 _SLEEP_S_MIN: Final = 0.001
 _PERIOD_MS_MIN: Final = 1_000
 _LOOKAHEAD_MAX: Final = 400
-"""Maximum number of times to skip on excluded days when searching for the next one. It covers more
-than a year of daily times.
+"""Maximum number of scheduled times to examine when searching for one that is not on an excluded
+day. It covers more than a year of a daily schedule.
 """
 
 
@@ -171,7 +171,7 @@ class Schedule:
     def _due(
         self, through_ms: int, now_ms: int, days_off: frozenset[date]
     ) -> tuple[Sequence[int], Sequence[int]]:
-        """Return the nominal times to fire now and those to drop, each in order."""
+        """Return the scheduled times to fire now and those to skip, each in order."""
         passed = latest_times(self._times, through_ms, now_ms, self._missed_max)
         # Filter first, so that `missed: once` cannot pick a time on an excluded day.
         candidates = [at_ms for at_ms in passed if local_date(at_ms, self._zone) not in days_off]

@@ -1,11 +1,12 @@
 """Base class of the triggers that turn new files in a watched folder into executions.
 
 A file is identified by the digest of its content, and a record by its number in the file. Reading a
-file again therefore submits the same idempotency keys. Progress is committed together with the
-submissions, so a successor resumes from the record of the file's group.
+file again therefore submits the same idempotency keys. Each file has a progress record in the
+cluster (its group), which is committed together with the submissions, so a successor on another
+node resumes from it.
 
-Invariant: a file is moved only after all its executions have finished, and its group is settled
-only after the move.
+Invariant: a file is moved only after all its executions have finished, and its progress record is
+deleted (settled) only after the move.
 """
 
 import asyncio
@@ -68,7 +69,7 @@ users do not block other files.
 """
 _SUBMITTED_PER_POLL_MAX: Final = 16
 _CHECKED_PER_POLL_MAX: Final = 64
-"""Per poll, the maximum number of files to submit (above) and to check for completion."""
+"""Maximum number of files to check for completion in one poll."""
 _STATES: Final = ("completed", "failed")
 _FINAL: Final = ErrorClass.PERMANENT
 

@@ -1,8 +1,8 @@
 """Find stable files in a watched folder of any kind, read them and move them afterwards.
 
 Before a file is moved, a hidden marker file records the intent. The marker is removed after the
-file's group is settled. A successor can therefore recognise a move that its predecessor made, and
-settle the group.
+file's progress record in the cluster (its group) is deleted. A trigger that takes over can
+therefore recognise a move that its predecessor made, and delete the record.
 """
 
 import asyncio
@@ -199,7 +199,7 @@ class FolderScanner:
         return content
 
     def identify_unread(self, file: StableFile) -> StableFile:
-        """Identify a file that will not be read by a digest of its name and metadata."""
+        """Identify a file without reading it: return it with a digest of its name and metadata."""
         # The digest names a stored group, so this text must not change between releases.
         identity = (
             f"{file.display_name}\nLook(size={file.version.size!r}, "
@@ -281,10 +281,10 @@ async def move(folder: WatchedFolder, file: StableFile, into: str) -> bool:
 
 
 async def finish_moves(folder: WatchedFolder, markers: str) -> list[str]:
-    """Return the digests of files that a predecessor moved without settling their groups.
+    """Return the digests of files that an earlier run of the trigger moved but left markers for.
 
-    Their markers stay until the groups are settled. If a file was not moved, only its marker is
-    removed, and a later scan handles the file again.
+    The caller must delete these files' progress records in the cluster, and then their markers. If
+    a file was not moved, only its marker is removed, and a later scan handles the file again.
     """
     try:
         digests = sorted(await folder.files(markers))
@@ -300,7 +300,7 @@ async def finish_moves(folder: WatchedFolder, markers: str) -> list[str]:
 
 
 async def remove_move_marker(folder: WatchedFolder, markers: str, digest: str) -> None:
-    """Remove a move marker after its group was settled."""
+    """Remove a file's move marker, once its progress record in the cluster has been deleted."""
     await folder.delete(f"{markers}/{digest}")
 
 

@@ -34,7 +34,9 @@ _RESPONSE_TIMEOUT_S: Final = 60
 _COUNTED_MAX: Final = 10_000
 """Limit for counting the backlog. It is enough to show that the backlog is large."""
 _SAMPLES: Final = 50
-"""Number of position samples stored per margin."""
+"""Maximum number of times that the newest row's position is recorded per safety margin
+(`margin_ms`).
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -168,7 +170,11 @@ class ChangeTableSource:
         """Fingerprints of rows that are already executions but may still be in the table."""
 
     async def start(self, position: Any) -> bool:
-        """Restore the last batch, so that it is read again as a whole and is the same execution."""
+        """Restore from `position` which rows were submitted last.
+
+        An interrupted batch is then read again with the same rows, so it maps to the same
+        execution.
+        """
         self._batch_keys = position["begun"] if position else ()
         self._taken = set(position.get("taken", ())) if position else set()
         async with _open_view(self._client, self._table, (self._key,)) as view:
@@ -203,7 +209,7 @@ class ChangeTableSource:
         return {"begun": batch_keys, "taken": [_fingerprint(row) for row in taken]}
 
     async def acknowledge(self, taken: Sequence[Row]) -> None:
-        """Delete or mark the rows."""
+        """Delete the submitted rows from the change table, or mark them as processed."""
         from sqlalchemy import func
 
         client, keys = self._client, [row.key for row in taken]
@@ -224,7 +230,10 @@ class ChangeTableSource:
 
 
 def _fingerprint(row: Row) -> str:
-    """Return a hash of `Row.name`. It is short, because each log entry stores one per row."""
+    """Return a short hash that identifies this version of the row.
+
+    It is short because each log entry stores one per submitted row.
+    """
     return hashlib.sha256(row.name).hexdigest()[:16]
 
 

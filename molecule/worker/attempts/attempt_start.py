@@ -18,7 +18,10 @@ from molecule.worker.runtime.record_reader import RecordReader
 
 
 def execution_facts(order: w.RunExecution, *, settle_ms: int) -> ExecutionFacts:
-    """Return the facts shared by all attempts; `settle_ms` is the cluster's lease plus margin."""
+    """Return the execution's ids, submission time and other data that every attempt shares.
+
+    `settle_ms` is the cluster's lease duration plus its safety margin.
+    """
     origin = order.origin or order.execution
     parent = part_ids.parent_of(order.execution)
     return ExecutionFacts(

@@ -28,8 +28,9 @@ from molecule.worker.node_client.assignment_client import AssignmentClient
 from molecule.worker.node_client.kernel_lease import Fenced
 
 _GATE_WAITS: Final = 2
-"""A request waits for a slot and then for a permit, and each wait may take `gate_wait_ms_max`. If
-it takes longer, the slot is acquired again.
+"""The number of waits before a request is sent: one for a concurrency slot, then one for the
+connection gate's permit. Each may take `gate_wait_ms_max`. If they take longer, the slot is
+acquired again.
 """
 
 
@@ -44,12 +45,12 @@ def under_way_ms(leaves_ms: int, timeout_ms: int, *, settle_ms: int) -> int:
 
 @dataclass(slots=True)
 class _SlotQueue:
-    """The requests of this attempt at one gate."""
+    """One attempt's requests that hold or wait for a concurrency slot of one connection gate."""
 
     in_flight: int = 0
     waiting: deque[asyncio.Future[int]] = field(default_factory=deque)
-    """Each waiter receives the number of a slot that another request has finished with, or 0 if
-    none is coming.
+    """One future per waiting request. It receives the number of a slot that another request has
+    finished with, or 0 if no slot will be passed on.
     """
 
     def hand_over(self, number: int) -> bool:

@@ -160,7 +160,11 @@ class GateClient:
     async def _record_outcome(
         self, item: PerformRequest, gate: GatePolicy, answer: w.GateAnswer, event: Answered
     ) -> Answered | RequestHeld:
-        """Report an outcome that matters to the gate; a failed probe does not use up a try."""
+        """Report a request's outcome to its connection gate, if the gate needs to know it.
+
+        Returns `event`, or `RequestHeld` for a failed circuit breaker probe that is safe to repeat,
+        so that the probe does not use up one of the step's tries.
+        """
         has_failed = isinstance(event, RequestFailed) and event.failure.error_class in _TRANSIENT
         if not answer.passed and not (gate.has_breaker and has_failed):
             return event

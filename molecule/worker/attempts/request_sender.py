@@ -54,7 +54,10 @@ class AdmissionCheck(Protocol):
 
 
 class RequestSender:
-    """Sends the requests of one attempt; `check` raises if the lease or fencing token is gone."""
+    """Sends the requests of one attempt.
+
+    The `check` callback raises if the lease has expired or the fencing token is no longer valid.
+    """
 
     def __init__(
         self,

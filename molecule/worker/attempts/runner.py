@@ -91,7 +91,9 @@ class Services:
     limits: Limits
     settle_ms: int
     careful_turn: asyncio.Lock = field(default_factory=asyncio.Lock)
-    """The lock that lets only one local step of careful (crash suspect) attempts run at a time."""
+    """The lock that lets attempts suspected of crashing a worker (`careful`) run only one local
+    step at a time between them.
+    """
     caches: Caches = field(default_factory=lambda: Caches(Limits()))
     metrics: WorkerMetrics = field(default_factory=WorkerMetrics)
     overrides: dict[str, bool] = field(default_factory=dict)
@@ -249,7 +251,7 @@ class ExecutionRunner:
         return await self._events.get()
 
     def _is_idle(self) -> bool:
-        """Return True if no event can occur other than from the next instruction."""
+        """Return True if nothing is in flight, no timer is set and no event awaits handling."""
         return not (self._in_flight or self._timers or self._has_pending_events())
 
     def _has_pending_events(self) -> bool:

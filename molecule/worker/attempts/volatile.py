@@ -30,7 +30,7 @@ _PARKED: Final = (ExecutionState.IN_DOUBT, ExecutionState.COMPENSATION_FAILED)
 """States that need an operator, who cannot act on a volatile execution."""
 
 SendReply = Callable[[w.WorkerReply], None]
-"""Sends a reply to the node process; the last reply is the one without `goes_on`."""
+"""Sends a reply to the node process. Every reply except the last has `goes_on` set."""
 
 
 class _EmulatedNode:

@@ -72,5 +72,8 @@ class RunningSteps:
             self._report_step(self._order.execution, self._order.token, self.step)
 
     def turn(self) -> contextlib.AbstractAsyncContextManager[Any]:
-        """Return the lock to hold during a local step; a no-op unless the attempt is careful."""
+        """Return the lock to hold during a local step, so that a crash can be attributed to it.
+
+        The lock is a no-op unless the attempt is suspected of crashing a worker.
+        """
         return self._turn if self._order.careful else contextlib.nullcontext()

@@ -135,7 +135,10 @@ class AssignmentClient:
         await self._send_commands(commands)
 
     async def hand_back(self, last_commit: Commit | None, *, reason: str) -> None:
-        """End the attempt as PENDING, saving `last_commit` without its intents."""
+        """Return the execution to the cluster as PENDING, so that it is assigned again.
+
+        The checkpoint in `last_commit` is saved, but its intents are not.
+        """
         commands: list[c.Command] = []
         if last_commit is not None:
             await self._store(last_commit.checkpoint.blobs)
@@ -213,9 +216,10 @@ class AssignmentClient:
             await self.put(blob.content)
 
     async def to_payload(self, content: bytes, refers_to: Iterable[DocumentRef] = ()) -> c.Payload:
-        """Return a payload that holds the bytes inline, or refers to them on a majority of voters.
+        """Return a payload for `content`: inline if it is small, otherwise a document reference.
 
-        `refers_to` lists the stored documents that the bytes refer to.
+        Large content is first stored on a majority of voters. `refers_to` lists the stored
+        documents that the content refers to.
         """
         named = [_reference(reference) for reference in refers_to]
         if len(content) <= self._limits.payload_inline_bytes_max:
@@ -223,7 +227,11 @@ class AssignmentClient:
         return c.Payload(stored=await self.put(content), refers_to=named)
 
     async def put(self, content: bytes) -> c.DocumentRef:
-        """Store bytes on a majority of voters, pending a reference. Raises `LimitExceeded`."""
+        """Store bytes on a majority of voters, and return a reference to them.
+
+        The bytes are kept only temporarily unless a command refers to them. Raises `LimitExceeded`
+        if they are too large.
+        """
         check_size(content, self._limits)
         put = w.DocumentPut(execution=self._execution, token=self._token, content=content)
         return (await self._call_with_retry(w.FromWorker(document_put=put))).reference
@@ -265,7 +273,11 @@ class AssignmentClient:
         )
 
     def _confirmations(self, confirmed: Sequence[Confirmed], sequence: int = 0) -> list[c.Command]:
-        """Build the confirmations for checkpoint `sequence`, or 0 if the attempt is ending."""
+        """Build the command that records these effects as confirmed, if there are any.
+
+        `sequence` is the sequence number of the accompanying checkpoint, or 0 if the attempt is
+        ending.
+        """
         if not confirmed:
             return []
         body = c.ConfirmEffects(
@@ -338,8 +350,9 @@ class AssignmentClient:
 
 
 _SHARE_OF_TARGETS: Final = 32
-"""Divides the entry size to get the character budget for intent targets. A character may take four
-bytes, and a command may have a thousand intents.
+"""The intents of one command share a budget for their target descriptions: the maximum log entry
+size divided by this number, in characters. A character may take four bytes, and a command may have
+a thousand intents.
 """
 _MARK_LENGTH_MAX: Final = 40
 """The maximum length of the marker that replaces truncated text."""
@@ -363,7 +376,10 @@ def decode(content: bytes) -> tuple[Document, ...]:
 
 
 def _until_released(item: Finish) -> bool:
-    """Return True for a wait that only the leader can end."""
+    """Return True if the attempt ends in WAITING with no time or signal to wait for.
+
+    Only the leader can end such a wait.
+    """
     is_untimed = not item.wait_ms and not item.wait_until_ms and not item.awaited
     return item.state is ExecutionState.WAITING and is_untimed
 

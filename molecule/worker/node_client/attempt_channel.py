@@ -14,13 +14,13 @@ from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client.assignment_client import NodeCalls
 
 _ATTEMPT_COMMANDS: Final = ("record_checkpoint", "confirm_effects", "record_intents", "end_attempt")
-"""The commands of the attempt itself. All others are part of a step, whose end is being awaited, so
-they must get a reply.
+"""The commands that the attempt's runner sends, which block once the channel is muted. All other
+commands come from a step and must get a reply, because the worker waits for running steps to end.
 """
 
 
 class AttemptChannel:
-    """The node calls of one attempt, which can be muted."""
+    """Carries one attempt's calls to the node process, and can be muted to stop sending them."""
 
     def __init__(self, calls: NodeCalls) -> None:
         self._calls = calls

@@ -187,7 +187,10 @@ class ClusterOperations:
         return (await self._apply(build_command)).value
 
     async def compare(self, step: str, new_set: bytes, *, effect_key: EffectKey) -> bytes:
-        """Submit a step's new set, and return its previous complete set."""
+        """Store a `diff` step's new encoded list, and return its previous complete list.
+
+        The result is empty if there is no previous list.
+        """
         try:
             reference = await self._assignment.put(new_set)
         except LimitExceeded as error:

@@ -64,7 +64,11 @@ def run_step(instruction: RunStep, stop_at: float = math.inf) -> tuple[Outcome, 
 def prepare(
     instruction: PrepareRequests, stop_at: float = math.inf
 ) -> tuple[Request | Failure, ...]:
-    """Return the request or failure for each document; `stop_at` is as in `run_step`."""
+    """Prepare an operation's request for each document, and return the requests or failures.
+
+    The first document is always processed. Further ones are processed until `stop_at`, a
+    `time.perf_counter` value.
+    """
     requests: list[Request | Failure] = []
     for document, context in zip(instruction.documents, instruction.contexts, strict=True):
         requests.append(_prepare(instruction.step, document, context))

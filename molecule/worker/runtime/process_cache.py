@@ -51,7 +51,7 @@ class OpenedProcess:
     credential_names: tuple[str, ...] = ()
     """The names of the cluster credentials that its connections need."""
     versions: tuple[int, ...] = ()
-    """The versions of those credentials when the process was opened."""
+    """The version of each required cluster credential when the process was opened."""
     _clients: dict[str, Connector] = field(default_factory=dict)
     _opening: asyncio.Lock = field(default_factory=asyncio.Lock)
     users: int = 0
@@ -73,7 +73,10 @@ class OpenedProcess:
         return definition.gate if definition is not None else NO_GATE
 
     async def client(self, connection: str | None) -> Any:
-        """Return the connection's shared client, opening it on first use; None without one."""
+        """Return the connection's shared client, opening it on first use.
+
+        Returns None if `connection` is None.
+        """
         if connection is None:
             return None
         if (existing := self._clients.get(connection)) is not None:

@@ -52,7 +52,11 @@ class RecordReader:
     async def read(
         self, step: StepNode, document: Document, cursor: Cursor, *, size: int = 1, until: int = 0
     ) -> Parts | Failure:
-        """Return the next records, as `PartReader.take` does, or a failure."""
+        """Read the next batch of a stored document's records, starting at `cursor`.
+
+        `size` and `until` are passed to `PartReader.take`. A `StepError` is returned as a
+        `Failure`.
+        """
         if self._thread is None:
             self._thread = ThreadPoolExecutor(1, thread_name_prefix="parts")
         loop = asyncio.get_running_loop()
@@ -77,7 +81,7 @@ class RecordReader:
     async def reread(
         self, process: RunnableProcess, position: bytes, blobs: Mapping[Digest, bytes]
     ) -> dict[int, tuple[Document, ...]]:
-        """Read again the records that were in progress at a position, for the `Started` event."""
+        """Read again the records that were in progress at a checkpoint, to resume from it."""
         steps = {step.path: step for step in process.definition.all_steps()}
         parts = {}
         for item in positions.records_to_reread(position, blobs) if position else ():

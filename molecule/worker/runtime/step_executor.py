@@ -49,8 +49,8 @@ class StepExecutor:
         """
         self._slow: dict[int, None] = {}
         self._quick: dict[int, None] = {}
-        """The list steps that have proved fast. Others run in a thread, since a list step cannot be
-        sliced.
+        """The whole-list steps that have proved fast enough for the event loop. Other list steps
+        run in a thread, because they cannot pause between documents.
         """
 
     def close(self) -> None:
@@ -105,7 +105,11 @@ class StepExecutor:
         *,
         in_thread: bool = False,
     ) -> tuple[_Result, ...]:
-        """Process all documents in a thread, or on the loop as many as there is time for."""
+        """Run `work` once, on the event loop or, for a slow step or large document, in a thread.
+
+        In a thread, all documents are processed. On the loop, only those that fit in one time slice
+        are.
+        """
         step, began = id(instruction.step), time.perf_counter()
         in_thread = in_thread or any(
             _is_large(document.value) for document in instruction.documents

@@ -91,7 +91,11 @@ def _build(request: w.BuildPackage, registry: Registry, limits: Limits) -> w.Wor
 def _describe(
     request: w.DescribeVersion, registry: Registry, limits: Limits, on_node: NodeSecrets
 ) -> w.WorkerReply:
-    """Describe a version as JSON, including `fit` if environment settings were provided."""
+    """Describe a process version as JSON.
+
+    If the request has environment settings, the key `fit` describes the version in that
+    environment, including its missing credentials.
+    """
     details = asdict(description.of_package(request.package, registry, limits))
     if request.environment_settings:
         fit = description.in_environment(
@@ -104,7 +108,7 @@ def _describe(
 
 
 def _missing_credentials(credentials: Iterable[str], on_node: NodeSecrets) -> list[str]:
-    """Return the node-local references that this node cannot resolve.
+    """Return the `env:` and `file:` secret references that this node cannot resolve.
 
     Cluster credentials are skipped, because the replicated state knows which of them exist.
     """

@@ -123,9 +123,10 @@ class TriggerRunner(TriggerContext):
     async def submit(
         self, submissions: Sequence[TriggerSubmission], group: GroupRecord | None = None
     ) -> Sequence[str]:
-        """Commit the submissions in batches, with `group` in the last one.
+        """Commit the submissions in batches, with the progress record `group` in the last one.
 
-        Returns the ids of existing executions for the same keys that had failed or were cancelled.
+        Returns the ids of existing executions with the same idempotency keys that had failed or
+        were cancelled.
         """
         try:
             unsuccessful = await self._submit(submissions, group)
@@ -169,8 +170,9 @@ class TriggerRunner(TriggerContext):
     ) -> list[w.WordOutcome]:
         """Submit a batch, retrying rejections for lack of capacity, and return all outcomes.
 
-        A rejected submission waits here and is not recorded in the group as submitted. An accepted
-        one is not resent, because it may have finished and its idempotency key may have expired.
+        A rejected submission waits here, and the progress record `group` does not count it as
+        submitted. An accepted one is not resent, because it may have finished and its idempotency
+        key may have expired.
         """
         outcomes: list[w.WordOutcome] = []
         while True:
@@ -225,7 +227,7 @@ class TriggerRunner(TriggerContext):
         return parts
 
     async def group(self, group: str) -> GroupProgress:
-        """Return the committed progress of a group."""
+        """Return the committed progress of a submission group, such as the records of one file."""
         answer = await self._call_with_retry(
             w.FromWorker(group_get=w.GroupGet(group=group, token=self.token))
         )
@@ -245,7 +247,7 @@ class TriggerRunner(TriggerContext):
         )
 
     async def settle_group(self, group: str) -> None:
-        """Allow the cluster to forget a group."""
+        """Allow the cluster to delete the progress record of a finished submission group."""
         body = c.SettleGroup(group=group, trigger_token=self.token)
         await self._send_command(c.Command(version=1, settle_group=body))
 
@@ -370,10 +372,10 @@ class TriggerRunner(TriggerContext):
     async def _call_with_retry(
         self, message: w.FromWorker, *, passing: Collection[str] = ()
     ) -> w.CallAnswer:
-        """Resend a message until it gets a definite reply; keys and tokens make repeats harmless.
+        """Resend a message to the node process until it succeeds or is rejected permanently.
 
-        `passing` lists temporary rejections that are returned to the caller instead of being
-        retried.
+        Idempotency keys and fencing tokens make repeats harmless. `passing` lists temporary
+        rejection codes that are returned to the caller instead of being retried.
         """
         while True:
             again = w.FromWorker()
@@ -392,7 +394,10 @@ _PERMANENT_CODES: Final = frozenset(
 
 
 def _group_up_to(group: GroupRecord | None, through: int) -> GroupRecord | None:
-    """Return the group's record up to position `through`, or None if that is unknown."""
+    """Return the progress record `group`, reduced to the records numbered below `through`.
+
+    Returns None if `group` is None or `through` is 0.
+    """
     if group is None or not through:
         return None
     bad = tuple(one for one in group.bad_records if one.number < through)
@@ -403,7 +408,7 @@ def _group_up_to(group: GroupRecord | None, through: int) -> GroupRecord | None:
 def _without_reported(
     group: GroupRecord | None, reported: GroupRecord | None
 ) -> GroupRecord | None:
-    """Return the group's record without the bad records that were already reported."""
+    """Return the progress record `group` without the bad records that `reported` contains."""
     if group is None or reported is None:
         return group
     remaining = tuple(one for one in group.bad_records if one not in reported.bad_records)
