@@ -79,7 +79,7 @@ def _check_lost(replica: StoredReplica, lost: Sequence[str]) -> None:
     if unknown or me in lost:
         raise InvalidInput(
             f"{', '.join(unknown) or me} cannot be listed as lost: list only the other voters "
-            f"among {list(voters)}"
+            f"({', '.join(voter for voter in voters if voter != me)})"
         )
     others = sorted(set(voters) - set(lost) - {me})
     if 2 * (len(others) + 1) > len(voters):

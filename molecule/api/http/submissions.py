@@ -171,7 +171,7 @@ async def submit(
     wait_ms: int,
     retry_timing: RetryTiming,
     limits: Limits,
-    as_refused: bool = False,
+    keep_rejections: bool = False,
 ) -> list[SubmissionOutcome]:
     """Send submissions and return their outcomes in order, before the caller's deadline.
 
@@ -180,7 +180,7 @@ async def submit(
     idempotency key.
 
     A transient rejection that remains at the deadline is reported as `OutcomeUnknown`. If
-    `as_refused` is true and no attempt had an unknown outcome, it is reported unchanged instead.
+    `keep_rejections` is true and no attempt had an unknown outcome, it is reported unchanged.
     """
     answers: dict[str, SubmissionOutcome] = {}
     was_unknown = False
@@ -230,7 +230,7 @@ async def submit(
     outcomes = [answers[item.idempotency_key] for item in submissions]
     return (
         outcomes
-        if as_refused and not was_unknown
+        if keep_rejections and not was_unknown
         else [_final_outcome(answer) for answer in outcomes]
     )
 

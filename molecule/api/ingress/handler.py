@@ -93,7 +93,7 @@ async def _handle_request(
         wait_ms=min(route.timeout_ms, limits.wait_ms_max) if route.reply == "result" else 0,
         retry_timing=api.retry_timing,
         limits=limits,
-        as_refused=True,
+        keep_rejections=True,
     )
     (answer,) = await cancel_on_disconnect(request, work)
     return _build_response(answer, route, request)

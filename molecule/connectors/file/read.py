@@ -179,7 +179,7 @@ def check_size(size_bytes: int, name: str, bytes_max: int) -> None:
     """Raise `StepError` if a file is too large to read into memory."""
     if size_bytes > bytes_max:
         raise StepError(
-            f"{name}: larger than {bytes_max} bytes (file_bytes_max)",
+            f"{name}: larger than {bytes_max} bytes (file_bytes_max); raise it or split the file",
             error_class=ErrorClass.LIMIT,
             error_code="file_bytes_max",
         )

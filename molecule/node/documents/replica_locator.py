@@ -41,7 +41,8 @@ class ReplicaReport:
         """Return the digests of the documents that would lose their majority without `leaving`.
 
         None means that they cannot be listed, so all documents count as at risk. The majority is
-        that of the current voters, because the leaving voter may return or be replaced.
+        that of the current voters, because the leaving voter may return or be replaced, but at most
+        the number of voters that remain.
         """
         if not self.referenced:
             return frozenset()

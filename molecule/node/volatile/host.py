@@ -166,7 +166,7 @@ class VolatileHost:
             return link
         self._want_worker()
         if at_once:
-            raise Unavailable(f"no worker of node {self._node} is ready")
+            raise Unavailable(f"no worker of node {self._node} is ready; try again")
         return await self._links.wait_for_worker()
 
     async def _run_on_worker(

@@ -103,7 +103,7 @@ class SqlTransform:
                     f"columns.{name}: {kind} is not a supported type; use one such as DECIMAL(12,2)"
                 )
         if _DOCUMENTS in self._tables or len(set(self._tables)) < len(self._tables):
-            raise InvalidConfig("tables: names must be unique, and the name documents is reserved")
+            raise InvalidConfig("tables: names must be unique, and `documents` is reserved")
         if not 0 < self._time_ms <= _TIME_MS_MAX:
             raise InvalidConfig("time_max: must be greater than 0 and at most 10m")
         sql_database.check(self._statement)

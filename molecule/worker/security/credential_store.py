@@ -33,7 +33,7 @@ class NoVault:
 
     def unseal(self, _sealed: c.SealedValue, *, name: str, **_of: object) -> str:
         """Raise `CredentialUnavailable`."""
-        raise CredentialUnavailable(f"{name} can be decrypted only by the workers of a node")
+        raise CredentialUnavailable(f"{name} can be decrypted only inside a running cluster")
 
 
 class Credentials:

@@ -47,7 +47,7 @@ class Victim:
         )
         assert self._line() == "up"
 
-    async def ready(self, *nodes: str) -> None:
+    async def wait_until_ready(self, *nodes: str) -> None:
         """Always."""
 
     def passed_ns(self) -> tuple[int, int]:

@@ -88,7 +88,7 @@ class Started:
     async def wait_until_exited(self, node: str) -> None:
         """At once."""
 
-    async def ready(self, node: str) -> None:
+    async def wait_until_ready(self, node: str) -> None:
         """At once."""
 
     async def start(self, node: str) -> None:

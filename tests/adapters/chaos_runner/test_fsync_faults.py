@@ -68,7 +68,7 @@ class Victim:
         others = self.companion.processes(node, role) if self.companion is not None else []
         return [*others, *([SessionMember(self.process.pid, "", "S")] if is_there else [])]
 
-    async def ready(self, *nodes: str) -> None:
+    async def wait_until_ready(self, *nodes: str) -> None:
         """Always."""
 
     async def ensure_running(self, node: str) -> None:

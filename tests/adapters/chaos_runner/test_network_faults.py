@@ -32,7 +32,7 @@ class _Nodes:
     def __init__(self, dialled: dict[str, dict[str, str]]) -> None:
         self.dialled = dialled
 
-    async def ready(self, place: str, *, within_s: float) -> None:
+    async def wait_until_ready(self, place: str, *, within_s: float) -> None:
         """Always."""
 
     def node(self, node: str) -> str:

@@ -58,7 +58,7 @@ class _Node:
     async def stop(self, _node: str) -> None:
         await process_sessions.stop(self.mark, grace_s=60)
 
-    async def ready(self, *_nodes: str) -> None:
+    async def wait_until_ready(self, *_nodes: str) -> None:
         """Always."""
 
     @property

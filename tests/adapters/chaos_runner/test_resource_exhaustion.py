@@ -86,7 +86,7 @@ class Victim:
         wants = role == "worker"
         return [one for one, is_one in zip(found, is_worker, strict=True) if is_one is wants]
 
-    async def ready(self, *nodes: str) -> None:
+    async def wait_until_ready(self, *nodes: str) -> None:
         """Always."""
 
     async def ensure_running(self, node: str) -> None:

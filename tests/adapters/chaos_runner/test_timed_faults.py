@@ -49,7 +49,7 @@ class OneWorker:
         self.worker.send_signal(number)
         return True
 
-    async def ready(self, node: str) -> None:
+    async def wait_until_ready(self, node: str) -> None:
         """Always."""
 
 

@@ -246,7 +246,7 @@ def test_a_missing_library_is_told_with_its_extra(monkeypatch: pytest.MonkeyPatc
     [
         ("columns: {a: MONEY}", "MONEY is not a supported type"),
         ("columns: {a: 'BIGINT) --'}", "is not a supported type"),
-        ("tables: [documents]", "the name documents is reserved"),
+        ("tables: [documents]", "`documents` is reserved"),
         ("time_max: 11m", "at most 10m"),
     ],
 )
