@@ -17,7 +17,7 @@ from chaos.checks import (
 )
 from molecule.chaos.checks import checker
 from molecule.chaos.checks.result import CheckResult
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 
 CHECKS: Final[dict[str, checker.Check]] = {
     "I1": i1_no_lost_work.violations,

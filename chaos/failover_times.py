@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import Final
 
-from molecule.chaos.history.model import History, InjectedFault
+from molecule.chaos.history.queries import History, InjectedFault
 from molecule.chaos.history.records import TimelineRow
 
 _RELEASE_ROWS: Final = frozenset(("waiting", "in_doubt", "held", "cancel", "released", "resolved"))

@@ -18,7 +18,7 @@ from pydantic import (
 )
 
 from molecule.model.settings.backup_settings import BackupSettings
-from molecule.model.settings.limits import ExpressionLimits, WatchdogLimits
+from molecule.model.settings.expression_and_watchdog_limits import ExpressionLimits, WatchdogLimits
 from molecule.model.settings.storage_settings import Headroom, Retention, Settings
 from molecule.model.settings.telemetry_settings import TelemetrySettings
 

@@ -37,7 +37,7 @@ from molecule.model.errors import (
 from molecule.model.runtime import resource_shortages
 from molecule.rpc import errors
 from molecule.rpc.local_channel import local_channel
-from molecule.rpc.submissions import SubmissionClient
+from molecule.rpc.submission_stream import SubmissionClient
 from molecule.telemetry import logs, otlp
 from molecule.wire.v1.door_pb2 import (
     ActRequest,

@@ -15,10 +15,10 @@ from chaos.checks import (
     i9_leaks,
 )
 from chaos.failover_times import measure_failovers
-from molecule.chaos.checks.coverage import kinds_never_injected
+from molecule.chaos.checks.evidence_gaps import kinds_never_injected
 from molecule.chaos.checks.result import CoverageGap
 from molecule.chaos.history.external_records import Deployed, Due, Held
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.records import (
     Applied,
     EffectSeen,

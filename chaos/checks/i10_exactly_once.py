@@ -14,7 +14,7 @@ from itertools import chain
 from chaos.checks.i5_key_ordering import ExecutionSpan, spans_by_key
 from molecule.chaos.checks.result import Violation, sorted_lines
 from molecule.chaos.history.external_records import Held
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.records import Ending
 from molecule.model.runtime.execution_states import ExecutionState
 

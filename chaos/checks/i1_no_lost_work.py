@@ -11,7 +11,7 @@ from itertools import chain
 from molecule.chaos.checks.acknowledged_work import i1_violation
 from molecule.chaos.checks.result import Violation
 from molecule.chaos.history.external_records import Due
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.records import (
     Cancel,
     EffectSeen,

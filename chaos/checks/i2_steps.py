@@ -12,7 +12,7 @@ from itertools import pairwise
 
 from molecule.chaos.checks.result import Violation, sorted_lines
 from molecule.chaos.history.header import DeclaredProcess
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.records import EffectSeen, Ending, Timeline
 from molecule.model.runtime.execution_states import ExecutionState
 

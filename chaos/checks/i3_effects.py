@@ -14,7 +14,7 @@ from itertools import pairwise
 
 from molecule.chaos.checks.result import Violation, sorted_lines
 from molecule.chaos.history.header import DeclaredStep
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.records import EffectSeen
 from molecule.model.effect import Effect
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from itertools import chain
 
 from molecule.chaos.checks.result import Violation, sorted_lines
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.records import EffectSeen, Timeline, Word
 
 _ENDS_TOKEN = frozenset({"pending", "waiting", "in_doubt", "quarantined", "held", "ended"})

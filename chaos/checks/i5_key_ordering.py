@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from itertools import chain, groupby, pairwise
 
 from molecule.chaos.checks.result import Violation, sorted_lines
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.records import EffectOver, EffectSeen, Timeline
 from molecule.model.runtime import reason_codes
 from molecule.model.runtime.execution_states import ExecutionState

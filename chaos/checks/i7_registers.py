@@ -14,7 +14,7 @@ from pydantic import JsonValue
 
 from chaos.linearizability import NEVER, Call, SearchOutcome, SearchResult, check_register
 from molecule.chaos.checks.result import Violation, sorted_lines
-from molecule.chaos.history.model import History, Operation
+from molecule.chaos.history.queries import History, Operation
 from molecule.chaos.history.records import Read, Swap, Write
 
 RegisterCalls = list[tuple[Operation, Call]]

@@ -15,7 +15,7 @@ from typing import Final
 
 from molecule.chaos.checks.result import Violation
 from molecule.chaos.history.external_records import Lost
-from molecule.chaos.history.model import History, InjectedFault
+from molecule.chaos.history.queries import History, InjectedFault
 
 _LEASE_EXPIRED: Final = "lease_expired"
 _REVOKING_ROWS: Final = frozenset(("pending", "waiting", "in_doubt", "held", "ended"))

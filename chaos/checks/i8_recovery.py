@@ -9,7 +9,7 @@ from chaos import recovery_goals
 from chaos.checks import i8_false_node_loss
 from molecule.chaos.checks.outages import isolated_faults, outages_ms
 from molecule.chaos.checks.result import Violation
-from molecule.chaos.history.model import History, InjectedFault
+from molecule.chaos.history.queries import History, InjectedFault
 
 
 def violations(history: History) -> tuple[Violation, ...]:

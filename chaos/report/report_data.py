@@ -10,10 +10,10 @@ from chaos import recovery_goals
 from chaos.checks import i8_false_node_loss, i9_leaks
 from chaos.checks.coverage import count_events, next_leader
 from chaos.failover_times import measure_failovers
-from molecule.chaos.checks.coverage import kinds_never_injected
+from molecule.chaos.checks.evidence_gaps import kinds_never_injected
 from molecule.chaos.checks.outages import isolated_faults
 from molecule.chaos.checks.result import CheckResult
-from molecule.chaos.history.model import History, InjectedFault
+from molecule.chaos.history.queries import History, InjectedFault
 from molecule.chaos.history.records import Led, Word
 from molecule.chaos.report import report_data
 

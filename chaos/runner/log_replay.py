@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.raft.persistence import record_format
 from molecule.raft.persistence.journal import INITIAL_HEAD
 from molecule.raft.persistence.memory_log import COMMAND

@@ -35,11 +35,11 @@ from chaos.runner import killed_run_cleanup, last_release
 from chaos.runner.cluster_under_test import Requirement
 from chaos.runner.run import Run, RunOptions, fresh_seed
 from chaos.workloads import registry as workloads
-from molecule.chaos.checks.coverage import kinds_never_injected
+from molecule.chaos.checks.evidence_gaps import kinds_never_injected
 from molecule.chaos.checks.recovery import recoveries
 from molecule.chaos.checks.result import CheckResult
 from molecule.chaos.history.files import write_history
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.records import Word
 from molecule.demo.interrupts import InterruptHandler
 

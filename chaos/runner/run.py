@@ -46,7 +46,7 @@ from molecule import __version__
 from molecule.chaos.history import records as r
 from molecule.chaos.history.external_records import Trouble
 from molecule.chaos.history.header import Bounds, DeclaredProcess, Demands, Header
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.recorder import HistoryRecorder
 from molecule.chaos.history.records import Outcome, Phase
 

@@ -44,8 +44,8 @@ from molecule.api.routes import (
     alerts,
     approvals,
     backups,
+    bulk_changes_maintenance,
     certificates,
-    checkup,
     cluster,
     connections,
     credentials,
@@ -53,11 +53,11 @@ from molecule.api.routes import (
     deployments,
     dry_runs,
     executions,
+    health_and_metrics,
     membership,
+    node_diagnostics,
     nodes,
     notification_routes,
-    operations,
-    probes,
     processes,
     queues,
     retention,
@@ -68,7 +68,7 @@ from molecule.api.routes import (
 )
 from molecule.config import Limits
 from molecule.model.errors import InvalidInput, MoleculeError
-from molecule.telemetry.spans import SpanRecorder
+from molecule.telemetry.span_recorder import SpanRecorder
 
 _METRIC_SECTIONS: Final = (
     *("executions", "processes", "apply", "deadletters", "connections", "tables", "approvals"),
@@ -126,7 +126,7 @@ def build(
         cluster,
         retention,
         triggers,
-        operations,
+        bulk_changes_maintenance,
         upgrades,
         alerts,
     )
@@ -137,12 +137,12 @@ def build(
         notification_routes,
         *cluster_modules,
         backups,
-        checkup,
+        node_diagnostics,
     ):
         app.include_router(module.router(api), prefix="/api/v1")
     app.include_router(certificates.router(api, take_certificate), prefix="/api/v1")
     app.include_router(handler.router(api))
-    app.include_router(probes.router(api, metrics, expired))
+    app.include_router(health_and_metrics.router(api, metrics, expired))
     app.add_exception_handler(MoleculeError, handle_molecule_error)
     app.add_exception_handler(HTTPException, handle_http_error)
     app.add_exception_handler(RequestValidationError, _handle_validation_error)

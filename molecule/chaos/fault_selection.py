@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from molecule.chaos.faults import Kind, VictimRole
-from molecule.chaos.hooks import Hooks
+from molecule.chaos.user_command_runner import Hooks
 
 _BY_PROCESSES: Final = frozenset({Kind.KILL, Kind.KILL_WORKER, Kind.FREEZE})
 PROCESSES: Final = "processes"

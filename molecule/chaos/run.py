@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from molecule.chaos import fault_selection, final_reads
+from molecule.chaos import fault_selection, final_state_reader
 from molecule.chaos.cluster_client import ClusterClient, Submission, WorkloadClients
 from molecule.chaos.fault_selection import InjectionMethods, Membership, PlannedFault
 from molecule.chaos.faults import Fault, Kind, NotConfirmed, NotHealed
@@ -29,9 +29,9 @@ from molecule.chaos.history.records import (
     Phase,
     PhaseBegan,
 )
-from molecule.chaos.hook_faults import HookFault
-from molecule.chaos.process_faults import Freeze, Kill, KillWorker
+from molecule.chaos.kill_and_freeze_faults import Freeze, Kill, KillWorker
 from molecule.chaos.unhealed_faults import FaultFile, UnhealedFault
+from molecule.chaos.user_command_faults import HookFault
 from molecule.cli.local.local_cluster import LocalCluster
 
 _WARM_UP_S: Final = 2.0
@@ -55,7 +55,7 @@ class RunOptions:
     minutes: float
     kinds: tuple[Kind, ...]
     work: Submission
-    ended_within_s: float = final_reads.ENDED_WITHIN_S
+    ended_within_s: float = final_state_reader.ENDED_WITHIN_S
 
 
 class Run:
@@ -100,7 +100,7 @@ class Run:
                 stopping.set()
         self._recorder.add(PhaseBegan, phase=Phase.FINAL)
         self._report("fault injection has finished; reading the final state")
-        await final_reads.read_all(
+        await final_state_reader.read_all(
             self._cluster, self._recorder, nodes, ended_within_s=self._options.ended_within_s
         )
 
@@ -110,7 +110,7 @@ class Run:
         ready = [
             url
             for url in cluster.urls
-            if await final_reads.becomes_ready(cluster, url, within_s=_READY_S)
+            if await final_state_reader.becomes_ready(cluster, url, within_s=_READY_S)
         ]
         others = [url for url in cluster.urls if url not in ready]
         if ready and others:

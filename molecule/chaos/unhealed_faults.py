@@ -16,7 +16,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, Final, Self
 
-from molecule.chaos import fault_selection, hook_faults, process_faults
+from molecule.chaos import fault_selection, kill_and_freeze_faults, user_command_faults
 from molecule.chaos.cluster_client import ClusterClient
 from molecule.chaos.faults import NotHealed
 from molecule.cli.local import process_sessions
@@ -172,16 +172,16 @@ async def heal(fault: UnhealedFault, cluster: ClusterClient, local: LocalCluster
     """Heal a fault that an earlier run left behind, or raise `NotHealed`."""
     if fault.by == fault_selection.HOOK:
         folder = fault.folder or None
-        await hook_faults.run_end_hooks(
+        await user_command_faults.run_end_hooks(
             fault.end, fault.nodes, timeout_s=fault.timeout_s, folder=folder
         )
-        await hook_faults.wait_until_up(cluster, fault.nodes)
+        await user_command_faults.wait_until_up(cluster, fault.nodes)
     elif local is None:
         raise NotHealed(
             f"the local cluster that contained {' '.join(fault.nodes)} no longer exists"
         )
     else:
-        await process_faults.revive(local, fault.nodes)
+        await kill_and_freeze_faults.revive(local, fault.nodes)
 
 
 def _parse_fault(content: Mapping[str, Any]) -> UnhealedFault:

@@ -123,7 +123,12 @@ _COMMANDS: Final = (
         "Inspect, test, pause and rate-limit connections.",
         _CLUSTER,
     ),
-    ("route", "molecule.cli.commands.route:app", "Inspect and test notification routes.", _CLUSTER),
+    (
+        "route",
+        "molecule.cli.commands.notification_route:app",
+        "Inspect and test notification routes.",
+        _CLUSTER,
+    ),
     (
         "credential",
         "molecule.cli.commands.credential:app",

@@ -18,9 +18,16 @@ from molecule.cluster.lifecycle import dedup_window
 from molecule.cluster.rules import cluster_clock, feature_gates, key_claims
 from molecule.cluster.snapshot import state_decoder, state_encoder
 from molecule.cluster.state import hashing
-from molecule.cluster.state.changes import Alarm, Changes, DirtyMarks, DirtyRows, EntryResult, Row
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
-from molecule.cluster.state.outcome import Outcome, Rejected
+from molecule.cluster.state.command_outcome import Outcome, Rejected
+from molecule.cluster.state.entry_changes import (
+    Alarm,
+    Changes,
+    DirtyMarks,
+    DirtyRows,
+    EntryResult,
+    Row,
+)
 from molecule.wire.v1 import commands_pb2 as wire
 
 

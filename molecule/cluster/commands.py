@@ -12,45 +12,45 @@ from typing import Final
 from molecule.cluster.command_spec import CommandSpec, Sender, define
 from molecule.cluster.handlers import (
     alert_commands,
+    breaker_and_rate_commands,
     bulk_commands,
     change_history,
-    change_text,
-    child_commands,
+    change_history_wording,
     collect_commands,
     connection_overrides,
     connection_slots,
     credential_commands,
     dead_letter_commands,
     deployment_commands,
-    dispatch_commands,
     effect_commands,
     execution_commands,
-    gate_commands,
+    foreach_child_commands,
     log_level_commands,
     override_commands,
-    parked_commands,
+    parked_execution_commands,
     queue_commands,
     retention_commands,
     signal_commands,
+    start_execution_commands,
     submission_commands,
     table_commands,
     timeout_commands,
     trigger_commands,
-    volatile_commands,
+    volatile_execution_commands,
 )
 from molecule.cluster.lifecycle import deadline_breaches
 from molecule.cluster.node_handlers import (
     drain_commands,
     membership_commands,
-    node_commands,
+    node_lifecycle_commands,
     restore_commands,
     upgrade_commands,
 )
-from molecule.cluster.rules import baselines, notification_outbox, stragglers
-from molecule.cluster.state.changes import Alarm, Changes
+from molecule.cluster.rules import diff_baselines, notification_outbox, stragglers
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
+from molecule.cluster.state.command_outcome import Outcome, Rejected, StopNode
+from molecule.cluster.state.entry_changes import Alarm, Changes
 from molecule.cluster.state.operator_controls import ChangeRecord
-from molecule.cluster.state.outcome import Outcome, Rejected, StopNode
 from molecule.wire.v1 import commands_pb2 as wire
 
 VERSION: Final = 1
@@ -142,74 +142,86 @@ def _dispatch_senders(command: wire.DispatchExecution) -> Sender:
 COMMANDS: Final[Mapping[str, CommandSpec]] = {
     "claim_leadership": define(
         wire.ClaimLeadership,
-        node_commands.claim_leadership,
+        node_lifecycle_commands.claim_leadership,
         Sender.LEADER,
-        history=change_text.leader_change,
+        history=change_history_wording.leader_change,
     ),
     "register_node": define(
         wire.RegisterNode,
-        node_commands.register_node,
+        node_lifecycle_commands.register_node,
         Sender.SUBJECT,
-        history=change_text.registration,
+        history=change_history_wording.registration,
     ),
     "report_node_death": define(
         wire.ReportNodeDeath,
-        node_commands.report_node_death,
+        node_lifecycle_commands.report_node_death,
         Sender.SUBJECT,
-        history=change_text.node_death,
+        history=change_history_wording.node_death,
     ),
     "expire_node": define(
-        wire.ExpireNode, node_commands.expire_node, Sender.LEADER, history=change_text.node_expiry
+        wire.ExpireNode,
+        node_lifecycle_commands.expire_node,
+        Sender.LEADER,
+        history=change_history_wording.node_expiry,
     ),
     "report_worker_death": define(
-        wire.ReportWorkerDeath, node_commands.report_worker_death, Sender.SUBJECT
+        wire.ReportWorkerDeath, node_lifecycle_commands.report_worker_death, Sender.SUBJECT
     ),
     "drain_node": define(
-        wire.DrainNode, drain_commands.drain_node, _drain_senders, history=change_text.drain
+        wire.DrainNode,
+        drain_commands.drain_node,
+        _drain_senders,
+        history=change_history_wording.drain,
     ),
     "undrain_node": define(
-        wire.UndrainNode, drain_commands.undrain_node, Sender.MEMBER, history=change_text.undrain
+        wire.UndrainNode,
+        drain_commands.undrain_node,
+        Sender.MEMBER,
+        history=change_history_wording.undrain,
     ),
     "create_join_token": define(
         wire.CreateJoinToken,
         membership_commands.create_join_token,
         Sender.MEMBER,
-        history=change_text.join_token,
+        history=change_history_wording.join_token,
     ),
     "admit_node": define(
-        wire.AdmitNode, membership_commands.admit_node, Sender.MEMBER, history=change_text.admission
+        wire.AdmitNode,
+        membership_commands.admit_node,
+        Sender.MEMBER,
+        history=change_history_wording.admission,
     ),
     # A node that was asked to leave through its own API is no longer a member.
     "forget_node": define(
         wire.ForgetNode,
         membership_commands.forget_node,
         Sender.MEMBER | Sender.SUBJECT,
-        history=change_text.removal,
+        history=change_history_wording.removal,
     ),
     "put_version": define(wire.PutVersion, deployment_commands.put_version, Sender.MEMBER),
     "put_environment": define(
         wire.PutEnvironment,
         deployment_commands.put_environment,
         Sender.MEMBER,
-        history=change_text.environment,
+        history=change_history_wording.environment,
     ),
     "activate_version": define(
         wire.ActivateVersion,
         deployment_commands.activate_version,
         Sender.MEMBER,
-        history=change_text.activation,
+        history=change_history_wording.activation,
     ),
     "pause_process": define(
         wire.PauseProcess,
         override_commands.override_process,
         Sender.MEMBER,
-        history=change_text.process_pause,
+        history=change_history_wording.process_pause,
     ),
     "settle_key": define(
         wire.SettleKey,
         deployment_commands.settle_key,
         Sender.MEMBER,
-        history=change_text.key_release,
+        history=change_history_wording.key_release,
     ),
     "submit_execution": define(
         wire.SubmitExecution, submission_commands.submit_external, _submission_senders
@@ -233,9 +245,11 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         wire.ReleaseExecution, execution_commands.release_execution, Sender.LEADER
     ),
     "fail_execution": define(wire.FailExecution, timeout_commands.fail_execution, Sender.LEADER),
-    "release_parked": define(wire.ReleaseParked, parked_commands.release_parked, Sender.MEMBER),
-    "fail_parked": define(wire.FailParked, parked_commands.fail_parked, Sender.MEMBER),
-    "end_hold": define(wire.EndHold, parked_commands.end_hold, Sender.LEADER),
+    "release_parked": define(
+        wire.ReleaseParked, parked_execution_commands.release_parked, Sender.MEMBER
+    ),
+    "fail_parked": define(wire.FailParked, parked_execution_commands.fail_parked, Sender.MEMBER),
+    "end_hold": define(wire.EndHold, parked_execution_commands.end_hold, Sender.LEADER),
     "signal_execution": define(
         wire.SignalExecution, signal_commands.signal_execution, Sender.MEMBER
     ),
@@ -246,35 +260,42 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
     "use_table": define(wire.UseTable, table_commands.use_table, Sender.ANY_NODE),
     "claim_key": define(wire.ClaimKey, table_commands.claim_key, Sender.ANY_NODE),
     "edit_table": define(
-        wire.EditTable, table_commands.edit_table, Sender.MEMBER, history=change_text.table_edit
+        wire.EditTable,
+        table_commands.edit_table,
+        Sender.MEMBER,
+        history=change_history_wording.table_edit,
     ),
     "purge_ended": define(
         wire.PurgeEnded,
         retention_commands.purge_ended,
         Sender.MEMBER,
-        history=change_text.retention_purge,
+        history=change_history_wording.retention_purge,
     ),
-    "record_calls": define(wire.RecordCalls, gate_commands.record_calls, Sender.ANY_NODE),
-    "take_permits": define(wire.TakePermits, gate_commands.take_permits, Sender.ANY_NODE),
+    "record_calls": define(
+        wire.RecordCalls, breaker_and_rate_commands.record_calls, Sender.ANY_NODE
+    ),
+    "take_permits": define(
+        wire.TakePermits, breaker_and_rate_commands.take_permits, Sender.ANY_NODE
+    ),
     "take_place": define(wire.TakePlace, connection_slots.take_place, Sender.ANY_NODE),
     "give_place": define(wire.GivePlace, connection_slots.give_place, Sender.ANY_NODE),
     "steer_connection": define(
         wire.SteerConnection,
         connection_overrides.steer_connection,
         Sender.MEMBER,
-        history=change_text.connection_override,
+        history=change_history_wording.connection_override,
     ),
     "record_volatile": define(
-        wire.RecordVolatile, volatile_commands.record_volatile, Sender.MEMBER
+        wire.RecordVolatile, volatile_execution_commands.record_volatile, Sender.MEMBER
     ),
     "discard_letter": define(
         wire.DiscardLetter, dead_letter_commands.discard_letter, Sender.MEMBER
     ),
     "decide_approval": define(wire.DecideApproval, signal_commands.decide_approval, Sender.MEMBER),
     "dispatch_execution": define(
-        wire.DispatchExecution, dispatch_commands.dispatch_execution, _dispatch_senders
+        wire.DispatchExecution, start_execution_commands.dispatch_execution, _dispatch_senders
     ),
-    "begin_part": define(wire.BeginPart, child_commands.begin_part, Sender.ANY_NODE),
+    "begin_part": define(wire.BeginPart, foreach_child_commands.begin_part, Sender.ANY_NODE),
     "put_item": define(wire.PutItem, queue_commands.put_item, Sender.ANY_NODE),
     "take_items": define(wire.TakeItems, queue_commands.take_items, Sender.ANY_NODE),
     "set_item_aside": define(wire.SetItemAside, queue_commands.set_item_aside, Sender.ANY_NODE),
@@ -282,12 +303,12 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         wire.CollectDocument, collect_commands.collect_document, Sender.ANY_NODE
     ),
     "end_collection": define(wire.EndCollection, collect_commands.end_collection, Sender.LEADER),
-    "compare_set": define(wire.CompareSet, baselines.compare_set, Sender.ANY_NODE),
+    "compare_set": define(wire.CompareSet, diff_baselines.compare_set, Sender.ANY_NODE),
     "set_credential": define(
         wire.SetCredential,
         credential_commands.set_credential,
         Sender.MEMBER,
-        history=change_text.credential_set,
+        history=change_history_wording.credential_set,
     ),
     "wrap_credential": define(
         wire.WrapCredential, credential_commands.wrap_credential, Sender.MEMBER
@@ -296,7 +317,7 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         wire.DeleteCredential,
         credential_commands.delete_credential,
         Sender.MEMBER,
-        history=change_text.credential_deletion,
+        history=change_history_wording.credential_deletion,
     ),
     "judge_deadline": define(wire.JudgeDeadline, deadline_breaches.judge_deadline, Sender.LEADER),
     "record_alerts": define(
@@ -315,35 +336,35 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         override_commands.pause_trigger,
         Sender.MEMBER,
         since=6,
-        history=change_text.trigger_pause,
+        history=change_history_wording.trigger_pause,
     ),
     "order_trigger": define(
         wire.OrderTrigger,
         override_commands.order_trigger,
         Sender.MEMBER,
         since=6,
-        history=change_text.trigger_order,
+        history=change_history_wording.trigger_order,
     ),
     "pause_queue": define(
         wire.PauseQueue,
         override_commands.pause_queue,
         Sender.MEMBER,
         since=6,
-        history=change_text.queue_pause,
+        history=change_history_wording.queue_pause,
     ),
     "purge_queue": define(
         wire.PurgeQueue,
         override_commands.purge_queue,
         Sender.MEMBER,
         since=6,
-        history=change_text.queue_purge,
+        history=change_history_wording.queue_purge,
     ),
     "begin_bulk": define(
         wire.BeginBulk,
         bulk_commands.begin_bulk,
         Sender.MEMBER,
         since=6,
-        history=change_text.bulk_start,
+        history=change_history_wording.bulk_start,
     ),
     "work_bulk": define(wire.WorkBulk, _work_bulk, Sender.LEADER, since=6),
     "stop_bulk": define(
@@ -351,35 +372,35 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         bulk_commands.stop_bulk,
         Sender.MEMBER,
         since=6,
-        history=change_text.bulk_stop,
+        history=change_history_wording.bulk_stop,
     ),
     "set_maintenance": define(
         wire.SetMaintenance,
         override_commands.set_maintenance,
         Sender.MEMBER,
         since=6,
-        history=change_text.maintenance,
+        history=change_history_wording.maintenance,
     ),
     "end_maintenance": define(
         wire.EndMaintenance,
         override_commands.end_maintenance,
         Sender.LEADER,
         since=6,
-        history=change_text.maintenance_end,
+        history=change_history_wording.maintenance_end,
     ),
     "begin_generation": define(
         wire.BeginGeneration,
         restore_commands.begin_generation,
         Sender.MEMBER,
         since=6,
-        history=change_text.restore,
+        history=change_history_wording.restore,
     ),
     "release_process": define(
         wire.ReleaseProcess,
         restore_commands.release_process,
         Sender.MEMBER,
         since=6,
-        history=change_text.process_release,
+        history=change_history_wording.process_release,
     ),
     "record_backup": define(
         wire.RecordBackup, restore_commands.record_backup, Sender.MEMBER, since=6
@@ -392,21 +413,21 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         upgrade_commands.finalize_upgrade,
         Sender.MEMBER,
         since=6,
-        history=change_text.finalization,
+        history=change_history_wording.finalization,
     ),
     "set_log_level": define(
         wire.SetLogLevel,
         log_level_commands.set_log_level,
         Sender.MEMBER,
         since=6,
-        history=change_text.log_level,
+        history=change_history_wording.log_level,
     ),
     "note_watchdog": define(
         wire.NoteWatchdog,
-        node_commands.note_watchdog,
+        node_lifecycle_commands.note_watchdog,
         Sender.LEADER,
         since=6,
-        history=change_text.watchdog,
+        history=change_history_wording.watchdog,
     ),
     "tell_notices": define(
         wire.TellNotices, notification_outbox.tell_notices, Sender.LEADER, since=6

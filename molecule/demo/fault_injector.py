@@ -16,9 +16,9 @@ from molecule.cli.local import process_sessions
 from molecule.cli.local.local_cluster import LocalCluster
 from molecule.cli.local.process_sessions import ProcessIdentity
 from molecule.demo import fault_plan
+from molecule.demo.cluster_observer import Observer
 from molecule.demo.fault_plan import FREEZE_S, DueFault, Failover, FaultKind, FaultRecord, Placement
 from molecule.demo.node_replacement import NodeReplacement
-from molecule.demo.observer import Observer
 
 MOVED_WITHIN_S: Final = 60.0
 PROBE: Final = "probe"

@@ -22,11 +22,11 @@ from molecule.cli.local import process_sessions
 from molecule.cli.local.local_cluster import LocalCluster, LocalClusterError, down, up
 from molecule.cli.local.process_sessions import ProcessIdentity
 from molecule.demo import external_systems, fault_plan, report
+from molecule.demo.cluster_observer import Observer
 from molecule.demo.external_systems import ENVIRONMENT, FLIGHTS_FILE, ExternalSystems
 from molecule.demo.fault_injector import PROBE, FaultInjector
 from molecule.demo.fault_plan import PLAN, ClusterView, DueFault, FaultRecord
 from molecule.demo.live_view import LiveView
-from molecule.demo.observer import Observer
 from molecule.demo.report import ExecutionTotals, Report
 
 NODES: Final = 3

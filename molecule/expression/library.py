@@ -14,7 +14,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.expression import precision_checks, tokens
+from molecule.expression import precision_checks, tokenizer
 from molecule.expression.custom_function import Function, describe_arity
 from molecule.expression.engine import Compiler, ExpressionError, Program
 from molecule.expression.names import BOUND
@@ -67,7 +67,7 @@ class Library:
     def compile(self, source: str) -> Program:
         """Compile `source` and link the functions it calls. Raises `ExpressionError`."""
         plain = self.compiler.compile(source, {})
-        source_tokens = list(tokens.tokenize(source))
+        source_tokens = list(tokenizer.tokenize(source))
         self._check(source_tokens, plain.names)
         used = self._resolve_functions((*plain.names, *_standard_functions_used(source_tokens)))
         self.called.update(used)
@@ -75,7 +75,7 @@ class Library:
         self.read.update(linked.names)
         token_lists = [
             source_tokens,
-            *(tokens.tokenize(function.source) for function in used.values()),
+            *(tokenizer.tokenize(function.source) for function in used.values()),
         ]
         if not any(precision_checks.may_lose_digits(text) for text in token_lists):
             return linked
@@ -92,12 +92,12 @@ class Library:
             function = resolved[name] = self.functions[name]
             if function.source:
                 inner = self.compiler.compile(function.source, {}).names
-                overridden = _standard_functions_used(tokens.tokenize(function.source))
+                overridden = _standard_functions_used(tokenizer.tokenize(function.source))
                 rest.extend(called for called in (*inner, *overridden) if called in self.functions)
         return dict(sorted(resolved.items()))
 
-    def _check(self, source_tokens: list[tokens.Token], names: tuple[str, ...]) -> None:
-        inexact = tokens.first_inexact_integer(source_tokens)
+    def _check(self, source_tokens: list[tokenizer.Token], names: tuple[str, ...]) -> None:
+        inexact = tokenizer.first_inexact_integer(source_tokens)
         if inexact is not None:
             message = (
                 f"the integer {inexact.text[:60]} is beyond 2^53 and would lose digits; write it "
@@ -107,12 +107,12 @@ class Library:
         for name in names:
             if name not in BOUND and (name not in self.functions or name.startswith("_")):
                 raise self._unknown_name_error(name, source_tokens)
-        local_names = tokens.bound_variables(source_tokens)
-        for call in tokens.find_calls(source_tokens):
+        local_names = tokenizer.bound_variables(source_tokens)
+        for call in tokenizer.find_calls(source_tokens):
             if f"${call.name}" not in local_names:
                 self._check_call(call)
 
-    def _check_call(self, call: tokens.Call) -> None:
+    def _check_call(self, call: tokenizer.Call) -> None:
         function = self.functions.get(call.name)
         least, most = (
             (function.arguments_min, function.arguments_max)
@@ -135,7 +135,9 @@ class Library:
         if message:
             raise ExpressionError(message, code="arguments", position=call.position, limit=False)
 
-    def _unknown_name_error(self, name: str, source_tokens: list[tokens.Token]) -> ExpressionError:
+    def _unknown_name_error(
+        self, name: str, source_tokens: list[tokenizer.Token]
+    ) -> ExpressionError:
         candidates = [
             *BOUND,
             *ARGUMENTS_MAX,
@@ -154,7 +156,7 @@ class Library:
         )
 
 
-def _standard_functions_used(source_tokens: Iterable[tokens.Token]) -> Iterable[str]:
+def _standard_functions_used(source_tokens: Iterable[tokenizer.Token]) -> Iterable[str]:
     """Return the names of the standard JSONata functions that an expression uses.
 
     Molecule overrides some standard functions, and those overrides must be linked in.

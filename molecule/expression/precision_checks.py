@@ -12,7 +12,7 @@ from typing import Final
 import orjson
 
 from molecule.expression.custom_function import Function, function_error
-from molecule.expression.tokens import Token
+from molecule.expression.tokenizer import Token
 
 _LONG: Final = re.compile(r"[0-9][0-9.]{15}")
 """Matches a number of 16 or more characters, which may have too many digits for a float."""

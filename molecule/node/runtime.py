@@ -13,7 +13,7 @@ import structlog
 
 from molecule import __version__
 from molecule.cluster.rules import maintenance_mode
-from molecule.cluster.state.outcome import Outcome
+from molecule.cluster.state.command_outcome import Outcome
 from molecule.config import NodeConfig
 from molecule.model.errors import NoLeader
 from molecule.node.agent.graceful_shutdown import GracefulShutdown
@@ -35,7 +35,7 @@ from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.replication.proposer import Proposer
 from molecule.node.replication.replica import Replica
 from molecule.node.services.peer_service import PeerClients, PeerHandlers, PeerService
-from molecule.node.submission.dispatcher import Dispatcher
+from molecule.node.submission.dispatch_step_handler import Dispatcher
 from molecule.node.submission.submitter import Submitter
 from molecule.node.wiring.consensus import build_consensus
 from molecule.node.wiring.documents import DocumentComponents

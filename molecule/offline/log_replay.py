@@ -16,7 +16,7 @@ from typing import Final
 from google.protobuf.message import DecodeError
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.state.outcome import StopNode
+from molecule.cluster.state.command_outcome import StopNode
 from molecule.config import Limits
 from molecule.model.errors import CredentialUnavailable, DamagedData
 from molecule.model.naming.ids import Digest

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.state.changes import Row
+from molecule.cluster.state.entry_changes import Row
 from molecule.model.errors import DamagedData
 from molecule.raft.model.configuration import Configuration
 from molecule.raft.persistence import memory_log

@@ -24,10 +24,10 @@ from molecule.model.naming.ids import Digest
 from molecule.model.settings.backup_settings import BackupSettings
 from molecule.node.backup import destinations
 from molecule.node.clocks import cluster_clock
-from molecule.offline import backup_loader, backup_source, bootstrap, liveness_check
+from molecule.offline import backup_loader, backup_source, generation_bootstrap, liveness_check
 from molecule.offline.backup_loader import STATE_FILE, LoadedBackup
 from molecule.offline.backup_source import BackupSource
-from molecule.offline.bootstrap import FirstVoter
+from molecule.offline.generation_bootstrap import FirstVoter
 from molecule.offline.log_replay import LogReplay, ReplayResult
 from molecule.offline.replica_reader import count_by_state
 from molecule.raft.runtime.data_directory import lock_directory
@@ -124,7 +124,7 @@ async def _load_into_directory(
 ) -> tuple[LoadedBackup, ReplayResult | None]:
     """Load the state and documents into the data directory, and replay the log to the target."""
     folder = Path(config.data)
-    state_folder = bootstrap.create_state_folder(folder)
+    state_folder = generation_bootstrap.create_state_folder(folder)
     documents = await DocumentStore.open(
         folder / "documents",
         limits=config.limits,
@@ -188,11 +188,11 @@ def _bootstrap(folder: Path, config: NodeConfig, loaded: LoadedBackup) -> FirstV
     first_voter = FirstVoter(
         config=config,
         directory_id=secrets.token_hex(16),
-        generation=bootstrap.new_generation(machine.state),
+        generation=generation_bootstrap.new_generation(machine.state),
         cause="restore",
         former_members=manifest.members,
     )
-    bootstrap.bootstrap_data_directory(
+    generation_bootstrap.bootstrap_data_directory(
         folder, first_voter, index=machine.index, term=machine.term, at_ms=machine.state.time_ms
     )
     return first_voter

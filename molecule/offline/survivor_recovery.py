@@ -15,8 +15,8 @@ from typing import Any, Final
 from molecule.config import NodeConfig
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.node.clocks import cluster_clock
-from molecule.offline import bootstrap, liveness_check, replica_reader
-from molecule.offline.bootstrap import FirstVoter
+from molecule.offline import generation_bootstrap, liveness_check, replica_reader
+from molecule.offline.generation_bootstrap import FirstVoter
 from molecule.offline.replica_reader import StoredReplica
 from molecule.raft.model.settings import RaftLimits
 from molecule.raft.runtime.data_directory import open_data_directory
@@ -41,7 +41,7 @@ async def recover(config: NodeConfig, lost: Sequence[str], *, now_ms: int) -> di
     first_voter = FirstVoter(
         config=config,
         directory_id=secrets.token_hex(16),
-        generation=bootstrap.new_generation(replica.machine.state),
+        generation=generation_bootstrap.new_generation(replica.machine.state),
         cause="recover",
         former_members=replica.all_members(),
     )
@@ -120,7 +120,9 @@ async def _start_generation(
             await documents.close()
         journal, files = await asyncio.to_thread(data_folder.open_journal, RaftLimits())
         try:
-            bootstrap.append_bootstrap_entries(journal, first_voter, replica.machine.state.time_ms)
+            generation_bootstrap.append_bootstrap_entries(
+                journal, first_voter, replica.machine.state.time_ms
+            )
         finally:
             files.close()
         first_voter.identity().save(folder)

@@ -42,7 +42,7 @@ from molecule.rehearsal.mock_targets import (
     readable,
 )
 from molecule.rehearsal.simulated_execution import EndlessExecution, RunResult, SimulatedExecution
-from molecule.rehearsal.surroundings import EXECUTION_ID, Surroundings
+from molecule.rehearsal.simulation_dependencies import EXECUTION_ID, Surroundings
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import Services
 from molecule.worker.node_client import assignment_client

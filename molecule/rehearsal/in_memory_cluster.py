@@ -13,7 +13,7 @@ import orjson
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.state.cluster_state import RULES_VERSION
-from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.component.contract import TableChange
 from molecule.engine.protocol.instructions import Confirmed
 from molecule.model.encoding import lossless_json

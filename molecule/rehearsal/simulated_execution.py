@@ -54,7 +54,7 @@ from molecule.model.runtime.execution_states import ExecutionState
 from molecule.rehearsal import diff_baselines
 from molecule.rehearsal.case_files import Case, Crash
 from molecule.rehearsal.mock_targets import RecordedEffect, Responses
-from molecule.rehearsal.surroundings import EXECUTION_ID, Surroundings
+from molecule.rehearsal.simulation_dependencies import EXECUTION_ID, Surroundings
 from molecule.worker.runtime import component_calls
 from molecule.worker.runtime.memory_cache import Caches
 

@@ -26,7 +26,7 @@ from molecule.rehearsal import expectation
 from molecule.rehearsal.case_files import Case, Crash, display_name, read_cases, steps_by_name
 from molecule.rehearsal.mock_targets import MissingAnswer, Responses
 from molecule.rehearsal.simulated_execution import EndlessExecution, RunResult, SimulatedExecution
-from molecule.rehearsal.surroundings import for_test_case
+from molecule.rehearsal.simulation_dependencies import for_test_case
 
 _VERSION: Final = VersionId("rehearsed")
 _ENVIRONMENT: Final = "test"

@@ -11,7 +11,7 @@ from typing import Any, Final, Self
 import grpc
 
 from molecule.config import Limits
-from molecule.rpc import options
+from molecule.rpc import grpc_options
 
 SECRET_KEY: Final = "molecule-secret"  # noqa: S105  # a metadata key
 ROLE_KEY: Final = "molecule-role"
@@ -20,7 +20,7 @@ NAME_KEY: Final = "molecule-name"
 
 def local_channel(path: Path, *, secret: str, role: str, name: str, limits: Limits) -> Any:
     """Open a channel to the local node process. The supervisor provides `path` and `secret`."""
-    settings = options.channel_options(options.local_socket_limits(limits))
+    settings = grpc_options.channel_options(grpc_options.local_socket_limits(limits))
     # Otherwise the escaped path becomes the HTTP/2 authority, which gRPC rejects.
     settings.append(("grpc.default_authority", "localhost"))
     channel = grpc.aio.insecure_channel(f"unix:{path}", options=settings)

@@ -10,8 +10,8 @@ from typing import Any
 import grpc
 
 from molecule.config import Limits
+from molecule.rpc import grpc_options
 from molecule.rpc import identity as identities
-from molecule.rpc import options
 from molecule.rpc.identity import Identity
 from molecule.rpc.tls import LiveCredentials
 
@@ -44,7 +44,7 @@ class PeerChannels:
             address,
             self.credentials.for_channel(),
             options=[
-                *options.channel_options(self._limits),
+                *grpc_options.channel_options(self._limits),
                 ("grpc.ssl_target_name_override", expected),
                 ("grpc.default_authority", expected),
             ],

@@ -22,7 +22,7 @@ import grpc
 
 from molecule.config import Limits
 from molecule.model.errors import InvalidConfig, Unauthenticated
-from molecule.rpc import options, tls
+from molecule.rpc import grpc_options, tls
 from molecule.rpc.identity import Identity
 from molecule.rpc.interceptor import AuthAndErrorInterceptor, Authenticate, OnBroken, stop_process
 from molecule.rpc.local_channel import NAME_KEY, ROLE_KEY, SECRET_KEY
@@ -57,7 +57,7 @@ class _Server:
     def _build(self, authenticate: Authenticate) -> Any:
         server = grpc.aio.server(
             interceptors=[AuthAndErrorInterceptor(authenticate, self._on_broken)],
-            options=options.server_options(self._limits),
+            options=grpc_options.server_options(self._limits),
             maximum_concurrent_rpcs=self._limits.rpc_calls_max,
         )
         for add, servicer in self._services:
@@ -148,7 +148,7 @@ class LocalServer(_Server):
     def __init__(
         self, path: Path, *, secret: str, limits: Limits, on_broken: OnBroken | None = None
     ) -> None:
-        super().__init__(options.local_socket_limits(limits), on_broken)
+        super().__init__(grpc_options.local_socket_limits(limits), on_broken)
         self._path = path
         self._secret = secret.encode()
 

@@ -8,7 +8,7 @@ still read its result.
 from molecule.cluster.lifecycle import dedup_window
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
 from molecule.cluster.state.execution import Execution
-from molecule.model.naming import dispatch_signals
+from molecule.model.naming import completion_signals
 
 
 def process_cutoffs(
@@ -55,7 +55,7 @@ def _reads_other_results(execution: Execution) -> bool:
     if progress is None or not (progress.parts_started or progress.signals):
         return False  # fast path for nearly all of up to a million executions
     awaited_ids = (
-        dispatch_signals.completed_execution(signal.awaited.name)
+        completion_signals.completed_execution(signal.awaited.name)
         for signal in progress.signals.values()
     )
     return bool(progress.parts_started) or any(awaited_ids)

@@ -12,8 +12,8 @@ a node.
 from dataclasses import dataclass
 from typing import Final
 
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState, Node
+from molecule.cluster.state.entry_changes import Changes
 from molecule.model.naming.ids import NodeId
 from molecule.model.runtime.execution_states import ExecutionState
 

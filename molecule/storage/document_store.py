@@ -35,7 +35,7 @@ from molecule.model.errors import (
 from molecule.model.naming.ids import Digest
 from molecule.storage import schema
 from molecule.storage.directory_lock import DirectoryLock
-from molecule.storage.document_disk import DocumentDisk, Put
+from molecule.storage.document_disk_layout import DocumentDisk, Put
 
 log = structlog.get_logger(__name__)
 

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import Any, Final, NamedTuple
 
 from molecule.storage.row_checksums import checksum, with_track
-from molecule.storage.rows import Batch, HistoryRow, Mark
+from molecule.storage.row_types import Batch, HistoryRow, Mark
 
 
 class Statement(NamedTuple):

@@ -21,7 +21,7 @@ import aiosqlite
 from molecule.config import Limits
 from molecule.model.errors import DamagedData, Unavailable
 from molecule.storage import row_checksums, schema
-from molecule.storage.rows import Mark
+from molecule.storage.row_types import Mark
 from molecule.wire.v1 import snapshot_pb2
 
 _FETCH_BATCH_SIZE: Final = 200

@@ -13,7 +13,7 @@ import orjson
 
 from molecule.model.errors import InvalidInput
 from molecule.model.naming import part_ids
-from molecule.storage.rows import DeadLetterQuery, DeadLetterRow, HistoryQuery, HistoryRow
+from molecule.storage.row_types import DeadLetterQuery, DeadLetterRow, HistoryQuery, HistoryRow
 
 _INTEGER_MAX: Final = 2**63 - 1
 """The largest integer that SQLite can store."""

@@ -24,7 +24,7 @@ from molecule.storage.directory_lock import DirectoryLock
 from molecule.storage.read_pool import ReadPool
 from molecule.storage.retention_sql import Usage
 from molecule.storage.row_checksums import with_track
-from molecule.storage.rows import (
+from molecule.storage.row_types import (
     Batch,
     DeadLetterPage,
     DeadLetterQuery,

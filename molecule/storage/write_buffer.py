@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Sequence
 
 from molecule.model.errors import invariant
-from molecule.storage.rows import (
+from molecule.storage.row_types import (
     EMPTY_MARK,
     Batch,
     DeadLetterRow,

@@ -118,27 +118,27 @@ class ChildStarter:
         program: Sequence[str],
         extra_environ: Mapping[str, str],
         *,
-        hands: Mapping[str, int] | None = None,
+        descriptors: Mapping[str, int] | None = None,
     ) -> Child:
         """Start a child with extra environment variables and inherited file descriptors.
 
         `descriptors` maps variable names to descriptors, and the child reads each number from that
         variable. Raises `OSError` if the machine cannot create another process.
         """
-        hands = hands or {}
+        descriptors = descriptors or {}
         if tuple(program[:2]) == (sys.executable, "-m") and self._attempts_left:
             try:
-                child = await self._fork(program[2:], extra_environ, hands)
+                child = await self._fork(program[2:], extra_environ, descriptors)
             except _NoServer:
                 # Replace a server that was killed, but give up on one that keeps failing.
                 self._attempts_left -= 1
             else:
                 self._attempts_left = _SERVER_ATTEMPTS
                 return child
-        numbers = {name: str(handle) for name, handle in hands.items()}
+        numbers = {name: str(handle) for name, handle in descriptors.items()}
         environ = {**self._environ, **extra_environ, **numbers}
         return await asyncio.create_subprocess_exec(
-            *program, env=environ, pass_fds=tuple(hands.values())
+            *program, env=environ, pass_fds=tuple(descriptors.values())
         )
 
     async def close(self) -> None:

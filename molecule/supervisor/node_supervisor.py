@@ -186,7 +186,7 @@ class Supervisor:
         with theirs:
             process = await self._start_with_retry(
                 self._programs.node,
-                hands={"MOLECULE_CONTROL_FD": theirs.fileno()},
+                descriptors={"MOLECULE_CONTROL_FD": theirs.fileno()},
                 MOLECULE_LIFE=incarnation,
                 MOLECULE_RESTARTS=json.dumps(self._node_exits),
             )
@@ -315,14 +315,14 @@ class Supervisor:
         self,
         program: Sequence[str],
         *,
-        hands: Mapping[str, int] | None = None,
+        descriptors: Mapping[str, int] | None = None,
         **extra_environ: str,
     ) -> Child | None:
         """Start a child, retrying while resources are exhausted. Return None if stopped first."""
         backoff = Backoff()
         while True:
             try:
-                return await self._starter.start(program, extra_environ, hands=hands)
+                return await self._starter.start(program, extra_environ, descriptors=descriptors)
             except OSError as error:
                 _log("process_not_started", program=" ".join(program), reason=str(error))
             if self._stopping.is_set():

@@ -1,7 +1,8 @@
 """The shared fork server, which forks a supervisor and a fork server for each local node.
 
 Without it, every node of `molecule up` would spend more than a CPU second importing the same
-modules. The CLI (`cli/local/fork_client.py`) starts this process and sends requests over a socket.
+modules. The CLI (`cli/local/fork_server_client.py`) starts this process and sends requests over a
+socket.
 
 Invariant: as in `fork_server.py`, this process is single-threaded and no process runs untracked.
 """

@@ -6,7 +6,13 @@ from typing import Final
 
 from prometheus_client import CollectorRegistry, Counter, Histogram
 
-from molecule.telemetry.labels import LabelLimiter, Labels, SeriesCache, SnapshotGauge, total
+from molecule.telemetry.label_cardinality import (
+    LabelLimiter,
+    Labels,
+    SeriesCache,
+    SnapshotGauge,
+    total,
+)
 
 _DURATION_BUCKETS: Final = (0.01, 0.05, 0.25, 1.0, 5.0, 30.0, 120.0, 600.0, 3600.0, 21600.0)
 _FAILOVER_BUCKETS: Final = (0.25, 0.5, 1.0, 2.0, 3.0, 5.0, 10.0, 30.0, 60.0)

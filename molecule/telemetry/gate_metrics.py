@@ -5,7 +5,7 @@ from typing import Final
 
 from prometheus_client import CollectorRegistry, Counter
 
-from molecule.telemetry.labels import LabelLimiter, SnapshotGauge
+from molecule.telemetry.label_cardinality import LabelLimiter, SnapshotGauge
 
 _STATES: Final = {"closed": 0, "half_open": 1, "open": 2}
 _LABELS: Final = ("environment", "connection")

@@ -7,8 +7,8 @@ from bisect import bisect_left
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from molecule.telemetry.labels import Labels
-from molecule.telemetry.metric_families import Family
+from molecule.telemetry.label_cardinality import Labels
+from molecule.telemetry.worker_metric_definitions import Family
 from molecule.wire.v1 import worker_pb2 as w
 
 

@@ -18,7 +18,7 @@ from molecule.telemetry.certificate_metrics import CertificateMetrics
 from molecule.telemetry.cluster_metrics import ClusterMetrics
 from molecule.telemetry.exposition import MetricsFormat
 from molecule.telemetry.gate_metrics import GateMetrics
-from molecule.telemetry.labels import LabelLimiter, SeriesCache, SnapshotGauge
+from molecule.telemetry.label_cardinality import LabelLimiter, SeriesCache, SnapshotGauge
 from molecule.telemetry.metric_alias import MetricAlias
 from molecule.telemetry.notification_metrics import NotificationMetrics
 from molecule.telemetry.os_metrics import RESTARTS, OsMetrics, RestartCollector

@@ -18,7 +18,7 @@ from molecule.model.encoding import trace_context
 from molecule.model.encoding.trace_context import Sampling
 from molecule.model.errors import InvalidConfig
 from molecule.model.settings.optional_extras import install_hint
-from molecule.telemetry.spans import Export, Span, SpanRecorder
+from molecule.telemetry.span_recorder import Export, Span, SpanRecorder
 
 if TYPE_CHECKING:
     from opentelemetry.sdk.resources import Resource

@@ -6,7 +6,7 @@ from typing import Final
 
 from prometheus_client import CollectorRegistry, Counter
 
-from molecule.telemetry.labels import LabelLimiter, SnapshotGauge, total
+from molecule.telemetry.label_cardinality import LabelLimiter, SnapshotGauge, total
 
 _PROCESS: Final = ("process",)
 

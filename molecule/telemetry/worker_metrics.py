@@ -16,8 +16,8 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Histo
 from prometheus_client.registry import Collector
 from prometheus_client.samples import Exemplar
 
-from molecule.telemetry.labels import LabelLimiter, Labels, total
-from molecule.telemetry.metric_families import FAMILIES, Family, Kind
+from molecule.telemetry.label_cardinality import LabelLimiter, Labels, total
+from molecule.telemetry.worker_metric_definitions import FAMILIES, Family, Kind
 from molecule.wire.v1 import worker_pb2 as w
 
 Metric = CounterMetricFamily | GaugeMetricFamily | HistogramMetricFamily

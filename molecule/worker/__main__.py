@@ -29,12 +29,12 @@ from molecule.rpc import errors
 from molecule.rpc.local_channel import local_channel
 from molecule.rpc.message_queue import MessageQueue
 from molecule.telemetry import logs, otlp
-from molecule.telemetry.spans import SpanRecorder
+from molecule.telemetry.span_recorder import SpanRecorder
 from molecule.vault.vault import Vault
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.worker_pb2_grpc import WorkerHostStub
 from molecule.worker.attempts.runner import Services
-from molecule.worker.host import DryRun, WorkerHost
+from molecule.worker.execution_host import DryRun, WorkerHost
 from molecule.worker.monitoring.metrics import WorkerMetrics
 from molecule.worker.node_client import kernel_lease
 from molecule.worker.node_client.cluster_clock import ClusterClock

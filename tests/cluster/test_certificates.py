@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from molecule.cli.client import context
+from molecule.cli.client import context_file
 from molecule.cli.client.api_client import ApiRequest, ApiResponse
 from molecule.cli.client.api_client import ClusterClient as Clients
 from molecule.cli.client.failures import Failure
@@ -83,7 +83,7 @@ class Certificates:
 
     async def told(self, *, allow_expired: bool) -> CertificateReports:
         """What nodes answer to `ca status`."""
-        known = context.load(self.folder / "context.json")
+        known = context_file.load(self.folder / "context.json")
         return await asyncio.to_thread(
             certificate_status.collect, known, allow_expired=allow_expired
         )
@@ -179,7 +179,7 @@ async def looked_at_in_recovery(cluster: Cluster, execution: str) -> None:
         async with asyncio.timeout(60):
             while b"--context" not in (line := await process.stderr.readline()):
                 assert line, "it ended"
-        known = context.load(Path(line.split()[-1].decode()))
+        known = context_file.load(Path(line.split()[-1].decode()))
 
         def ask(call: ApiRequest) -> ApiResponse:
             with Clients(known) as client:

@@ -67,7 +67,7 @@ def listening(topic: str, **fields: Any) -> Any:
 
 async def subscribed(client: Mqtt, topic: str) -> None:
     """The broker keeps what comes from now on."""
-    async with client.open_session(keeps=topic) as session:
+    async with client.open_session(client_id=topic) as session:
         assert await session.subscribe_to([topic]) == []
 
 

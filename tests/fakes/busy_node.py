@@ -4,10 +4,10 @@ from collections.abc import Mapping
 
 from molecule.api.middleware.metrics import GatewayMetrics
 from molecule.config import Limits
-from molecule.telemetry import metric_families
+from molecule.telemetry import worker_metric_definitions
 from molecule.telemetry.cluster_metrics import ClusterGauges
 from molecule.telemetry.exposition import MetricsFormat
-from molecule.telemetry.labels import Labels
+from molecule.telemetry.label_cardinality import Labels
 from molecule.telemetry.metric_buffer import MetricBuffer
 from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.telemetry.trigger_metrics import TriggerSample
@@ -96,18 +96,20 @@ def _record_machine(node: NodeMetrics) -> None:
 def _worker_metrics() -> w.Measured:
     tally = MetricBuffer()
     for outcome in ("completed", "failed"):
-        tally.count(metric_families.DOCUMENTS, PROCESS, outcome)
-    tally.observe(metric_families.STEP_DURATION, PROCESS, "map", value=0.01)
-    tally.count(metric_families.RETRIES, PROCESS, "desk", "transient.definite")
-    tally.count(metric_families.EXPRESSION_TIMEOUTS, PROCESS)
+        tally.count(worker_metric_definitions.DOCUMENTS, PROCESS, outcome)
+    tally.observe(worker_metric_definitions.STEP_DURATION, PROCESS, "map", value=0.01)
+    tally.count(worker_metric_definitions.RETRIES, PROCESS, "desk", "transient.definite")
+    tally.count(worker_metric_definitions.EXPRESSION_TIMEOUTS, PROCESS)
     for outcome in ("done", "transient.definite"):
-        tally.count(metric_families.REQUESTS, *_DESK, outcome)
-    tally.observe(metric_families.REQUEST_DURATION, *_DESK, value=0.1)
-    tally.observe(metric_families.SCHEDULE_LATENESS, value=0.1)
-    tally.count(metric_families.SCHEDULE_MISSED, PROCESS)
-    tally.set_gauge(metric_families.POOL, {(*_DESK, "used"): 1, (*_DESK, "free"): 1})
-    tally.set_gauge(metric_families.REACHABLE, {(*_DESK, "n1"): 1})
-    tally.set_gauge(metric_families.CREDENTIAL_EXPIRY, {("prod", "desk-token"): 2_000_000_000})
+        tally.count(worker_metric_definitions.REQUESTS, *_DESK, outcome)
+    tally.observe(worker_metric_definitions.REQUEST_DURATION, *_DESK, value=0.1)
+    tally.observe(worker_metric_definitions.SCHEDULE_LATENESS, value=0.1)
+    tally.count(worker_metric_definitions.SCHEDULE_MISSED, PROCESS)
+    tally.set_gauge(worker_metric_definitions.POOL, {(*_DESK, "used"): 1, (*_DESK, "free"): 1})
+    tally.set_gauge(worker_metric_definitions.REACHABLE, {(*_DESK, "n1"): 1})
+    tally.set_gauge(
+        worker_metric_definitions.CREDENTIAL_EXPIRY, {("prod", "desk-token"): 2_000_000_000}
+    )
     measured = tally.take()
     assert measured is not None
     return measured

@@ -3,14 +3,14 @@
 from dataclasses import replace
 from typing import Any
 
-from molecule.cluster.state.changes import EntryResult
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.engine.protocol.events import Started, StoredSignal
 from molecule.engine.protocol.instructions import Awaited
 from molecule.model.encoding import payload
 from molecule.model.naming.ids import ExecutionId
 from molecule.node.leader import assignment_messages
-from molecule.storage.rows import PayloadRow
+from molecule.storage.row_types import PayloadRow
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from tests.fakes.executions import documents

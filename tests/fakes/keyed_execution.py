@@ -3,7 +3,7 @@
 import hashlib
 from typing import Any
 
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
 from molecule.engine.protocol.events import Started
 from molecule.engine.protocol.instructions import Commit, Finish, PerformRequest
 from molecule.model.encoding import payload

@@ -13,7 +13,7 @@ import pytest
 import yaml
 from kubernetes_validate import utils as validating
 
-from molecule.cli.client import context
+from molecule.cli.client import context_file
 from molecule.cli.commands import prometheus_rules
 from molecule.cli.local import serve
 from molecule.config import Limits, NodeConfig
@@ -242,7 +242,7 @@ def test_who_installs_it_is_led_to_every_voter(tmp_path: Path) -> None:
     told = re.search(r"echo '(.*)' > context\.json", done.stdout)
     assert told is not None, done.stderr
     (tmp_path / "context.json").write_text(told[1])
-    known = context.load(tmp_path / "context.json")
+    known = context_file.load(tmp_path / "context.json")
     assert known.urls == tuple(f"https://localhost:{port}" for _, port in forwarded)
 
 

@@ -14,7 +14,7 @@ import yaml
 from packaging.requirements import Requirement
 
 from molecule.cli import main
-from molecule.cli.install import node_bundles
+from molecule.cli.install import new_cluster_files
 from molecule.cli.local import recovery_mode, serve
 from molecule.node.certificates import node_certificate
 from tests.helm.chart import one, program, render
@@ -95,9 +95,11 @@ def test_files_of_a_cluster_whose_making_broke_off_are_made_anew(
     """`docker compose up` would find half a folder at each start, and never begin."""
     new = tmp_path / "new"
     with monkeypatch.context() as patched:
-        patched.setattr(node_bundles, "write_private", Mock(side_effect=RuntimeError("killed")))
+        patched.setattr(
+            new_cluster_files, "write_private", Mock(side_effect=RuntimeError("killed"))
+        )
         with pytest.raises(RuntimeError, match="killed"):
-            node_bundles.create_bundles(
+            new_cluster_files.create_bundles(
                 new, cluster="molecule", hosts={"n1": "192.0.2.11"}, data="/d", days=9
             )
     words = ["cluster", "create", str(new), "--once", "--node", "n1=192.0.2.11"]

@@ -4,7 +4,7 @@ from typing import Any
 
 from molecule.cluster.rules import child_executions
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model.naming import dispatch_signals
+from molecule.model.naming import completion_signals
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
@@ -37,7 +37,7 @@ def wait(state: ClusterState, a: int, _b: int, _c: int, _d: int) -> dict[str, An
         execution=execution.id if execution else "x",
         token=execution.token if execution else 0,
         state="WAITING",
-        awaited=[wire.Awaited(name=dispatch_signals.completion_signal(one.id)) for one in ends],
+        awaited=[wire.Awaited(name=completion_signals.completion_signal(one.id)) for one in ends],
     )
     return {"end_attempt": said}
 

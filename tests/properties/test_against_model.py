@@ -7,8 +7,8 @@ from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
 from molecule.cluster.lifecycle import compensation
 from molecule.cluster.rules import failover_tracking
+from molecule.cluster.state.command_outcome import Applied
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.outcome import Applied
 from tests.properties import logs, setup_commands, table_model
 from tests.properties.model import Model
 from tests.properties.model_records import Run

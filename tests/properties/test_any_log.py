@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
-from molecule.cluster.state.outcome import Rejected, StopNode
+from molecule.cluster.state.command_outcome import Rejected, StopNode
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties import garbage, logs, setup_commands
 

@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
 from molecule.cluster.rules import connection_gates
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.scheduler.gate_releases import plan_releases

@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from molecule.cluster.invariants import state_checks
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits
 from molecule.model.naming.ids import NodeId
 from molecule.model.runtime.execution_states import ExecutionState

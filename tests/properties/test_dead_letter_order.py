@@ -8,8 +8,8 @@ from hypothesis import strategies as st
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
+from molecule.cluster.state.command_outcome import Applied
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.outcome import Applied
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, Replica

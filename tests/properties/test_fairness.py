@@ -6,7 +6,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits, Timing
 from molecule.model.naming.ids import ExecutionId
 from molecule.scheduler.liveness import Liveness

@@ -7,7 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from molecule.cluster.invariants import state_checks
-from molecule.cluster.state.changes import EntryResult
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.cluster.state.queue_item import QueueName
 from molecule.engine.protocol.instructions import Instruction
 from molecule.model.encoding import payload

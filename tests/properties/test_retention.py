@@ -6,8 +6,8 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.state.changes import PayloadRow
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.entry_changes import PayloadRow
 from molecule.cluster.state.execution import Execution
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.wire.v1 import commands_pb2 as wire

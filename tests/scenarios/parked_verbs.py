@@ -3,7 +3,7 @@
 from typing import Any
 
 from molecule.cluster.rules import run_queues
-from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.model.naming.ids import ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.scenarios.script import Command

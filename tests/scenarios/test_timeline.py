@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from itertools import chain
 from pathlib import Path
 
-from molecule.cluster.state.changes import TimelineRow
+from molecule.cluster.state.entry_changes import TimelineRow
 from molecule.model.effect import TAKES_BACK
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.scenarios.runner import Runner

@@ -10,12 +10,12 @@ from typing import Any
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
-from molecule.cluster.lifecycle import execution_record
+from molecule.cluster.lifecycle import execution_json
 from molecule.cluster.rules import fencing
 from molecule.cluster.state import replicated_limits
-from molecule.cluster.state.changes import Changes, Transition
 from molecule.cluster.state.cluster_state import RULES_VERSION
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes, Transition
 from molecule.config import Limits, Timing
 from molecule.model.naming.ids import ExecutionId, Incarnation, NodeId
 from molecule.model.runtime.execution_states import ExecutionState
@@ -220,7 +220,7 @@ class World:
         """Return the API view of a live or finished execution."""
         live = self.state.executions.get(ExecutionId(name))
         return (
-            execution_record.execution_view(self.state, live)
+            execution_json.execution_view(self.state, live)
             if live is not None
             else self.history[name]
         )

@@ -14,7 +14,7 @@ from google.protobuf.message import DecodeError
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.commands import VERSION
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
 from molecule.wire.v1 import commands_pb2 as wire
 
 

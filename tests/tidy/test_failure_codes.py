@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.cluster.rules import key_claims, table_changes
+from molecule.cluster.rules import key_claims, key_table_changes
 from molecule.model import errors
 from molecule.model.effect import ErrorClass
 from molecule.model.runtime import failure_codes
@@ -25,7 +25,7 @@ def test_codes_with_a_computed_end_are_known_families() -> None:
     assert {code for code in scanner.codes() if code.endswith("*")} == {"http_*", "table_*"}
     assert failure_codes.explain("http_503") == failure_codes.EXPLANATIONS["http_*"]
     assert failure_codes.explain("http_get") is None
-    for answer in (table_changes.CONFLICT, table_changes.TAKEN, table_changes.MISSING):
+    for answer in (key_table_changes.CONFLICT, key_table_changes.TAKEN, key_table_changes.MISSING):
         assert failure_codes.explain(f"table_{answer}") is not None
     assert key_claims.DUPLICATE not in failure_codes.EXPLANATIONS, "a duplicate is not an error"
 

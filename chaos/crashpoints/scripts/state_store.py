@@ -11,7 +11,7 @@ from pathlib import Path
 
 from chaos.crashpoints.script_protocol import begin, done, require
 from molecule.config import Limits
-from molecule.storage.rows import Batch, Mark, SnapshotRow, TimelineRow
+from molecule.storage.row_types import Batch, Mark, SnapshotRow, TimelineRow
 from molecule.storage.state_store import StateStore
 
 STEPS = 16

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from chaos.crashpoints.script_protocol import begin, done, require
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits, NodeConfig, TlsFiles
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.settings.storage_settings import Headroom
@@ -21,7 +21,7 @@ from molecule.node.wiring.startup import OpenedData, open_data
 from molecule.raft.model.outbox import Role, SnapshotMark
 from molecule.raft.model.settings import RaftLimits, Timing
 from molecule.raft.runtime.driver import RaftDriver
-from molecule.storage.rows import EMPTY_MARK
+from molecule.storage.row_types import EMPTY_MARK
 from molecule.wire.v1 import commands_pb2 as c
 
 BOUNDS = RaftLimits(segment_bytes=2048, reserve_bytes=256, entries_kept=2, bytes_kept=600)

@@ -14,7 +14,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from molecule.api.http.fast_path import is_fast_path
 from molecule.model.encoding import trace_context
 from molecule.model.encoding.trace_context import Sampling, TraceContext
-from molecule.telemetry.spans import Kind, Span, SpanRecorder, now_ns
+from molecule.telemetry.span_recorder import Kind, Span, SpanRecorder, now_ns
 
 _STATE: Final = "trace"
 _READS: Final = ("GET", "HEAD", "OPTIONS")

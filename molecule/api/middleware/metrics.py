@@ -16,7 +16,7 @@ from molecule.api.http import tracing
 from molecule.telemetry import exposition, logs
 from molecule.telemetry.exposition import MetricsFormat
 from molecule.telemetry.os_metrics import RESTARTS, OsMetrics, RestartCollector
-from molecule.telemetry.spans import SpanRecorder
+from molecule.telemetry.span_recorder import SpanRecorder
 
 _API: Final = "/api/v1/"
 _METHODS: Final = frozenset({"GET", "POST", "PUT", "DELETE", "HEAD", "OPTIONS", "PATCH"})

@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from molecule.chaos.checks.result import Violation, sorted_lines
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.records import CONSERVATION_TERMS, Books, Ending, KeyRead, NotFound
 from molecule.model.errors import KeyConflict
 from molecule.model.runtime.execution_states import PARKED, TERMINAL, ExecutionState

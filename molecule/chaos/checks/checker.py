@@ -6,10 +6,10 @@ evidence is inconclusive (`proves nothing`) and is never reported as `kept`.
 
 from collections.abc import Callable, Iterable
 
-from molecule.chaos.checks import acknowledged_work, coverage, recovery
+from molecule.chaos.checks import acknowledged_work, evidence_gaps, recovery
 from molecule.chaos.checks.result import CheckResult, CoverageGap, Violation
 from molecule.chaos.history.external_records import Trouble
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 
 Check = Callable[[History], Iterable[Violation]]
 
@@ -18,7 +18,7 @@ def check_history(
     history: History,
     *,
     extra_checks: Iterable[Check] = (),
-    find_gaps: Callable[[History], Iterable[CoverageGap]] = coverage.find_gaps,
+    find_gaps: Callable[[History], Iterable[CoverageGap]] = evidence_gaps.find_gaps,
 ) -> CheckResult:
     """Run every check, even if another one finds a violation.
 

@@ -9,7 +9,7 @@ from bisect import bisect_left, bisect_right
 from itertools import pairwise
 from typing import Final
 
-from molecule.chaos.history.model import History, InjectedFault
+from molecule.chaos.history.queries import History, InjectedFault
 
 _AFTERMATH_MS: Final = {"harness": 3_000, "command": 5_000}
 """An outage that starts within this time after a fault ends is attributed to that fault."""

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from itertools import accumulate
 
 from molecule.chaos.checks.result import Violation, sorted_lines
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.records import NodeSeen, Phase, Probed
 
 

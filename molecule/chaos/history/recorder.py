@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any, TextIO, TypeVar
 
 from molecule.chaos.history.files import to_line
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.record_base import Record
 from molecule.chaos.history.records import Answered, ClientRequest, Closed, Invoked, Outcome
 

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from molecule.chaos.checks.outages import isolated_faults, outages_ms
 from molecule.chaos.checks.result import CheckResult
-from molecule.chaos.history.model import History, InjectedFault
+from molecule.chaos.history.queries import History, InjectedFault
 from molecule.chaos.history.records import Ending, Outcome, Phase
 
 _SECOND_US: Final = 1_000_000

@@ -9,13 +9,13 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from molecule.chaos import fault_selection, hooks
+from molecule.chaos import fault_selection, user_command_runner
 from molecule.chaos.cluster_client import Submission
 from molecule.chaos.fault_selection import FaultAvailability, InjectionMethods, Membership
 from molecule.chaos.faults import Kind
 from molecule.chaos.history.files import FILE
-from molecule.chaos.hooks import Hooks, InvalidHooks
-from molecule.cli.client.context import Context
+from molecule.chaos.user_command_runner import Hooks, InvalidHooks
+from molecule.cli.client.context_file import Context
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.local import cluster_folder
 from molecule.cli.local.local_cluster import LocalCluster
@@ -97,7 +97,7 @@ def local_cluster(context: Context) -> LocalCluster | None:
 def read_hooks(context: Context) -> Hooks:
     """Parse the context's chaos hooks, or raise a usage `Failure`."""
     try:
-        return hooks.parse(context.chaos)
+        return user_command_runner.parse(context.chaos)
     except InvalidHooks as error:
         raise usage_failure(
             f"the context {context.source} has invalid chaos hooks",

@@ -15,7 +15,7 @@ import httpx2
 import orjson
 
 from molecule.cli.client import output
-from molecule.cli.client.context import DEFAULT_CONTEXT_PATH, Context
+from molecule.cli.client.context_file import DEFAULT_CONTEXT_PATH, Context
 from molecule.cli.client.failures import ExitCode, Failure, from_problem
 
 _CONNECT_TIMEOUT_S: Final = 3.0

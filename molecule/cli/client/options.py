@@ -12,7 +12,7 @@ from typing import Annotated
 
 from cyclopts import Parameter
 
-from molecule.cli.client import context, output
+from molecule.cli.client import context_file, output
 from molecule.cli.client.api_client import ApiRequest, ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.output import OutputFormat
@@ -33,7 +33,7 @@ class CommonOptions:
     def cluster(self, *, allow_expired: bool = False) -> ClusterClient:
         """Return a client for the selected context, optionally accepting expired certificates."""
         return ClusterClient(
-            context.find(self.context, start=Path.cwd()), allow_expired=allow_expired
+            context_file.find(self.context, start=Path.cwd()), allow_expired=allow_expired
         )
 
     def request_and_print(self, call: ApiRequest, *, columns: Sequence[str] = ()) -> None:

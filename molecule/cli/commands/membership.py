@@ -12,7 +12,7 @@ from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, confirm, parse_duration_ms
 from molecule.cli.commands.node import drain_until_empty
-from molecule.cli.install import node_bundles, node_enrollment
+from molecule.cli.install import new_cluster_files, node_enrollment
 from molecule.cli.install.node_enrollment import JoinToken
 from molecule.cli.local import cluster_folder, local_cluster
 from molecule.cli.local.local_cluster import LocalClusterError
@@ -57,8 +57,8 @@ def create(
     if (if_missing or once) and (folder / cluster_folder.CONTEXT_FILE).exists():
         output.print_status(f"{folder} already exists")
         return
-    hosts = dict(node_bundles.parse_node_host(each) for each in node)
-    if len(hosts) != len(node) or len(hosts) not in node_bundles.VOTERS:
+    hosts = dict(new_cluster_files.parse_node_host(each) for each in node)
+    if len(hosts) != len(node) or len(hosts) not in new_cluster_files.VOTERS:
         raise Failure(
             f"create: --node names {len(hosts)} distinct nodes",
             hint=(
@@ -68,7 +68,7 @@ def create(
             code=ExitCode.WRONG_USAGE,
         )
     try:
-        node_bundles.create_bundles(folder, cluster=name, hosts=hosts, data=data, days=days)
+        new_cluster_files.create_bundles(folder, cluster=name, hosts=hosts, data=data, days=days)
     except OSError as error:
         why = f"{error.filename}: {error.strerror}"
         raise Failure(

@@ -7,7 +7,7 @@ from cyclopts import App, Parameter
 
 from molecule.cli.client import output
 from molecule.cli.client.api_client import ApiRequest
-from molecule.cli.client.cluster_probe import ClusterSnapshot, probe
+from molecule.cli.client.cluster_snapshot import ClusterSnapshot, probe
 from molecule.cli.client.options import (
     SHARED,
     CommonOptions,

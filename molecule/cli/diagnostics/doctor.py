@@ -8,9 +8,9 @@ from urllib.parse import quote
 
 from cyclopts import Parameter
 
-from molecule.cli.client import cluster_probe, output
+from molecule.cli.client import cluster_snapshot, output
 from molecule.cli.client.api_client import ApiRequest, ClusterClient
-from molecule.cli.client.cluster_probe import ClusterSnapshot
+from molecule.cli.client.cluster_snapshot import ClusterSnapshot
 from molecule.cli.client.doctor_finding import Finding
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions
@@ -37,7 +37,7 @@ def doctor(
 ) -> int:
     """Check the health of the cluster and suggest a fix for each problem."""
     with shared.cluster() as cluster:
-        snapshot = cluster_probe.probe(cluster, _LISTS)
+        snapshot = cluster_snapshot.probe(cluster, _LISTS)
         tests: Mapping[str, Sequence[Mapping[str, Any]]] = {}
         # Both steps need workers, which have no lease while there is no leader.
         if snapshot.leader is not None:
@@ -69,7 +69,8 @@ def _with_files(cluster: ClusterClient, snapshot: ClusterSnapshot) -> ClusterSna
     environments = sorted({entry["environment"] for entry in snapshot.items("processes")})
     paths = [f"environments/{quote(name)}/files" for name in environments]
     return replace(
-        snapshot, cluster={**snapshot.cluster, **cluster_probe.fetch_more(cluster, snapshot, paths)}
+        snapshot,
+        cluster={**snapshot.cluster, **cluster_snapshot.fetch_more(cluster, snapshot, paths)},
     )
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from molecule.cli.client import output
-from molecule.cli.client.cluster_probe import ClusterSnapshot, NodeSnapshot
+from molecule.cli.client.cluster_snapshot import ClusterSnapshot, NodeSnapshot
 from molecule.cli.client.doctor_finding import DAY_MS, Finding, Level, format_duration
 
 _CLOCK_OFFSET_MAX_S: Final = 0.5

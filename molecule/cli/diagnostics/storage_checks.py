@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from molecule.cli.client.cluster_probe import ClusterSnapshot, NodeSnapshot
+from molecule.cli.client.cluster_snapshot import ClusterSnapshot, NodeSnapshot
 from molecule.cli.client.doctor_finding import (
     DAY_MS,
     HOUR_MS,

@@ -13,9 +13,9 @@ import orjson
 from cyclopts import App, Parameter
 
 from molecule import __version__
-from molecule.cli.client import cluster_probe, output
+from molecule.cli.client import cluster_snapshot, output
 from molecule.cli.client.api_client import ClusterClient
-from molecule.cli.client.cluster_probe import ClusterSnapshot
+from molecule.cli.client.cluster_snapshot import ClusterSnapshot
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions
 from molecule.cli.diagnostics import doctor, redaction
@@ -60,7 +60,7 @@ def bundle(
     """
     path = file or Path(f"molecule-support-{time.strftime('%Y%m%d-%H%M%S', time.gmtime())}.tar.gz")
     with shared.cluster() as cluster:
-        snapshot = cluster_probe.probe(cluster, _LISTS)
+        snapshot = cluster_snapshot.probe(cluster, _LISTS)
         logs = log or tuple(sorted(Path(cluster.context.source).parent.glob("*/log.jsonl")))
         parts = {
             **dict(_cluster_files(cluster, snapshot)),
@@ -91,9 +91,9 @@ def _cluster_files(cluster: ClusterClient, snapshot: ClusterSnapshot) -> Iterato
         name = path.partition("?")[0].replace("/", "-")
         yield f"cluster/{name}.json", _json(redaction.redact_response(path, view))
     lists = [f"executions?state={state}&limit={_TIMELINES_PER_STATE}" for state in _STATES]
-    executions = cluster_probe.fetch_more(cluster, snapshot, lists)
+    executions = cluster_snapshot.fetch_more(cluster, snapshot, lists)
     names = [entry["id"] for view in executions.values() for entry in view["items"]]
-    timelines = cluster_probe.fetch_more(
+    timelines = cluster_snapshot.fetch_more(
         cluster, snapshot, [f"executions/{name}/timeline" for name in names]
     )
     for path, view in timelines.items():

@@ -8,13 +8,13 @@ from typing import Annotated, Final
 
 from cyclopts import Parameter
 
-from molecule.cli.client import cluster_probe, output
+from molecule.cli.client import cluster_snapshot, output
 from molecule.cli.client.api_client import ClusterClient
-from molecule.cli.client.cluster_probe import ClusterSnapshot
+from molecule.cli.client.cluster_snapshot import ClusterSnapshot
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, parse_duration_ms
 from molecule.cli.client.polling import pause
-from molecule.cli.diagnostics import top_frame
+from molecule.cli.diagnostics import top_rendering
 
 _NODE_PATHS: Final = ("/readyz", "/metrics")
 _LISTS: Final = ("triggers", "connections", "retention", "alerts")
@@ -42,7 +42,9 @@ def top(
         pause(_INTERVAL_MIN_MS / 1_000)
         current = _snapshot(cluster)
         if once or not sys.stdout.isatty():
-            output.console(pipe_width=_PIPE_WIDTH).print(top_frame.render_frame(current, previous))
+            output.console(pipe_width=_PIPE_WIDTH).print(
+                top_rendering.render_frame(current, previous)
+            )
             return
         _watch(cluster, previous, current, pause_s)
 
@@ -52,13 +54,13 @@ def _watch(
 ) -> None:
     from rich.live import Live
 
-    frame = top_frame.render_frame(current, previous)
+    frame = top_rendering.render_frame(current, previous)
     with Live(frame, console=output.console(), screen=True, auto_refresh=False) as live:
         while True:
             pause(pause_s)
             previous, current = current, _snapshot(cluster)
-            live.update(top_frame.render_frame(current, previous), refresh=True)
+            live.update(top_rendering.render_frame(current, previous), refresh=True)
 
 
 def _snapshot(cluster: ClusterClient) -> ClusterSnapshot:
-    return cluster_probe.probe(cluster, _LISTS, _NODE_PATHS)
+    return cluster_snapshot.probe(cluster, _LISTS, _NODE_PATHS)

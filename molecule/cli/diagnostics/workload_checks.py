@@ -8,7 +8,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from molecule.cli.client.cluster_probe import ClusterSnapshot
+from molecule.cli.client.cluster_snapshot import ClusterSnapshot
 from molecule.cli.client.doctor_finding import HOUR_MS, Finding, format_duration
 from molecule.model.settings import optional_extras
 

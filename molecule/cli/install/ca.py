@@ -8,7 +8,7 @@ from typing import Annotated, Final, Literal, TypeVar
 
 from cyclopts import App, Parameter
 
-from molecule.cli.client import context, output
+from molecule.cli.client import context_file, output
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, ExpiredOk, confirm
 from molecule.cli.install import certificate_status
@@ -181,7 +181,7 @@ def rotate(
             for certificate in current
         ]
         reports = certificate_status.collect(
-            context.find(shared.context, start=Path.cwd()), allow_expired=False
+            context_file.find(shared.context, start=Path.cwd()), allow_expired=False
         )
         if blockers := certificate_status.rotation_blockers(reports, step.name, fingerprints):
             raise Failure(
@@ -226,7 +226,7 @@ def trust(*, shared: CommonOptions = SHARED) -> None:
 
     Run this on each client machine during a CA rotation, while the client still trusts the nodes.
     """
-    cluster_context = context.find(shared.context, start=Path.cwd())
+    cluster_context = context_file.find(shared.context, start=Path.cwd())
     with shared.cluster() as cluster:
         response = cluster.request(certificate_status.CA_REQUEST).value
     if cluster_context.ca.read_bytes() == response["ca"].encode():
@@ -263,7 +263,7 @@ def status(
             is_whole_cluster=False,
         )
     else:
-        cluster_context = context.find(shared.context, start=Path.cwd())
+        cluster_context = context_file.find(shared.context, start=Path.cwd())
         reports = certificate_status.collect(cluster_context, allow_expired=expired_certificate_ok)
         if not reports.views:
             raise Failure(

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 import httpx2
 
-from molecule.cli.client import context
+from molecule.cli.client import context_file
 from molecule.cli.client.api_client import ApiRequest, ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.local import cluster_folder, serve
@@ -95,7 +95,7 @@ def enroll_node(address: str, token: JoinToken, *, node: LocalNode, folder: Path
     }
     # If the response is lost, retry with the same request. The token cannot be reused with new
     # keys.
-    join_context = context.Context(url, (url.rstrip("/"),) * _ATTEMPTS, trusted, None)
+    join_context = context_file.Context(url, (url.rstrip("/"),) * _ATTEMPTS, trusted, None)
     try:
         with ClusterClient(join_context) as cluster:
             response = cluster.request(

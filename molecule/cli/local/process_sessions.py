@@ -17,7 +17,7 @@ from typing import Final
 
 from molecule import kernel_calls
 from molecule.cli.client.polling import PollTimeout, poll_until
-from molecule.cli.local import fork_client
+from molecule.cli.local import fork_server_client
 
 _PROCESSES: Final = Path("/proc")
 _KILLED_WITHIN_S: Final = 60.0
@@ -55,8 +55,8 @@ def start(command: Sequence[str], *, log: Path, environ: Mapping[str, str]) -> P
     log.parent.mkdir(parents=True, exist_ok=True)
     handle = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
     try:
-        pid = fork_client.start(command, log=handle, environ=environ)
-    except fork_client.ForkUnavailable:
+        pid = fork_server_client.start(command, log=handle, environ=environ)
+    except fork_server_client.ForkUnavailable:
         started = subprocess.Popen(  # noqa: S603  # runs Molecule itself
             command,
             env=environ,

@@ -22,9 +22,9 @@ from molecule.cluster.state.alert import (
     AlertInstance,
     Silence,
 )
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.wire.v1 import commands_pb2 as wire
 
 FIRING_MAX: Final = 500

@@ -12,10 +12,10 @@ from typing import Final
 
 from molecule.cluster.handlers.deployment_commands import actor_text
 from molecule.cluster.rules import step_records
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.operator_controls import BulkAction
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.replicated_limits import clamp_duration
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.runtime.bulk_actions import ACTIONS, DONE, ITEMS_MAX

@@ -10,10 +10,10 @@ from typing import Final
 
 from molecule.cluster.handlers.deployment_commands import actor_text
 from molecule.cluster.rules import connection_gates, step_records
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.connection import Connection, Override
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.model.settings.gate_policy import RATE_LIMIT_MAX, RATE_PER_MS_MAX
 from molecule.wire.v1 import commands_pb2 as wire
 

@@ -8,9 +8,9 @@ Invariant: no more slots are taken than the connection has, and waiting executio
 """
 
 from molecule.cluster.rules import connection_gates, fencing
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.replicated_limits import clamp_duration, clamp_instant
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import WaitReason

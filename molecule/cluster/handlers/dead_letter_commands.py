@@ -8,12 +8,12 @@ a repeat.
 
 from molecule.cluster.handlers.deployment_commands import actor_text
 from molecule.cluster.rules import dead_letter_resolution, document_refs, step_records
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.dead_letter import DeadLetterRecord
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import NO_PAYLOAD, Execution
 from molecule.cluster.state.hashing import fingerprint
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.model.naming.ids import ExecutionId, LetterId
 from molecule.wire.v1 import commands_pb2 as wire
 

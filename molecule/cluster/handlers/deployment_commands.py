@@ -17,9 +17,8 @@ from molecule.cluster.rules import (
     run_queues,
     step_records,
 )
-from molecule.cluster.rules.overlap import ON_PARK, OVERLAPS
+from molecule.cluster.rules.overlap_policy import ON_PARK, OVERLAPS
 from molecule.cluster.state import operator_controls, row_codec
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import (
     ClusterState,
     Deployment,
@@ -28,8 +27,9 @@ from molecule.cluster.state.cluster_state import (
     Pause,
     Version,
 )
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.concurrency_key import KeyName
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.replicated_limits import clamp_duration
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.wire.v1 import commands_pb2 as wire

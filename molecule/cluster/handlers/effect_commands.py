@@ -20,10 +20,10 @@ from molecule.cluster.rules import (
     step_records,
     stragglers,
 )
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, Intent, ensure_progress
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.replicated_limits import clamp_duration, clamp_instant
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import EffectKey, ExecutionId

@@ -9,8 +9,8 @@ Invariant: an accepted execution finishes exactly once, and a finished execution
 from typing import Final
 
 from molecule.cluster.handlers import (
-    child_commands,
-    parked_commands,
+    foreach_child_commands,
+    parked_execution_commands,
     signal_commands,
 )
 from molecule.cluster.handlers.deployment_commands import actor_text
@@ -34,8 +34,9 @@ from molecule.cluster.rules import (
     step_records,
     stragglers,
 )
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState, Node
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import (
     NO_NODE,
     NO_PAYLOAD,
@@ -44,7 +45,6 @@ from molecule.cluster.state.execution import (
     PayloadSummary,
     ensure_progress,
 )
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.replicated_limits import clamp_duration
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import ExecutionId, NodeId
@@ -191,7 +191,7 @@ def end_attempt(state: ClusterState, command: wire.EndAttempt, changes: Changes)
     if not http_responses.is_valid(command):
         return Rejected("invalid", {"field": "answer"})
     if command.state in _TERMINAL_ENDS and child_executions.any_unfinished(execution):
-        child_commands.wait_for_children(state, execution, changes)
+        foreach_child_commands.wait_for_children(state, execution, changes)
         return Applied(command.token, {"state": execution.state.value})
 
     changes.touch(execution)
@@ -333,11 +333,11 @@ def cancel_execution(
         if ended.state is _S.CANCELLED:
             return Applied(0, {"repeated": True})
         return Rejected("wrong_state", {"state": ended.state.value})
-    is_parked = execution.state in parked_commands.RELEASABLE
+    is_parked = execution.state in parked_execution_commands.RELEASABLE
     if execution.undo and is_parked and state.rules_version >= _CANCEL_RULES:
         # The execution resumes to compensate, and only an operator could resume it later, so reject
         # the command if it is too early now.
-        early = parked_commands.check_safe_to_resume(state, execution)
+        early = parked_execution_commands.check_safe_to_resume(state, execution)
         if early is not None:
             return early
 

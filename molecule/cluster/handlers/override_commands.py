@@ -17,11 +17,11 @@ from molecule.cluster.handlers.deployment_commands import (
     unassign_trigger,
 )
 from molecule.cluster.rules import child_executions, item_queues, maintenance_mode, step_records
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState, Group
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.connection import Override
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.operator_controls import RULES, Maintenance, TriggerOrder
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.queue_item import QueueName
 from molecule.cluster.state.replicated_limits import clamp_duration, clamp_instant
 from molecule.cluster.state.row_codec import join_row_key

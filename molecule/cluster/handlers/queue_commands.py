@@ -10,11 +10,11 @@ from collections.abc import Iterable
 from typing import Final
 
 from molecule.cluster.rules import cached_results, data_loss_window, fencing, item_queues
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import CachedResult, Execution, ensure_progress
 from molecule.cluster.state.hashing import fingerprint
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.queue_item import Item, QueueName
 from molecule.cluster.state.replicated_limits import clamp_duration
 from molecule.model.naming import queue_names

@@ -11,9 +11,9 @@ from dataclasses import replace
 
 from molecule.cluster.handlers.deployment_commands import actor_text
 from molecule.cluster.rules import dead_letter_resolution, retention
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.model.naming.ids import ProcessName
 from molecule.model.runtime.retention_classes import DOCUMENT_CLASSES, RetentionClass
 from molecule.wire.v1 import commands_pb2 as wire

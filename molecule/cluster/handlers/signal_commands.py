@@ -13,8 +13,9 @@ from dataclasses import replace
 from molecule.cluster.handlers.deployment_commands import actor_text
 from molecule.cluster.lifecycle import transitions
 from molecule.cluster.rules import child_executions, document_refs, run_queues, step_records
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import (
     NO_PAYLOAD,
     AwaitedSignal,
@@ -23,8 +24,7 @@ from molecule.cluster.state.execution import (
     ensure_progress,
 )
 from molecule.cluster.state.hashing import fingerprint
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
-from molecule.model.naming import approval_ids, dispatch_signals
+from molecule.model.naming import approval_ids, completion_signals
 from molecule.model.naming.ids import ExecutionId, SignalId
 from molecule.wire.v1 import commands_pb2 as wire
 
@@ -142,7 +142,7 @@ def consume(
                 slot=document_refs.signal_slot(signal_id),
                 summary=signal.payload,
             )
-        if not retains_payload and dispatch_signals.completed_execution(signal.awaited.name):
+        if not retains_payload and completion_signals.completed_execution(signal.awaited.name):
             # Completion signals are never repeated and can be numerous, so drop the id as well.
             del ensure_progress(execution).signals[signal_id]
             continue

@@ -1,7 +1,7 @@
 """Handle the command that accepts an execution, once per idempotency key.
 
-See `transitions.py` for state changes, `placement.py` for placement hints and `overlap.py` for the
-effect on earlier executions.
+See `transitions.py` for state changes, `placement.py` for placement hints and `overlap_policy.py`
+for the effect on earlier executions.
 
 Invariant: an accepted execution can be found by its key while that key is remembered, and every
 other submission is rejected with a reason.
@@ -21,16 +21,16 @@ from molecule.cluster.rules import (
     fencing,
     item_queues,
     maintenance_mode,
-    overlap,
+    overlap_policy,
     placement,
     retention,
     run_queues,
 )
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, Group, Version
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import NO_GROUP, Execution, ensure_progress
 from molecule.cluster.state.hashing import fingerprint
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.queue_item import QueueName
 from molecule.cluster.state.replicated_limits import KEY_AHEAD_MS_MAX, clamp_duration, clamp_instant
 from molecule.model.encoding.trace_context import unpack
@@ -92,7 +92,7 @@ def submit_execution(
         # A redrive is neither skipped for newer executions of its key nor replaces them; it queues.
         refusal = refusal or dead_letter_resolution.check_resolvable(state, command.redrive.letter)
     elif not ignore_overlap:
-        refusal = refusal or overlap.check_skip(state, version, command)
+        refusal = refusal or overlap_policy.check_skip(state, version, command)
     if refusal is not None:
         if refusal.reason == "overloaded":
             changes.overloaded_triggers.add(command.trigger_token)
@@ -101,7 +101,7 @@ def submit_execution(
     for older in (
         ()
         if is_redrive or ignore_overlap
-        else overlap.executions_to_replace(state, version, command)
+        else overlap_policy.executions_to_replace(state, version, command)
     ):
         _cancel_replaced(state, older, changes, replaced_by=command.execution)
     node = None
@@ -262,13 +262,13 @@ def _new_execution(
         version=version.id,
         idempotency_key=IdempotencyKey(command.idempotency_key),
         body_digest=fingerprint(command.body_digest),
-        concurrency_key=sys.intern(overlap.effective_key(version, command)),
+        concurrency_key=sys.intern(overlap_policy.effective_key(version, command)),
         group=group,
         origin=command.origin,
         actor=sys.intern(actor_text(command.actor)),
         track=tuple((sys.intern(name), value) for name, value in sorted(command.track.items())),
         input=payload,
-        priority=overlap.priority_of(version, command),
+        priority=overlap_policy.priority_of(version, command),
         accepted_at_ms=state.time_ms,
         deadline_at_ms=clamp_instant(state.time_ms + version.timeout_ms)
         if version.timeout_ms

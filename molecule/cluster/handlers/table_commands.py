@@ -1,18 +1,18 @@
 """Handle key table and key claim commands from the owner of an execution or an operator.
 
-`table_changes.py` and `key_claims.py` make the changes, and `cached_results.py` makes a repeated
-command idempotent.
+`key_table_changes.py` and `key_claims.py` make the changes, and `cached_results.py` makes a
+repeated command idempotent.
 """
 
 from typing import Final
 
-from molecule.cluster.rules import cached_results, fencing, key_claims, table_changes
-from molecule.cluster.state.changes import Changes
+from molecule.cluster.rules import cached_results, fencing, key_claims, key_table_changes
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import CachedResult, Execution, ensure_progress
 from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.key_table import TableName
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.replicated_limits import clamp_duration
 from molecule.model.naming.ids import ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire
@@ -30,19 +30,19 @@ def use_table(state: ClusterState, command: wire.UseTable, changes: Changes) -> 
         )
     name, change = TableName(execution.environment, command.change.table), command.change
     if change.action == "get":
-        refusal = table_changes.validate(state, name, change, may_read=True)
-        row = table_changes.lookup(state, name, change)
-        return refusal or Applied(0, table_changes.lookup_facts(row))
+        refusal = key_table_changes.validate(state, name, change, may_read=True)
+        row = key_table_changes.lookup(state, name, change)
+        return refusal or Applied(0, key_table_changes.lookup_facts(row))
     early_outcome = cached_results.check_repeat(
         state, execution, command.effect_key, command.sequence
     )
-    early_outcome = early_outcome or table_changes.validate(state, name, change, may_read=False)
+    early_outcome = early_outcome or key_table_changes.validate(state, name, change, may_read=False)
     if early_outcome is not None:
         return early_outcome
 
-    answer, detail = table_changes.evaluate(state, name, change)
-    if answer == table_changes.DONE:
-        table_changes.apply_change(state, name, change, changes)
+    answer, detail = key_table_changes.evaluate(state, name, change)
+    if answer == key_table_changes.DONE:
+        key_table_changes.apply_change(state, name, change, changes)
     return cached_results.cache_result(
         execution, command.effect_key, CachedResult(answer, detail), changes
     )
@@ -53,14 +53,14 @@ def edit_table(state: ClusterState, command: wire.EditTable, changes: Changes) -
     name, change = TableName(command.environment, command.change.table), command.change
     if command.environment not in state.environments:
         return Rejected("unknown_environment")
-    refusal = table_changes.validate(state, name, change, may_read=False)
+    refusal = key_table_changes.validate(state, name, change, may_read=False)
     if refusal is not None:
         return refusal
-    answer, detail = table_changes.evaluate(state, name, change)
-    if answer != table_changes.DONE:
+    answer, detail = key_table_changes.evaluate(state, name, change)
+    if answer != key_table_changes.DONE:
         return Rejected(answer, {"detail": detail})
 
-    table_changes.apply_change(state, name, change, changes)
+    key_table_changes.apply_change(state, name, change, changes)
     return Applied()
 
 

@@ -8,10 +8,10 @@ outstanding. In that case the timeout only wakes the execution so that an owner 
 
 from molecule.cluster.lifecycle import compensation, transitions
 from molecule.cluster.rules import child_executions
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import PARKED, ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire

@@ -11,9 +11,9 @@ from molecule.cluster.handlers import override_commands
 from molecule.cluster.handlers.deployment_commands import unassign_trigger
 from molecule.cluster.lifecycle import deadline_breaches
 from molecule.cluster.rules import fencing, placement, step_records
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState, Group, TriggerAssignment
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.replicated_limits import clamp_instant
 from molecule.model.naming.ids import GroupId, NodeId, ProcessName, Token
 from molecule.wire.v1 import commands_pb2 as wire

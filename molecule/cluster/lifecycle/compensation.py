@@ -9,8 +9,8 @@ compensation can end the execution as FAILED.
 from typing import Final
 
 from molecule.cluster.lifecycle import failover_hold, transitions
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import NO_TOKEN, Execution, ensure_progress
 from molecule.model.runtime.execution_states import ExecutionState
 

@@ -12,10 +12,10 @@ from dataclasses import replace
 from typing import Any, Final
 
 from molecule.cluster.rules import notification_outbox
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, DeploymentName
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.replicated_limits import clamp_duration, clamp_instant
 from molecule.model.alerting.deadline import DOCUMENTS, LATE, NEVER_RAN, Breaches, Deadline
 from molecule.model.naming import part_ids

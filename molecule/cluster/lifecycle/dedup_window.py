@@ -9,9 +9,9 @@ is never accepted as new.
 from collections import OrderedDict
 from typing import Final
 
-from molecule.cluster.rules import baselines, child_executions, item_queues, key_claims
-from molecule.cluster.state.changes import Changes, DirtyMarks
+from molecule.cluster.rules import child_executions, diff_baselines, item_queues, key_claims
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, Version
+from molecule.cluster.state.entry_changes import Changes, DirtyMarks
 from molecule.cluster.state.execution import EndedExecution, Execution
 from molecule.model.naming import part_ids
 from molecule.model.naming.idempotency_keys import created_at_ms
@@ -48,7 +48,7 @@ def remember(state: ClusterState, execution: Execution, version: Version, change
     is_part = part_ids.parent_of(execution.id) is not None
     key_claims.finish(state, execution, changes)
     item_queues.finish(state, execution, changes)
-    baselines.finish(state, execution, changes)
+    diff_baselines.finish(state, execution, changes)
     state.serial_last += 1
     changes.dirty.mark("ended", execution.id)
     put(

@@ -10,8 +10,8 @@ from typing import Final
 
 from molecule.cluster.lifecycle import failover_hold, transitions, unrecorded_requests
 from molecule.cluster.rules import run_queues
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, WorkerCrash, ensure_progress
 from molecule.model.runtime.execution_states import ExecutionState
 

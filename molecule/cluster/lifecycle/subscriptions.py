@@ -13,8 +13,8 @@ from typing import Final
 import orjson
 
 from molecule.cluster.rules import data_loss_window, item_queues, step_records
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, Subscription
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.queue_item import QueueName
 from molecule.model.naming import part_ids, queue_names

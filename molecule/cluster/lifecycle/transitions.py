@@ -13,7 +13,7 @@ from typing import Any, Final
 from molecule.cluster.lifecycle import (
     deadline_breaches,
     dedup_window,
-    execution_record,
+    execution_json,
     failover_hold,
     subscriptions,
     waiting_callers,
@@ -27,8 +27,8 @@ from molecule.cluster.rules import (
     run_queues,
     stragglers,
 )
-from molecule.cluster.state.changes import Changes, HistoryRow, Transition
 from molecule.cluster.state.cluster_state import ClusterState, Node
+from molecule.cluster.state.entry_changes import Changes, HistoryRow, Transition
 from molecule.cluster.state.execution import (
     NO_PAYLOAD,
     AwaitedSignal,
@@ -297,7 +297,7 @@ def end(
     changes.add_event(
         state, execution, "ended", {"state": target.value, "reason": reason, **error_facts}
     )
-    view = {**execution_record.execution_view(state, execution), **displayed}
+    view = {**execution_json.execution_view(state, execution), **displayed}
     changes.history.append(
         HistoryRow(
             execution=execution.id,

@@ -9,9 +9,9 @@ even if it finished before the wait started.
 from collections.abc import Mapping
 
 from molecule.cluster.rules import data_loss_window, document_refs, retention, run_queues
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.concurrency_key import KeyName
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import (
     AwaitedSignal,
     EndedExecution,
@@ -20,7 +20,7 @@ from molecule.cluster.state.execution import (
     Signal,
 )
 from molecule.model.encoding import payload
-from molecule.model.naming import dispatch_signals, part_ids
+from molecule.model.naming import completion_signals, part_ids
 from molecule.model.naming.ids import ExecutionId, SignalId
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.wire.v1 import commands_pb2 as wire
@@ -98,7 +98,7 @@ def _send_signal(
     details: Mapping[str, str],
     changes: Changes,
 ) -> None:
-    name = dispatch_signals.completion_signal(ended)
+    name = completion_signals.completion_signal(ended)
     signal_id = SignalId(name)
     if signal_id in caller.signals:
         return

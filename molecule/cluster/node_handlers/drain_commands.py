@@ -8,9 +8,9 @@ elsewhere without its help.
 """
 
 from molecule.cluster.handlers.deployment_commands import actor_text, unassign_trigger
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState, Node
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.replicated_limits import clamp_duration, clamp_instant
 from molecule.model.naming.ids import NodeId
 from molecule.wire.v1 import commands_pb2 as wire

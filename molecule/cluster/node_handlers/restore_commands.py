@@ -14,21 +14,21 @@ from typing import Final
 from molecule.cluster.handlers import bulk_commands, override_commands
 from molecule.cluster.handlers.deployment_commands import actor_text
 from molecule.cluster.lifecycle import failover_hold, transitions
-from molecule.cluster.node_handlers import node_commands
+from molecule.cluster.node_handlers import node_lifecycle_commands
 from molecule.cluster.rules import notification_outbox, step_records
 from molecule.cluster.rules.failover_tracking import LossEvidence
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, ensure_progress
-from molecule.cluster.state.generation import (
+from molecule.cluster.state.replicated_limits import INSTANT_MS_MAX
+from molecule.cluster.state.restore_records import (
     NOT_ARCHIVED,
     ArchivedRange,
     Backup,
     Generation,
     RestoreHold,
 )
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
-from molecule.cluster.state.replicated_limits import INSTANT_MS_MAX
 from molecule.model.naming.ids import Epoch, Incarnation, ProcessName, Token
 from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
@@ -103,7 +103,7 @@ def _declare_all_nodes_lost(state: ClusterState, changes: Changes) -> None:
     # Sort by name, because table order changes after a restart.
     for node in sorted(state.nodes.values(), key=lambda node: node.id):
         if node.is_up:
-            node_commands.declare_lost(state, node, changes, LossEvidence(REASON))
+            node_lifecycle_commands.declare_lost(state, node, changes, LossEvidence(REASON))
         if node.voter:
             # A voter may only rejoin with an empty data directory, like a new node.
             changes.dirty.mark("nodes", node.id)

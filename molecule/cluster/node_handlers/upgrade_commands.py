@@ -9,9 +9,9 @@ intended: it must not load this state or accept it as a snapshot.
 
 from molecule.cluster.handlers.deployment_commands import actor_text
 from molecule.cluster.rules import feature_gates, step_records
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.upgrade import Upgrade
 from molecule.wire.v1 import commands_pb2 as wire
 from molecule.wire.v1 import state_pb2

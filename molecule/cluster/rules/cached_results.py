@@ -6,10 +6,10 @@ owner has confirmed that result and a checkpoint includes it.
 
 from dataclasses import replace
 
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import CachedResult, Execution, ensure_progress
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.model.naming.ids import EffectKey
 
 

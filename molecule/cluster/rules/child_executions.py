@@ -1,7 +1,7 @@
 """Track parts: child executions that run iterations of a distributed `foreach` on any node.
 
-A part is accepted, assigned, failed over and finished like any other execution; `child_commands.py`
-starts it.
+A part is accepted, assigned, failed over and finished like any other execution;
+`foreach_child_commands.py` starts it.
 
 Invariant: a part belongs to one unfinished parent and ends no later than that parent. It runs under
 the parent's concurrency key and does not queue for it.
@@ -9,11 +9,11 @@ the parent's concurrency key and does not queue for it.
 
 from typing import Final
 
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.replicated_limits import clamp_instant
-from molecule.model.naming import dispatch_signals, part_ids
+from molecule.model.naming import completion_signals, part_ids
 from molecule.model.runtime.execution_states import PARKED
 
 WINDOW_MS: Final = 60_000
@@ -41,7 +41,7 @@ def any_unfinished(execution: Execution) -> bool:
 
 def is_completion_signal(signal: str) -> bool:
     """Return whether a signal with this name reports the completion of a part."""
-    ended = dispatch_signals.completed_execution(signal)
+    ended = completion_signals.completed_execution(signal)
     return ended is not None and part_ids.parent_of(ended) is not None
 
 

@@ -11,8 +11,8 @@ from dataclasses import replace
 
 from molecule.cluster.rules import connection_gates, stragglers
 from molecule.cluster.state import replicated_limits
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.replicated_limits import clamp_instant
 from molecule.wire.v1 import commands_pb2 as wire
 

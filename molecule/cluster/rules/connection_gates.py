@@ -1,8 +1,8 @@
 """Open and close connection gates, and admit the executions that wait at them.
 
-A gate combines a circuit breaker, a rate limit and a concurrency limit. `gate_commands.py`
-validates the commands, and the planner chooses which execution to admit next. The admitted
-execution gets a pass: the leader's permission to make its call.
+A gate combines a circuit breaker, a rate limit and a concurrency limit.
+`breaker_and_rate_commands.py` validates the commands, and the planner chooses which execution to
+admit next. The admitted execution gets a pass: the leader's permission to make its call.
 
 Invariant: executions wait in acceptance order, and while a gate is restricted no execution calls
 without a pass.
@@ -13,9 +13,9 @@ from dataclasses import replace
 from typing import Final
 
 from molecule.cluster.rules import rate_limiter, run_queues
-from molecule.cluster.state.changes import Alarm, Changes
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.connection import Connection
+from molecule.cluster.state.entry_changes import Alarm, Changes
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.replicated_limits import clamp_instant
 from molecule.model.naming.ids import ExecutionId

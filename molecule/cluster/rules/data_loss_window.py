@@ -10,8 +10,8 @@ been asked whether it already happened.
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, ensure_progress
 from molecule.cluster.state.queue_item import Item
 from molecule.model.naming.execution_ids import created_at_ms

@@ -13,8 +13,8 @@ from typing import Final
 from google.protobuf.message import DecodeError, Message
 
 from molecule.cluster.rules import feature_gates
-from molecule.cluster.state.changes import Changes, PayloadRow
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.entry_changes import Changes, PayloadRow
 from molecule.cluster.state.execution import PayloadSummary
 from molecule.cluster.state.retained_documents import DocumentUse
 from molecule.model.naming.ids import Digest, SignalId

@@ -8,8 +8,8 @@ Invariant: the number of reports and the number of executions listed in each are
 from dataclasses import dataclass
 from typing import Final
 
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState, Node
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.failover_report import FailoverReport, MovedExecution
 from molecule.model.naming.ids import ExecutionId, NodeId

@@ -7,10 +7,10 @@ Invariant: a command with a stale fencing token changes nothing.
 """
 
 from molecule.cluster.rules import failover_tracking
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.model.naming.ids import ExecutionId, ProcessName
 from molecule.model.runtime.execution_states import ExecutionState
 

@@ -9,8 +9,8 @@ that execution completes, and returned to its position otherwise.
 from dataclasses import replace
 from typing import Final
 
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.queue_item import NO_CONSUMER, Item, ItemQueue, QueueName
 from molecule.cluster.state.replicated_limits import clamp_instant

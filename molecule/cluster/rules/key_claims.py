@@ -9,8 +9,8 @@ import heapq
 from dataclasses import replace
 from typing import Final
 
-from molecule.cluster.state.changes import Changes, DirtyMarks
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.entry_changes import Changes, DirtyMarks
 from molecule.cluster.state.execution import Execution, ensure_progress
 from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.key_table import Claim

@@ -3,7 +3,7 @@
 from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.outcome import Rejected
+from molecule.cluster.state.command_outcome import Rejected
 
 ACCEPT: Final = "accept"
 REFUSE: Final = "refuse"

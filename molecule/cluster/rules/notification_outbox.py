@@ -11,11 +11,11 @@ from dataclasses import replace
 from typing import Final
 
 from molecule.cluster.rules import cached_results, fencing, notification_codec, step_records
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import AwaitedSignal, CachedResult, Execution
 from molecule.cluster.state.notification import PendingNotification, RouteDelivery
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.model.alerting import deadline
 from molecule.model.alerting.notifications import Notification
 from molecule.model.naming import approval_ids

@@ -7,7 +7,7 @@ Invariant: a hint is honoured only if it overtakes no waiting execution of equal
 that could run on that node.
 """
 
-from molecule.cluster.rules import overlap, run_queues
+from molecule.cluster.rules import overlap_policy, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Node, Version
 from molecule.cluster.state.concurrency_key import KeyName
 from molecule.model.naming.ids import NodeId
@@ -61,13 +61,13 @@ def immediate_start_blocker(
         return "zone" if is_outside_zone(version, node) else "labels"
     if run_queues.is_paused(state, command.environment, version.process):
         return "paused"
-    key = overlap.effective_key(version, command)
+    key = overlap_policy.effective_key(version, command)
     if key:
         # A key is known to be free only if no execution holds or awaits it.
         name = KeyName(command.environment, version.process, key)
         if name in state.key_queues or name in state.key_holds or name in state.key_stragglers:
             return "key_held"
-    priority = overlap.priority_of(version, command)
+    priority = overlap_policy.priority_of(version, command)
     for lane in state.lanes:
         if lane.priority < priority or run_queues.is_paused(state, lane.environment, lane.process):
             continue

@@ -10,8 +10,8 @@ from collections import OrderedDict
 from typing import Final
 
 from molecule.cluster.rules import document_refs
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, PayloadSummary
 from molecule.cluster.state.replicated_limits import clamp_duration
 from molecule.cluster.state.retained_documents import RetainedExecution

@@ -10,9 +10,9 @@ from collections import OrderedDict
 from itertools import islice, takewhile
 from typing import Final
 
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState, Lane, Share, Version
 from molecule.cluster.state.concurrency_key import KeyName
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId, ProcessName

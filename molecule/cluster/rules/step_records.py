@@ -15,8 +15,8 @@ from molecule.cluster.rules import (
     document_refs,
     failover_tracking,
 )
-from molecule.cluster.state.changes import Changes, DeadLetterRow
 from molecule.cluster.state.cluster_state import ClusterState, Group
+from molecule.cluster.state.entry_changes import Changes, DeadLetterRow
 from molecule.cluster.state.execution import Execution, ensure_progress
 from molecule.model.effect import COMPENSATION_PREFIX
 from molecule.model.naming.ids import LetterId

@@ -15,11 +15,11 @@ from dataclasses import replace
 from typing import Final
 
 from molecule.cluster.rules import child_executions, run_queues
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState, Node
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.concurrency_key import Straggler
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import NO_NODE, Execution
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.replicated_limits import clamp_instant
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime import reason_codes

@@ -4,7 +4,7 @@ from dataclasses import asdict
 
 from molecule.cluster.lifecycle import deadline_breaches
 from molecule.cluster.snapshot import override_rows
-from molecule.cluster.state import generation
+from molecule.cluster.state import restore_records
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, FormerVersion, Pause
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.wire.v1 import state_pb2
@@ -30,7 +30,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
         purged_before_ms=deployment.purged_before_ms,
         due_ms=deployment.due_ms,
         breaches=[state_pb2.BreachesRow(**entry._asdict()) for entry in deployment.breaches],
-        held=generation.hold_row(deployment.held),
+        held=restore_records.hold_row(deployment.held),
         repeats=deployment.repeats,
     ).SerializeToString(deterministic=True)
 
@@ -67,6 +67,6 @@ def restore(state: ClusterState, _key: str, value: bytes) -> None:
         purged_before_ms=row.purged_before_ms,
         due_ms=row.due_ms,
         breaches=deadline_breaches.decode_breaches(row),
-        held=generation.hold_from_row(row),
+        held=restore_records.hold_from_row(row),
         repeats=row.repeats,
     )

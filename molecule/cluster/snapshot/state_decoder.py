@@ -20,13 +20,12 @@ from molecule.cluster.snapshot import (
     deployment_rows,
     execution_rows,
     failover_rows,
+    key_table_rows,
     override_rows,
     queue_rows,
     straggler_rows,
-    table_rows,
 )
-from molecule.cluster.state import generation, replicated_limits, row_codec
-from molecule.cluster.state.changes import Row
+from molecule.cluster.state import replicated_limits, restore_records, row_codec
 from molecule.cluster.state.cluster_state import (
     RULES_VERSION,
     ClusterState,
@@ -37,6 +36,7 @@ from molecule.cluster.state.cluster_state import (
     Version,
 )
 from molecule.cluster.state.connection import Connection, Override
+from molecule.cluster.state.entry_changes import Row
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.node_admission import Admission, JoinToken
 from molecule.cluster.state.retained_documents import DocumentUse, RetainedExecution
@@ -100,9 +100,9 @@ def _load_header(state: ClusterState, _key: str, value: bytes) -> None:
     state.serial_last = row.serial_last
     state.letters_purged_index = row.letters_purged_index
     state.credentials_version = row.credentials_version
-    state.generation = generation.generation_from_row(row)
-    state.backup = generation.backup_from_row(row)
-    state.archived = generation.archived_from_row(row)
+    state.generation = restore_records.generation_from_row(row)
+    state.backup = restore_records.backup_from_row(row)
+    state.archived = restore_records.archived_from_row(row)
     state.totals.update((counted.name, counted.count) for counted in row.totals)
     state.counts.update((_S(counted.name), counted.count) for counted in row.ended_counts)
     state.horizons.update((RetentionClass(cutoff.name), cutoff.count) for cutoff in row.horizons)
@@ -307,8 +307,8 @@ READERS: Final[Mapping[str, Callable[[ClusterState, str, bytes], None]]] = {
     "retained": _load_retained,
     "connections": _load_connection,
     "forgotten": _load_forgotten_keys,
-    "key_tables": table_rows.restore,
-    "claims": table_rows.restore_claim,
+    "key_tables": key_table_rows.restore,
+    "claims": key_table_rows.restore_claim,
     "items": queue_rows.restore,
     "collections": queue_rows.restore_collection,
     "baselines": baseline_rows.restore,

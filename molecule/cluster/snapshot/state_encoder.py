@@ -19,14 +19,14 @@ from molecule.cluster.snapshot import (
     deployment_rows,
     execution_rows,
     failover_rows,
+    key_table_rows,
     override_rows,
     queue_rows,
     straggler_rows,
-    table_rows,
 )
-from molecule.cluster.state import generation, row_codec
-from molecule.cluster.state.changes import Row
+from molecule.cluster.state import restore_records, row_codec
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.entry_changes import Row
 from molecule.cluster.state.replicated_limits import NAMES
 from molecule.model.naming.ids import Digest, ExecutionId, GroupId, NodeId, ProcessName, VersionId
 from molecule.model.runtime.execution_states import TERMINAL
@@ -61,7 +61,7 @@ def all_rows(state: ClusterState) -> Iterator[Row]:
         ("retained", [id_ for retained in state.retained.values() for id_ in retained]),
         ("connections", ["/".join(name) for name in state.connections]),
         ("forgotten", ["/".join(name) for name in state.keys_forgotten]),
-        ("key_tables", table_rows.keys(state)),
+        ("key_tables", key_table_rows.keys(state)),
         ("claims", list(state.claims)),
         ("items", queue_rows.keys(state)),
         ("baselines", [row_codec.join_row_key(name) for name in state.baselines]),
@@ -94,9 +94,9 @@ def _encode_header(state: ClusterState, _key: str = "") -> bytes:
         incarnation_last=state.incarnation_last,
         serial_last=state.serial_last,
         letters_purged_index=state.letters_purged_index,
-        generation=generation.generation_row(state.generation),
-        backup=generation.backup_row(state.backup),
-        archived=generation.archived_row(state.archived),
+        generation=restore_records.generation_row(state.generation),
+        backup=restore_records.backup_row(state.backup),
+        archived=restore_records.archived_row(state.archived),
         credentials_version=state.credentials_version,
         totals=[
             state_pb2.Counted(name=name, count=count)
@@ -354,8 +354,8 @@ _ENCODERS: Final[Mapping[str, Callable[[ClusterState, str], bytes | None]]] = {
     "retained": _encode_retained,
     "connections": _encode_connection,
     "forgotten": _encode_forgotten_keys,
-    "key_tables": table_rows.encode,
-    "claims": table_rows.encode_claim,
+    "key_tables": key_table_rows.encode,
+    "claims": key_table_rows.encode_claim,
     "items": queue_rows.encode,
     "collections": queue_rows.encode_collection,
     "baselines": baseline_rows.encode,

@@ -27,7 +27,13 @@ from molecule.cluster.state.execution import (
     StoredSet,
 )
 from molecule.cluster.state.failover_report import FailoverReport
-from molecule.cluster.state.generation import (
+from molecule.cluster.state.key_table import Claim, KeyTable, TableName
+from molecule.cluster.state.listener import Listener
+from molecule.cluster.state.node_admission import Admission, JoinToken
+from molecule.cluster.state.operator_controls import OperatorControls
+from molecule.cluster.state.queue_item import ItemQueue, QueueName
+from molecule.cluster.state.replicated_limits import Bounds
+from molecule.cluster.state.restore_records import (
     FIRST_GENERATION,
     NO_BACKUP,
     NOT_ARCHIVED,
@@ -36,12 +42,6 @@ from molecule.cluster.state.generation import (
     Generation,
     RestoreHold,
 )
-from molecule.cluster.state.key_table import Claim, KeyTable, TableName
-from molecule.cluster.state.listener import Listener
-from molecule.cluster.state.node_admission import Admission, JoinToken
-from molecule.cluster.state.operator_controls import OperatorControls
-from molecule.cluster.state.queue_item import ItemQueue, QueueName
-from molecule.cluster.state.replicated_limits import Bounds
 from molecule.cluster.state.retained_documents import DocumentUse, RetainedExecution
 from molecule.cluster.state.upgrade import Upgrade
 from molecule.model.alerting.deadline import Breaches, Deadline

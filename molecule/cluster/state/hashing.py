@@ -8,8 +8,8 @@ import hashlib
 from collections.abc import Iterable
 from typing import Final
 
-from molecule.cluster.state.changes import Row
-from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.cluster.state.command_outcome import Applied, Outcome
+from molecule.cluster.state.entry_changes import Row
 
 _SIZE: Final = 16
 

@@ -1,6 +1,6 @@
 """In-memory key tables and key claims, which are small rows with a total size limit.
 
-`table_changes.py` and `key_claims.py` change them.
+`key_table_changes.py` and `key_claims.py` change them.
 
 Invariant: the indexes of a table match its rows.
 """

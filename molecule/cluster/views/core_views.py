@@ -1,7 +1,7 @@
 """Build JSON views of executions, nodes and deployments for the API and CLI.
 
 Callers add information that is not in the state, such as the current Raft leader and the age of the
-data. `lifecycle/execution_record.py` builds the view of a live execution.
+data. `lifecycle/execution_json.py` builds the view of a live execution.
 """
 
 from collections import Counter

@@ -77,9 +77,9 @@ class Amqp:
             import aio_pika  # noqa: F401 - check that it is installed
         except ImportError:
             raise missing_library("amqp", "aio-pika") from None
-        from molecule.connectors.amqp import _values
+        from molecule.connectors.amqp import _lenient_decoders
 
-        _values.install_lenient_decoders()
+        _lenient_decoders.install_lenient_decoders()
 
     async def close(self) -> None:
         """Close the connection and its channels."""

@@ -227,19 +227,19 @@ async def open_session(
     *,
     version: str,
     tls_context: ssl.SSLContext | None,
-    keeps: str = "",
+    client_id: str = "",
     count_max: int = _COUNT_MAX,
 ) -> AsyncIterator[Session]:
     """Open a session. A `client_id` makes it persistent, so the broker queues messages."""
-    options: dict[str, Any] = {"protocol": ProtocolVersion.V311, "clean_session": not keeps}
+    options: dict[str, Any] = {"protocol": ProtocolVersion.V311, "clean_session": not client_id}
     if version == "5":
         connect_properties = {
             "ReceiveMaximum": count_max,
-            "SessionExpiryInterval": _NEVER_EXPIRE if keeps else 0,
+            "SessionExpiryInterval": _NEVER_EXPIRE if client_id else 0,
         }
         options = {
             "protocol": ProtocolVersion.V5,
-            "clean_start": not keeps,
+            "clean_start": not client_id,
             "properties": _build_properties(PacketTypes.CONNECT, connect_properties),
         }
     session = Session(
@@ -247,7 +247,7 @@ async def open_session(
         address.port,
         username=address.user,
         password=password,
-        identifier=keeps or None,
+        identifier=client_id or None,
         tls_context=tls_context,
         **options,
     )

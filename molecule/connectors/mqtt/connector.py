@@ -100,7 +100,7 @@ class Mqtt:
 
     @asynccontextmanager
     async def open_session(
-        self, *, keeps: str = "", count_max: int = 1
+        self, *, client_id: str = "", count_max: int = 1
     ) -> AsyncIterator["Session"]:
         """Open a dedicated session. Raises `StepError` if that fails.
 
@@ -117,7 +117,7 @@ class Mqtt:
             password,
             version=self._version,
             tls_context=tls_context,
-            keeps=keeps,
+            client_id=client_id,
             count_max=count_max,
         )
         async with AsyncExitStack() as stack:

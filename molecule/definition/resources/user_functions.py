@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from molecule.definition.syntax.findings import Findings
-from molecule.expression import tokens
+from molecule.expression import tokenizer
 from molecule.expression.custom_function import Function
 from molecule.expression.engine import Engine, ExpressionError
 from molecule.model.errors import Finding
@@ -75,9 +75,9 @@ def _read_function(
             (content[: error.start].count(b"\n") + 1, 1), "", "the file is not valid UTF-8"
         )
         return None
-    source_tokens = list(tokens.tokenize(source))
-    parameters = tokens.parameters(source_tokens)
-    if parameters is None or not tokens.is_one_function(source_tokens):
+    source_tokens = list(tokenizer.tokenize(source))
+    parameters = tokenizer.parameters(source_tokens)
+    if parameters is None or not tokenizer.is_one_function(source_tokens):
         if not _report_compile_error(source, findings, engine):
             findings.add((1, 1), "", "the file must contain exactly one function", _FORM_HINT)
         return None

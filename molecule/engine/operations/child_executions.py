@@ -34,7 +34,7 @@ from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import ParentContext, Run
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.naming import dispatch_signals as dispatched
+from molecule.model.naming import completion_signals as dispatched
 from molecule.model.naming.ids import DocumentId
 
 HEADER_ID: Final = DocumentId("part")

@@ -16,7 +16,7 @@ from molecule.engine.state.document_lists import DocumentList, ancestor
 from molecule.engine.state.frames import Effects, Paused
 from molecule.engine.state.pending_document import Pending
 from molecule.model.effect import ErrorClass
-from molecule.model.naming import dispatch_signals
+from molecule.model.naming import completion_signals
 from molecule.model.runtime.execution_states import ExecutionState
 
 PURGED: Final = "result_purged"
@@ -34,7 +34,9 @@ def wait_for_executions(frame: Effects) -> Paused:
         if started is None:
             paused.outputs[place] = DocumentList()
         else:
-            paused.pending[place] = Pending(0, Awaited(dispatch_signals.completion_signal(started)))
+            paused.pending[place] = Pending(
+                0, Awaited(completion_signals.completion_signal(started))
+            )
     for output in frame.outputs:
         paused.outputs[places[ancestor(documents, output).id]].append(output)
     return paused

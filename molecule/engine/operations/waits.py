@@ -25,7 +25,7 @@ from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.naming import dispatch_signals as dispatched
+from molecule.model.naming import completion_signals as dispatched
 from molecule.model.runtime.execution_states import WaitReason
 
 _GATE_REASONS: Final = (

@@ -10,7 +10,7 @@ from typing import Any, Final
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.cluster.handlers.deployment_commands import actor_text
-from molecule.cluster.state.outcome import Applied, Rejected
+from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.config import Limits
 from molecule.model import instants, operations
 from molecule.model.encoding import payload

@@ -19,13 +19,13 @@ from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.handlers import bulk_commands, submission_commands
 from molecule.cluster.rules import maintenance_mode
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied
 from molecule.cluster.state.operator_controls import BulkAction
-from molecule.cluster.state.outcome import Applied
 from molecule.model import operations
 from molecule.model.errors import MoleculeError, StorageFull
 from molecule.model.naming.ids import ExecutionId
 from molecule.node.actions.dead_letters import DeadLetterActions
-from molecule.node.actions.retries import RetryBuilder
+from molecule.node.actions.execution_retry import RetryBuilder
 from molecule.node.replication import wire_conversion
 from molecule.node.replication.proposer import GroupResult
 from molecule.node.submission.submitter import Submitter

@@ -13,8 +13,8 @@ from molecule.access.policy import Action, Actor
 from molecule.cluster.handlers import credential_commands
 from molecule.cluster.snapshot import credential_rows
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Outcome, Rejected
 from molecule.cluster.state.credential import CredentialName
-from molecule.cluster.state.outcome import Outcome, Rejected
 from molecule.cluster.views import credential_views
 from molecule.config import Limits
 from molecule.model import operations

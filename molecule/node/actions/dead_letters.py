@@ -33,7 +33,7 @@ from molecule.model.errors import (
     WrongState,
 )
 from molecule.node.actions import change_reason
-from molecule.node.actions.retries import LONG_AGO_MS
+from molecule.node.actions.execution_retry import LONG_AGO_MS
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action
@@ -46,7 +46,7 @@ from molecule.node.submission.submitter import (
     new_execution_id,
     submission_result,
 )
-from molecule.storage.rows import DeadLetterRow
+from molecule.storage.row_types import DeadLetterRow
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w

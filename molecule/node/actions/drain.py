@@ -6,7 +6,7 @@ from typing import Any
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.cluster.state.cluster_state import ClusterState, Node
-from molecule.cluster.state.outcome import Rejected
+from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import Limits
 from molecule.model import operations
 from molecule.model.errors import Conflict, InvalidInput, NotFound

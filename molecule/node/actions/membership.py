@@ -14,7 +14,7 @@ from pathlib import Path
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.outcome import Rejected
+from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import NodeConfig
 from molecule.model import operations
 from molecule.model.errors import (

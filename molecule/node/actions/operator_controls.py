@@ -10,7 +10,7 @@ from typing import Any, Final
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.cluster.state.cluster_state import ClusterState, Group
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits
 from molecule.model import operations
 from molecule.model.errors import MoleculeError, NotFound, OutcomeUnknown

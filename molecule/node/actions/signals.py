@@ -12,7 +12,7 @@ from molecule.config import Limits
 from molecule.model import operations
 from molecule.model.encoding import payload
 from molecule.model.errors import InvalidInput, LimitExceeded
-from molecule.model.naming import approval_ids, dispatch_signals
+from molecule.model.naming import approval_ids, completion_signals
 from molecule.model.naming.signal_names import CORRELATION_LENGTH_MAX, is_signal_name
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
@@ -41,7 +41,7 @@ class SignalActions:
         key, name = str(fields["key"]), str(fields["name"])
         correlation = str(fields.get("correlation", ""))
         self._validate(key, name, correlation)
-        if approval_ids.step_for_signal(key) or dispatch_signals.completed_execution(key):
+        if approval_ids.step_for_signal(key) or completion_signals.completed_execution(key):
             what = "approvals or execution completions"
             raise InvalidInput(
                 f"the key of a signal cannot start with a prefix that is reserved for {what}"

@@ -8,7 +8,7 @@ import asyncio
 import contextlib
 from typing import Protocol
 
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits
 from molecule.model.errors import MoleculeError, NoLeader, OutcomeUnknown
 from molecule.node.replication.forwarder import Forwarder

@@ -4,7 +4,7 @@ Invariant: a delayed registration from a dead process never replaces a later inc
 registration names the incarnation that it follows, which only a running process can learn.
 """
 
-from molecule.cluster.state.outcome import Outcome, Rejected
+from molecule.cluster.state.command_outcome import Outcome, Rejected
 from molecule.node.replication.forwarder import Forwarder
 from molecule.wire.v1 import commands_pb2 as c
 

@@ -15,13 +15,13 @@ import structlog
 
 from molecule import __version__
 from molecule.cluster.rules import document_refs
+from molecule.cluster.state.command_outcome import Applied
 from molecule.cluster.state.operator_controls import RULES
-from molecule.cluster.state.outcome import Applied
 from molecule.config import NodeConfig
 from molecule.model.errors import NotFound, Unavailable
 from molecule.model.naming.ids import Digest
 from molecule.model.settings.backup_settings import BackupSettings
-from molecule.node.backup import destinations, log_segment, policy
+from molecule.node.backup import destinations, log_segment, writer_and_key_selection
 from molecule.node.backup.log_segment import LogManifest, SegmentName
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication.forwarder import Forwarder
@@ -184,13 +184,13 @@ class LogArchive:
         archived = self._replica.state.archived
         if not archived.index:
             return True
-        turns = len(policy.candidate_voters(self._replica.state)) + 1
+        turns = len(writer_and_key_selection.candidate_voters(self._replica.state)) + 1
         is_late = self._waited_s() > self._every_s() + turns * _TAKEOVER_DELAY_S
         return is_late and not self._group.archive_buffer.has_entries_after(archived.index)
 
     def _is_due(self) -> bool:
         archived, past = self._replica.state.archived, self._group.archive_buffer
-        candidates = policy.candidate_voters(self._replica.state)
+        candidates = writer_and_key_selection.candidate_voters(self._replica.state)
         if not self.is_enabled or not archived.index or self._config.id not in candidates:
             return False
         if self._is_idle() or not past.has_entries_after(archived.index):
@@ -232,7 +232,7 @@ class LogArchive:
         )
         at = log_segment.format_timestamp(started_ms)
         name = str(SegmentName(self._config.cluster, at, generation, above, index))
-        key = policy.encryption_keys(self._config)[0]
+        key = writer_and_key_selection.encryption_keys(self._config)[0]
         chunks = log_segment.encode_segment(manifest, entries, self._documents(new), master_key=key)
         size = await destinations.open_destination(settings).write(name, chunks)
         record = c.RecordArchived(

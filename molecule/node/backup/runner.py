@@ -33,7 +33,7 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.ids import Digest
 from molecule.model.settings.backup_settings import BackupSettings
-from molecule.node.backup import destinations, file_format, log_segment, policy
+from molecule.node.backup import destinations, file_format, log_segment, writer_and_key_selection
 from molecule.node.backup.destinations import SUFFIX, Destination
 from molecule.node.backup.file_format import Manifest
 from molecule.node.backup.log_archive import LogArchive
@@ -42,7 +42,7 @@ from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication.forwarder import Forwarder
 from molecule.raft.model.configuration import Configuration
 from molecule.storage.document_store import DocumentStore
-from molecule.storage.rows import Mark
+from molecule.storage.row_types import Mark
 from molecule.storage.snapshot_stream import SnapshotReader
 from molecule.storage.state_store import StateStore
 from molecule.telemetry.backup_metrics import BackupMetrics
@@ -141,7 +141,7 @@ class BackupRunner:
         if not is_due(state, every_ms=self.archive.backup_every_ms(settings)):
             self._due_since_s = now_s
             return False
-        candidates, me = policy.candidate_voters(state), self._config.id
+        candidates, me = writer_and_key_selection.candidate_voters(state), self._config.id
         turn_s = max(settings.every_ms / 1000, _TAKEOVER_DELAY_S)
         return me in candidates and now_s - self._due_since_s >= candidates.index(me) * turn_s
 
@@ -181,7 +181,7 @@ class BackupRunner:
             raise error
 
     async def _create_backup(self, settings: BackupSettings, destination: Destination) -> None:
-        key = policy.encryption_keys(self._config)[0]
+        key = writer_and_key_selection.encryption_keys(self._config)[0]
         started_ms = wall_ms()
         await destination.remove_abandoned()  # First, as partial files may be filling the disk.
         at_least = await self.archive.ensure_started()
@@ -220,7 +220,9 @@ class BackupRunner:
         """
         verified_at_ms = 0
         if settings.verify:
-            await self._verify(destination, name, policy.encryption_keys(self._config))
+            await self._verify(
+                destination, name, writer_and_key_selection.encryption_keys(self._config)
+            )
             verified_at_ms = wall_ms()
         record = c.RecordBackup(
             node=self._config.id,

@@ -7,7 +7,7 @@ from molecule.config import Limits
 from molecule.model.errors import NotFound
 from molecule.model.naming.ids import Digest
 from molecule.node.documents.payload_store import digest_of
-from molecule.rpc.documents import DocumentsClient, MissingDocuments
+from molecule.rpc.document_service import DocumentsClient, MissingDocuments
 from molecule.rpc.peer_channels import PeerChannels
 
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from molecule.model.errors import MoleculeError
-from molecule.rpc.documents import MissingDocuments
+from molecule.rpc.document_service import MissingDocuments
 
 MissingAt = Callable[[str, int], Awaitable[MissingDocuments]]
 

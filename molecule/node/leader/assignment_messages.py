@@ -13,9 +13,9 @@ from molecule.cluster.rules.document_refs import signal_slot
 from molecule.cluster.state.cluster_state import ClusterState, Node, TriggerAssignment
 from molecule.cluster.state.concurrency_key import Straggler
 from molecule.cluster.state.execution import Execution, Intent, Signal
-from molecule.model.naming import dispatch_signals
+from molecule.model.naming import completion_signals
 from molecule.model.naming.ids import ExecutionId, ProcessName
-from molecule.storage.rows import PayloadRow
+from molecule.storage.row_types import PayloadRow
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
@@ -41,7 +41,7 @@ def required_payloads(execution: Execution) -> list[PayloadName]:
         slots.append("position")
     unconsumed = [item for item in execution.signals.values() if not item.consumed]
     slots += [signal_slot(item.id) for item in unconsumed]
-    ended = [dispatch_signals.completed_execution(item.awaited.name) for item in unconsumed]
+    ended = [completion_signals.completed_execution(item.awaited.name) for item in unconsumed]
     names: list[PayloadName] = [(execution.id, slot) for slot in slots]
     return names + [(item, _RESULT) for item in ended if item]
 
@@ -94,7 +94,7 @@ def run_message(
     for signal in execution.signals.values():
         if not signal.consumed:
             arrived = _signal_message(rows[execution.id, signal_slot(signal.id)], signal)
-            ended = dispatch_signals.completed_execution(signal.awaited.name)
+            ended = completion_signals.completed_execution(signal.awaited.name)
             if ended is not None and (result := rows.get((ended, _RESULT))) is not None:
                 arrived.result.CopyFrom(_payload(result))
             run.signals.append(arrived)

@@ -14,8 +14,8 @@ from typing import NamedTuple
 
 from molecule.cluster.handlers import log_level_commands
 from molecule.cluster.state import replicated_limits as cluster_bounds
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
 from molecule.config import Limits, Timing
 from molecule.model.errors import MoleculeError

@@ -17,10 +17,10 @@ from typing import Protocol
 import structlog
 
 from molecule.cluster.rules import feature_gates
-from molecule.cluster.state.changes import EntryResult
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.outcome import Applied
 from molecule.config import Limits, Timing
 from molecule.model.errors import MoleculeError, NoLeader
 from molecule.model.naming.ids import Epoch, ExecutionId, NodeId, Token

@@ -20,7 +20,7 @@ from molecule.node.membership.join_client import JoinClient
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.raft.model.configuration import Configuration, Member
 from molecule.raft.protocol.learner_progress import LearnerProgress
-from molecule.rpc.documents import MissingDocuments
+from molecule.rpc.document_service import MissingDocuments
 
 _log = structlog.get_logger()
 

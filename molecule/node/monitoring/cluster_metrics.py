@@ -20,7 +20,7 @@ from molecule.model.runtime.execution_states import ACTIVE, PARKED, ExecutionSta
 from molecule.node.leader import trigger_health
 from molecule.raft.model.configuration import Configuration
 from molecule.telemetry.cluster_metrics import ClusterGauges
-from molecule.telemetry.labels import Labels
+from molecule.telemetry.label_cardinality import Labels
 from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.wire.v1 import peer_pb2 as p
 

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from molecule.config import NodeConfig
 from molecule.model.settings import optional_extras
-from molecule.storage import disk_usage
+from molecule.storage import usage_by_process
 
 _SAMPLE_SIZE: Final = 10_000
 """How many recently finished executions are sampled to find what fills the disk."""
@@ -37,7 +37,7 @@ class NodeDiagnostics:
     async def view(self) -> Mapping[str, Any]:
         """Return the diagnostics as the API presents them."""
         usage = await asyncio.to_thread(
-            disk_usage.usage_by_process, self._state_file, latest=_SAMPLE_SIZE
+            usage_by_process.usage_by_process, self._state_file, latest=_SAMPLE_SIZE
         )
         return {
             "node": self._config.id,
@@ -52,7 +52,7 @@ class NodeDiagnostics:
         }
 
 
-def _growth(usage: Sequence[disk_usage.ProcessUsage]) -> Mapping[str, Any]:
+def _growth(usage: Sequence[usage_by_process.ProcessUsage]) -> Mapping[str, Any]:
     """Return the processes that use the most disk space, and the time range of the sample."""
     return {
         "ended_from_ms": min((entry.first_at_ms for entry in usage), default=0),

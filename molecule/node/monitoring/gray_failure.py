@@ -19,7 +19,12 @@ from molecule.config import Limits
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import NodeId
 from molecule.model.runtime.disk_usage import DiskReport
-from molecule.scheduler.watchdog import DrainStalledNode, TransferLeadership, VoterStatus, Watchdog
+from molecule.scheduler.gray_failure_watchdog import (
+    DrainStalledNode,
+    TransferLeadership,
+    VoterStatus,
+    Watchdog,
+)
 from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 

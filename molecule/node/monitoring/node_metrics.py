@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from molecule.cluster.rules import connection_gates
-from molecule.cluster.state.changes import Changes, EntryResult, HistoryRow, Transition
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
+from molecule.cluster.state.entry_changes import Changes, EntryResult, HistoryRow, Transition
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.views import override_views
 from molecule.model.encoding import trace_context
@@ -19,7 +19,7 @@ from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.model.runtime.reason_codes import OWNER_LOST
 from molecule.node.clocks.cluster_clock import boottime_us
 from molecule.node.replication.replica import Replica
-from molecule.telemetry import logs, metric_families
+from molecule.telemetry import logs, worker_metric_definitions
 from molecule.telemetry.cpu_wait import CpuWaitCounter
 from molecule.telemetry.metric_buffer import MetricBuffer
 from molecule.telemetry.node_metrics import NodeMetrics
@@ -223,7 +223,7 @@ class NodeMetricsCollector:
         metrics.missing_documents.set(sample.missing_documents)
         if hidden := logs.take_suppressed_count():
             counted = MetricBuffer()
-            counted.count(metric_families.TELEMETRY_DROPPED, "log_line", by=hidden)
+            counted.count(worker_metric_definitions.TELEMETRY_DROPPED, "log_line", by=hidden)
             if (measured := counted.take()) is not None:
                 metrics.workers.add("", measured)
         metrics.overrides.update(*override_views.metric_values(state, is_leader=self._leads()))

@@ -19,8 +19,8 @@ import structlog
 from molecule.cluster.commands import VERSION
 from molecule.cluster.rules import notification_codec
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Rejected
 from molecule.cluster.state.operator_controls import RULES
-from molecule.cluster.state.outcome import Rejected
 from molecule.model.alerting.notification_routes import Route
 from molecule.model.alerting.notifications import Notification
 from molecule.model.errors import MoleculeError, NoLeader

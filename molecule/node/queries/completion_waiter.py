@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from molecule.cluster.rules import http_responses
-from molecule.cluster.views import volatile_views
+from molecule.cluster.views import volatile_execution_views
 from molecule.config import Limits
 from molecule.model import operations
 from molecule.model.errors import LimitExceeded, NotFound, Overloaded, Purged
@@ -21,7 +21,7 @@ from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.queries.router import QueryRouter
 from molecule.node.replication.replica import Replica, SettledExecution
-from molecule.storage.rows import PayloadRow
+from molecule.storage.row_types import PayloadRow
 from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import door_pb2 as d
 
@@ -148,7 +148,7 @@ class CompletionWaiter:
                 view.get("reason", "") if view["state"] != ExecutionState.COMPLETED else ""
             )
         if view["state"] == ExecutionState.COMPLETED:
-            if volatile_views.is_volatile_id(view["id"]):
+            if volatile_execution_views.is_volatile_id(view["id"]):
                 result.error_code, result.error = (
                     Purged.code,
                     "the documents of a volatile execution are not stored",

@@ -21,7 +21,7 @@ from molecule.model.naming.ids import LetterId
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search
-from molecule.storage.rows import DeadLetterQuery, DeadLetterRow
+from molecule.storage.row_types import DeadLetterQuery, DeadLetterRow
 from molecule.storage.state_store import StateStore
 
 STATES: Final = ("open", "redriven", "discarded")

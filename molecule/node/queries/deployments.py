@@ -3,11 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.views import (
-    core_views,
-    credential_views,
-    gate_views,
-)
+from molecule.cluster.views import connection_views, core_views, credential_views
 from molecule.model import operations
 from molecule.model.errors import NotFound
 from molecule.node.leader import trigger_health
@@ -68,7 +64,7 @@ class DeploymentQueries:
     @handles_read(operations.LIST_CONNECTIONS)
     async def _connections(self, _name: str, query: Mapping[str, str]) -> View:
         wanted = query.get("environment", "")
-        connections = gate_views.list_connections(self._state())
+        connections = connection_views.list_connections(self._state())
         items = [view for view in connections if wanted in ("", view["environment"])]
         return {"items": items, "next": None}
 
@@ -79,7 +75,7 @@ class DeploymentQueries:
         connection_state = state.connections.get((environment, connection))
         if connection_state is None:
             raise NotFound(f"no process deployed in {environment} uses the connection {connection}")
-        return gate_views.connection_view(state, connection_state)
+        return connection_views.connection_view(state, connection_state)
 
     @handles_read(operations.LIST_CREDENTIALS)
     async def _credentials(self, _name: str, query: Mapping[str, str]) -> View:

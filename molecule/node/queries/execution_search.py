@@ -9,14 +9,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from molecule.cluster.lifecycle import execution_record
+from molecule.cluster.lifecycle import execution_json
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
 from molecule.model.errors import InvalidInput
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import IdempotencyKey
 from molecule.model.runtime.execution_states import PARKED, TERMINAL, ExecutionState
-from molecule.storage.rows import HistoryQuery
+from molecule.storage.row_types import HistoryQuery
 
 _ACTIVE: Final = "active:"
 _ENDED: Final = "ended:"
@@ -158,7 +158,7 @@ class Scan:
         if not search.includes_active:
             return [], search.cursor
         page = [
-            execution_record.execution_view(self._state, execution)
+            execution_json.execution_view(self._state, execution)
             for execution in results[: search.limit]
         ]
         if len(results) > search.limit:

@@ -21,10 +21,10 @@ from molecule.node.queries.cluster_status import ClusterQueries
 from molecule.node.queries.dead_letters import DeadLetterQueries
 from molecule.node.queries.deployments import DeploymentQueries
 from molecule.node.queries.executions import ExecutionQueries
-from molecule.node.queries.explanations import ExplanationQueries
-from molecule.node.queries.operator_controls import OperatorControlQueries
 from molecule.node.queries.queues import QueueQueries
 from molecule.node.queries.tables import TableQueries
+from molecule.node.queries.triggers_bulk_changes import OperatorControlQueries
+from molecule.node.queries.why_and_failover_reports import ExplanationQueries
 from molecule.scheduler.slow_start import SlowStart
 from molecule.storage.state_store import StateStore
 

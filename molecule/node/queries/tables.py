@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.key_table import KeyTable, TableName
-from molecule.cluster.views import table_views
+from molecule.cluster.views import key_table_views
 from molecule.model import operations
 from molecule.model.errors import NotFound
 from molecule.node.operation_handlers import View, handles_read
@@ -24,7 +24,7 @@ class TableQueries:
     @handles_read(operations.LIST_TABLES)
     async def tables(self, _name: str, query: Mapping[str, str]) -> View:
         """Return all tables that have rows."""
-        items = table_views.list_tables(self._state(), query.get("environment", ""))
+        items = key_table_views.list_tables(self._state(), query.get("environment", ""))
         return {"items": items, "next": None}
 
     @handles_read(operations.LIST_ROWS)
@@ -32,7 +32,9 @@ class TableQueries:
         """Return a page of rows. The cursor is the last key of the previous page."""
         key_table = self._table(*name.split("/", 1))
         limit = execution_search.page_size(query, default=100, maximum=self._page_size_max)
-        items, after = table_views.list_rows(key_table, after=query.get("cursor", ""), limit=limit)
+        items, after = key_table_views.list_rows(
+            key_table, after=query.get("cursor", ""), limit=limit
+        )
         return {"items": items, "next": after}
 
     @handles_read(operations.GET_ROW)
@@ -42,7 +44,7 @@ class TableQueries:
         row = self._table(environment, table).rows.get(key)
         if row is None:
             raise NotFound(f"table {table} in environment {environment} has no row {key}")
-        return {"environment": environment, "table": table, **table_views.row_view(key, row)}
+        return {"environment": environment, "table": table, **key_table_views.row_view(key, row)}
 
     def _table(self, environment: str, table: str) -> KeyTable:
         key_table = self._state().key_tables.get(TableName(environment, table))

@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from molecule.cluster.state.outcome import Outcome
+from molecule.cluster.state.command_outcome import Outcome
 from molecule.config import Limits
 from molecule.model.errors import LimitExceeded, MoleculeError, NoLeader, OutcomeUnknown, Overloaded
 from molecule.wire.v1 import commands_pb2 as c

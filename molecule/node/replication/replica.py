@@ -14,16 +14,16 @@ from typing import Any, NamedTuple, Protocol
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.rules import fencing
-from molecule.cluster.state.changes import EntryResult
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.outcome import Outcome
+from molecule.cluster.state.command_outcome import Outcome
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.config import Limits
 from molecule.model.errors import Overloaded, StaleToken, StorageFull
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.replication import storage_rows, upgrade_guard
 from molecule.scheduler.slow_start import SlowStart
-from molecule.storage.rows import Batch, Mark, PayloadRow
+from molecule.storage.row_types import Batch, Mark, PayloadRow
 from molecule.wire.v1 import commands_pb2 as c
 
 Listener = Callable[[EntryResult], None]

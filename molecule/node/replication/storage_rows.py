@@ -2,9 +2,9 @@
 
 import orjson
 
-from molecule.cluster.state import changes as cluster
+from molecule.cluster.state import entry_changes as cluster
 from molecule.model.encoding import dead_letter_origin
-from molecule.storage import rows as storage
+from molecule.storage import row_types as storage
 from molecule.wire.v1 import commands_pb2 as c
 
 

@@ -3,7 +3,7 @@
 import orjson
 
 from molecule.access.policy import Actor
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.node.replication.proposer import GroupResult
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p

@@ -18,7 +18,7 @@ import structlog
 from molecule.cluster.handlers import retention_commands
 from molecule.cluster.rules import dead_letter_resolution, retention
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.config import Limits
 from molecule.model.errors import MoleculeError, OutcomeUnknown, StorageFull
 from molecule.model.runtime.disk_usage import DiskPressure

@@ -16,12 +16,12 @@ from typing import Protocol
 import structlog
 
 from molecule.cluster.rules import retention
-from molecule.cluster.state.changes import EntryResult
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.config import Limits
 from molecule.model.errors import StorageFull
 from molecule.model.runtime.retention_classes import RetentionClass
-from molecule.storage.rows import Mark
+from molecule.storage.row_types import Mark
 
 _log = structlog.get_logger()
 

@@ -24,7 +24,7 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.ids import ExecutionId
 from molecule.node.actions.bulk_runner import BulkRunner
-from molecule.node.actions.retries import RetryBuilder
+from molecule.node.actions.execution_retry import RetryBuilder
 from molecule.node.actions.router import ActionRouter
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore

@@ -27,10 +27,10 @@ from molecule.node.replication.command_permissions import check_sender, is_opera
 from molecule.node.replication.forwarder import Commands
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.replication.proposer import GroupResult, Proposer
-from molecule.node.volatile.host import OnVolatileReply
-from molecule.rpc import errors, identity, proposals
+from molecule.node.volatile.local_runner import OnVolatileReply
+from molecule.rpc import errors, identity, proposal_stream
 from molecule.rpc.peer_channels import PeerChannels
-from molecule.rpc.proposals import ProposalStreams
+from molecule.rpc.proposal_stream import ProposalStreams
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import peer_pb2_grpc
@@ -96,7 +96,9 @@ class PeerService(peer_pb2_grpc.PeerServicer):
         # Authorize each proposal separately, so that a removed node learns of its removal from the
         # reply to its registration.
         peer = identity.caller().name
-        await proposals.serve(request_iterator, write, self.propose, peer=peer, limits=self._limits)
+        await proposal_stream.serve(
+            request_iterator, write, self.propose, peer=peer, limits=self._limits
+        )
 
     async def propose(self, request: p.ProposeRequest, _left_s: float = 0.0) -> p.ProposeReply:
         """Commit command groups from another node's forwarder together in the next entry."""

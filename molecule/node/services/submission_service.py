@@ -4,8 +4,8 @@ from collections.abc import AsyncIterator, Sequence
 from typing import Any
 
 from molecule.config import Limits
-from molecule.rpc import submissions
-from molecule.rpc.submissions import Answer
+from molecule.rpc import submission_stream
+from molecule.rpc.submission_stream import Answer
 from molecule.wire.v1 import submissions_pb2 as s
 from molecule.wire.v1 import submissions_pb2_grpc
 
@@ -26,4 +26,4 @@ class SubmissionsService(submissions_pb2_grpc.SubmissionsServicer):
         async def write(answers: Sequence[s.SubmitAnswer]) -> None:
             await context.write(s.SubmitAnswerBatch(answers=answers))
 
-        await submissions.serve(request_iterator, write, self._answer, limits=self._limits)
+        await submission_stream.serve(request_iterator, write, self._answer, limits=self._limits)

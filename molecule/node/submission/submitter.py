@@ -16,7 +16,7 @@ from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.cluster.rules import maintenance_mode
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
-from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.config import Limits
 from molecule.model.errors import (
     Conflict,

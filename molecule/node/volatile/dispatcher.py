@@ -15,10 +15,10 @@ from typing import Final, Protocol
 
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
-from molecule.cluster.handlers import volatile_commands
+from molecule.cluster.handlers import volatile_execution_commands
 from molecule.cluster.rules import maintenance_mode, run_queues
-from molecule.cluster.state.changes import EntryResult
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.config import Limits
 from molecule.model.errors import DeadlineExceeded, InvalidInput, MoleculeError, Unavailable
 from molecule.model.naming.ids import NodeId, ProcessName
@@ -29,7 +29,7 @@ from molecule.node.submission import listener_requests
 from molecule.node.submission.authentication import Authenticator
 from molecule.node.submission.submitter import Submitter, new_execution_id
 from molecule.node.volatile.history_recorder import VolatileRecorder
-from molecule.node.volatile.host import OnVolatileReply, VolatileHost, most_actionable_error
+from molecule.node.volatile.local_runner import OnVolatileReply, VolatileHost, most_actionable_error
 from molecule.telemetry.volatile_metrics import VolatileMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
@@ -181,7 +181,7 @@ class VolatileDispatcher:
         id_suffix = new_execution_id(wall_ms()).removeprefix("e")
         listener = listener_requests.find_listener(self._state(), request)
         order = w.RunVolatile(
-            execution=f"{volatile_commands.PREFIX}{id_suffix}",
+            execution=f"{volatile_execution_commands.PREFIX}{id_suffix}",
             process=version.process,
             version=version.id,
             environment=deployment.environment,

@@ -13,7 +13,7 @@ import orjson
 
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
-from molecule.cluster.handlers import volatile_commands
+from molecule.cluster.handlers import volatile_execution_commands
 from molecule.model import operations
 from molecule.model.document import Document
 from molecule.model.encoding import payload
@@ -24,7 +24,7 @@ from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.replication import wire_conversion
 from molecule.node.submission.submitter import Submitter, new_execution_id
 from molecule.node.volatile.history_recorder import VolatileRecorder
-from molecule.node.volatile.host import VolatileHost
+from molecule.node.volatile.local_runner import VolatileHost
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w
@@ -106,7 +106,7 @@ class DryRuns:
     def _record(self, actor: Actor, dry_run: w.DryRun, result: w.VolatileSaid) -> c.VolatileRecord:
         id_suffix = new_execution_id(wall_ms()).removeprefix("e")
         return c.VolatileRecord(
-            execution=f"{volatile_commands.PREFIX}{id_suffix}",
+            execution=f"{volatile_execution_commands.PREFIX}{id_suffix}",
             environment=dry_run.environment,
             process=dry_run.process,
             version=dry_run.version,

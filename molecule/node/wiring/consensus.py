@@ -11,7 +11,7 @@ from molecule.raft.model.settings import Timing
 from molecule.raft.runtime.driver import RaftDriver
 from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.raft_link import RaftLinks
-from molecule.storage.rows import EMPTY_MARK
+from molecule.storage.row_types import EMPTY_MARK
 from molecule.telemetry.raft_metrics import RaftMetrics
 
 

@@ -17,7 +17,7 @@ from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.replication.replica import Replica
 from molecule.node.wiring.retention import RetentionComponents
 from molecule.raft.runtime.driver import RaftDriver
-from molecule.rpc.documents import DocumentsService
+from molecule.rpc.document_service import DocumentsService
 from molecule.rpc.identity import Identity
 from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.server import PeerServer

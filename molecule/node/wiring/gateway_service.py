@@ -19,16 +19,16 @@ from molecule.node.actions.credentials import CredentialActions
 from molecule.node.actions.dead_letters import DeadLetterActions
 from molecule.node.actions.deploy import Deployer
 from molecule.node.actions.drain import DrainActions
+from molecule.node.actions.execution_retry import RetryBuilder
 from molecule.node.actions.executions import ExecutionActions
 from molecule.node.actions.membership import Change, MembershipActions
 from molecule.node.actions.operator_controls import OperatorControls
 from molecule.node.actions.processes import ProcessActions
-from molecule.node.actions.retries import RetryBuilder
+from molecule.node.actions.promote_rollback import VersionActions
 from molecule.node.actions.router import ActionRouter
 from molecule.node.actions.signals import SignalActions
 from molecule.node.actions.tables import TableActions
 from molecule.node.actions.upgrades import UpgradeActions
-from molecule.node.actions.versions import VersionActions
 from molecule.node.backup.runner import BackupRunner
 from molecule.node.certificates.manager import CertificateManager
 from molecule.node.clocks.cluster_clock import wall_ms

@@ -12,7 +12,7 @@ from molecule.node.membership.manager import MembershipManager, RaftGroup
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.services.peer_service import PeerClients, change_members
 from molecule.raft.model.configuration import Configuration
-from molecule.rpc.documents import MissingDocuments
+from molecule.rpc.document_service import MissingDocuments
 
 
 class MembershipComponents:

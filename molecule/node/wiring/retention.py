@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.outcome import Outcome
+from molecule.cluster.state.command_outcome import Outcome
 from molecule.config import NodeConfig
 from molecule.model.naming.ids import NodeId
 from molecule.model.runtime.disk_usage import DiskReport

@@ -13,7 +13,7 @@ from molecule.node.submission.submitter import Submitter
 from molecule.node.volatile.dispatcher import VolatileDispatcher
 from molecule.node.volatile.dry_runs import DryRuns
 from molecule.node.volatile.history_recorder import VolatileRecorder
-from molecule.node.volatile.host import OnVolatileReply, VolatileHost
+from molecule.node.volatile.local_runner import OnVolatileReply, VolatileHost
 from molecule.node.workers.streams import WorkerStreams
 from molecule.telemetry.volatile_metrics import VolatileMetrics
 from molecule.wire.v1 import peer_pb2 as p

@@ -13,10 +13,10 @@ from dataclasses import dataclass, field, replace
 from typing import Final, Protocol
 
 from molecule.cluster.rules import connection_gates, rate_limiter
-from molecule.cluster.state.changes import EntryResult
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied
 from molecule.cluster.state.connection import Connection
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.config import Limits
 from molecule.model.errors import Unavailable
 from molecule.model.naming.ids import ExecutionId

@@ -14,7 +14,7 @@ from itertools import islice
 from typing import Protocol
 
 from molecule.cluster.rules import connection_gates
-from molecule.cluster.state.outcome import Outcome
+from molecule.cluster.state.command_outcome import Outcome
 from molecule.config import Limits
 from molecule.node.clocks.cluster_clock import boottime_us
 from molecule.node.replication.forwarder import Commands

@@ -14,11 +14,11 @@ from molecule.access.policy import Action, Actor, ActorKind
 from molecule.cluster.handlers import submission_commands
 from molecule.cluster.rules import fencing, item_queues
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.cluster.state.key_table import TableName
 from molecule.cluster.state.operator_controls import TriggerOrder
-from molecule.cluster.state.outcome import Applied, Outcome
 from molecule.cluster.state.queue_item import QueueName
-from molecule.cluster.views import core_views, table_views
+from molecule.cluster.views import core_views, key_table_views
 from molecule.config import Limits
 from molecule.model.errors import (
     Forbidden,
@@ -157,7 +157,7 @@ class WorkerStateReader:
             return None
         key = table.unique_index.get((get.by, get.key), "") if get.by else get.key
         row = table.rows.get(key)
-        return None if row is None else table_views.row_view(key, row)
+        return None if row is None else key_table_views.row_view(key, row)
 
 
 class WorkerRequestHandler:

@@ -6,7 +6,7 @@ The caller reports the result back to the journal.
 
 from dataclasses import dataclass
 
-from molecule.raft.model.ports import Files
+from molecule.raft.model.interfaces import Files
 
 
 @dataclass(frozen=True, slots=True)

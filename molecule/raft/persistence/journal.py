@@ -11,8 +11,8 @@ from typing import Self
 from molecule.model.errors import invariant
 from molecule.raft.model import configuration
 from molecule.raft.model.configuration import Configuration
+from molecule.raft.model.interfaces import Files
 from molecule.raft.model.outbox import SnapshotMark
-from molecule.raft.model.ports import Files
 from molecule.raft.model.settings import RaftLimits
 from molecule.raft.persistence import record_format
 from molecule.raft.persistence.archive_buffer import ArchiveBuffer

@@ -12,8 +12,8 @@ from itertools import pairwise
 
 from molecule.model.errors import DamagedData
 from molecule.raft.model.configuration import decode_all
+from molecule.raft.model.interfaces import Files
 from molecule.raft.model.outbox import SnapshotMark
-from molecule.raft.model.ports import Files
 from molecule.raft.model.settings import RaftLimits
 from molecule.raft.persistence import record_format
 from molecule.raft.persistence.journal import (

@@ -9,8 +9,8 @@ from collections import deque
 from collections.abc import Callable
 
 from molecule.model.errors import invariant
+from molecule.raft.model.interfaces import StateMachine
 from molecule.raft.model.outbox import Committed
-from molecule.raft.model.ports import StateMachine
 
 
 class Applier:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from molecule.model.errors import StorageFull
-from molecule.raft.model.ports import Metrics
+from molecule.raft.model.interfaces import Metrics
 from molecule.raft.protocol.replica import Replica
 from molecule.raft.runtime.data_directory import DataDirectory
 from molecule.raft.runtime.io_threads import DoneCallback, IoThreads

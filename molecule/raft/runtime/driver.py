@@ -12,8 +12,7 @@ from collections.abc import AsyncIterator, Callable, Mapping
 
 from molecule.model.errors import BrokenInvariant, NoLeader, Overloaded
 from molecule.raft.model.configuration import Configuration
-from molecule.raft.model.outbox import Outbox, Role, SnapshotMark
-from molecule.raft.model.ports import (
+from molecule.raft.model.interfaces import (
     Metrics,
     NoMetrics,
     SnapshotSender,
@@ -21,6 +20,7 @@ from molecule.raft.model.ports import (
     StateMachine,
     Transport,
 )
+from molecule.raft.model.outbox import Outbox, Role, SnapshotMark
 from molecule.raft.model.settings import RaftLimits, Timing
 from molecule.raft.protocol.replica import Replica
 from molecule.raft.runtime.applier import Applier

@@ -13,8 +13,8 @@ import structlog
 
 from molecule.model.errors import Unavailable
 from molecule.raft.model.configuration import Configuration
+from molecule.raft.model.interfaces import SnapshotSender, SnapshotStore
 from molecule.raft.model.outbox import SnapshotMark
-from molecule.raft.model.ports import SnapshotSender, SnapshotStore
 from molecule.raft.persistence.disk_files import DiskFiles
 from molecule.raft.protocol.replica import Replica
 from molecule.raft.runtime.data_directory import DataDirectory, Generation

@@ -14,7 +14,7 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import EffectKey
 from molecule.steps.data.content import FROM, input_bytes
-from molecule.steps.data.keys import (
+from molecule.steps.data.crypto_keys import (
     ASSOCIATED,
     ERRORS,
     NONCE_BYTES,

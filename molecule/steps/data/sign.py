@@ -10,7 +10,7 @@ from molecule.component.spec import Example, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.steps.data.content import FROM, input_bytes
-from molecule.steps.data.keys import (
+from molecule.steps.data.crypto_keys import (
     AS,
     ERRORS,
     SIGNATURE_ENCODING,

@@ -91,7 +91,7 @@ class MqttMessages:
         group = f"{context.environment}/{context.process}/packets"
         progress = await context.group(group)
         eras = EraTracker(progress.through, is_reused=progress.name == _REUSED)
-        async with client.open_session(keeps=client_id, count_max=self._prefetch) as session:
+        async with client.open_session(client_id=client_id, count_max=self._prefetch) as session:
             refused = await session.subscribe_to(self._topics)
             if refused:
                 raise _transient_error(

@@ -19,10 +19,10 @@ from molecule.expression import expression
 from molecule.model.effect import ErrorClass
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.telemetry import logs, metric_families
-from molecule.telemetry.labels import Labels
+from molecule.telemetry import logs, worker_metric_definitions
+from molecule.telemetry.label_cardinality import Labels
 from molecule.telemetry.metric_buffer import MetricBuffer
-from molecule.telemetry.spans import SpanRecorder
+from molecule.telemetry.span_recorder import SpanRecorder
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.monitoring import tracing
 from molecule.worker.monitoring.tracing import AttemptTrace
@@ -91,12 +91,12 @@ class WorkerMetrics:
         if self._now_s() - self._reported_at_s < _REPORT_INTERVAL_S and not is_last:
             return
         if self._spans is not None and (dropped := self._spans.take_dropped()):
-            self.tally.count(metric_families.TELEMETRY_DROPPED, "span", by=dropped)
+            self.tally.count(worker_metric_definitions.TELEMETRY_DROPPED, "span", by=dropped)
         if hidden := logs.take_suppressed_count():
-            self.tally.count(metric_families.TELEMETRY_DROPPED, "log_line", by=hidden)
+            self.tally.count(worker_metric_definitions.TELEMETRY_DROPPED, "log_line", by=hidden)
         oldest_s = self._wall_s() - _REACHABILITY_MAX_AGE_S
         self._reached = {name: at for name, at in self._reached.items() if abs(at) >= oldest_s}
-        self.tally.set_gauge(metric_families.REACHABLE, self._reached)
+        self.tally.set_gauge(worker_metric_definitions.REACHABLE, self._reached)
         measured = self.tally.take()
         if measured is not None:
             self._reported_at_s = self._now_s()
@@ -124,16 +124,18 @@ class WorkerMetrics:
         for name, size in packages.pools().items():
             used = min(size, self._in_flight[name])
             pools[*name, "used"], pools[*name, "free"] = used, size - used
-        self.tally.set_gauge(metric_families.POOL, pools)
-        self.tally.set_gauge(metric_families.CREDENTIAL_EXPIRY, packages.expiries())
+        self.tally.set_gauge(worker_metric_definitions.POOL, pools)
+        self.tally.set_gauge(worker_metric_definitions.CREDENTIAL_EXPIRY, packages.expiries())
 
     def record_schedule_fired(self, late_ms: int) -> None:
         """Record how late a scheduled execution was accepted."""
-        self.tally.observe(metric_families.SCHEDULE_LATENESS, value=max(0, late_ms) / 1_000)
+        self.tally.observe(
+            worker_metric_definitions.SCHEDULE_LATENESS, value=max(0, late_ms) / 1_000
+        )
 
     def record_schedule_missed(self, process: str, times: int) -> None:
         """Count schedule occurrences that were skipped."""
-        self.tally.count(metric_families.SCHEDULE_MISSED, process, by=times)
+        self.tally.count(worker_metric_definitions.SCHEDULE_MISSED, process, by=times)
 
 
 class AttemptMetrics:
@@ -167,10 +169,14 @@ class AttemptMetrics:
         for note in instruction.steps:
             seconds = note.duration_us / 1_000_000
             tally.observe(
-                metric_families.STEP_DURATION, process, note.type, value=seconds, trace=trace
+                worker_metric_definitions.STEP_DURATION,
+                process,
+                note.type,
+                value=seconds,
+                trace=trace,
             )
             if note.error_code == expression.TIMEOUT:
-                tally.count(metric_families.EXPRESSION_TIMEOUTS, process)
+                tally.count(worker_metric_definitions.EXPRESSION_TIMEOUTS, process)
 
         if logs.is_debug_enabled(self._order.environment, process):
             for note in instruction.steps:
@@ -185,7 +191,10 @@ class AttemptMetrics:
                 )
         if instruction.dead_letters:
             tally.count(
-                metric_families.DOCUMENTS, process, "failed", by=len(instruction.dead_letters)
+                worker_metric_definitions.DOCUMENTS,
+                process,
+                "failed",
+                by=len(instruction.dead_letters),
             )
 
     def record_finish(self, finish: Finish) -> None:
@@ -202,7 +211,9 @@ class AttemptMetrics:
             _log.debug("attempt_ended", state=finish.state.value, step=finish.step, code=code)
         if finish.state is ExecutionState.COMPLETED and finish.documents:
             labels = (self._order.process, "completed")
-            self._metrics.tally.count(metric_families.DOCUMENTS, *labels, by=len(finish.documents))
+            self._metrics.tally.count(
+                worker_metric_definitions.DOCUMENTS, *labels, by=len(finish.documents)
+            )
         self._metrics.report(is_last=self._order.alone)
 
     def in_flight(self, item: PerformRequest) -> AbstractContextManager[None]:
@@ -217,7 +228,7 @@ class AttemptMetrics:
             return  # the target is the cluster itself
         if item.retry:
             before = self._failed.pop(item.effect_key, _UNKNOWN)
-            tally.count(metric_families.RETRIES, order.process, connection, before)
+            tally.count(worker_metric_definitions.RETRIES, order.process, connection, before)
         outcome, is_reached = _DONE, True
         if isinstance(event, RequestFailed):
             failure = event.failure
@@ -227,7 +238,9 @@ class AttemptMetrics:
             is_reached = event.sent or failure.error_class not in _TRANSIENT
         name = (order.environment, connection)
         seconds = event.duration_us / 1_000_000
-        tally.count(metric_families.REQUESTS, *name, outcome)
-        tally.observe(metric_families.REQUEST_DURATION, *name, value=seconds, trace=self.trace.id)
+        tally.count(worker_metric_definitions.REQUESTS, *name, outcome)
+        tally.observe(
+            worker_metric_definitions.REQUEST_DURATION, *name, value=seconds, trace=self.trace.id
+        )
         if not isinstance(event, RequestFailed) or event.failure.code not in _LOCAL_ERROR_CODES:
             self._metrics.record_reachability(*name, is_reached=is_reached)

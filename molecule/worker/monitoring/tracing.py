@@ -15,7 +15,7 @@ from molecule.model.encoding import trace_context
 from molecule.model.encoding.trace_context import Sampling, TraceContext
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
-from molecule.telemetry.spans import Kind, Span, SpanRecorder, Value, now_ns
+from molecule.telemetry.span_recorder import Kind, Span, SpanRecorder, Value, now_ns
 from molecule.wire.v1 import worker_pb2 as w
 
 _MESSAGING: Final = {

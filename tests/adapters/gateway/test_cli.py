@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from molecule.cli.client import context
+from molecule.cli.client import context_file
 from molecule.cli.client.api_client import ApiRequest, ClusterClient
 from molecule.cli.client.failures import Failure
 from molecule.rpc import certificates
@@ -17,7 +17,7 @@ CALL = ApiRequest("show the cluster", "GET", "/api/v1/cluster")
 
 
 def _ask(folder: Path) -> object:
-    with ClusterClient(context.load(folder / "context.json")) as cluster:
+    with ClusterClient(context_file.load(folder / "context.json")) as cluster:
         return cluster.request(CALL).value
 
 

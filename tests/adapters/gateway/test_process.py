@@ -15,7 +15,7 @@ import pytest
 
 from molecule.config import Limits, NodeConfig
 from molecule.model.errors import MoleculeError
-from molecule.rpc import errors, submissions
+from molecule.rpc import errors, submission_stream
 from molecule.rpc.server import LocalServer
 from molecule.wire.v1.door_pb2_grpc import DoorServicer, add_DoorServicer_to_server
 from molecule.wire.v1.submissions_pb2 import SubmitAnswerBatch
@@ -66,7 +66,7 @@ class SubmissionsService:
         async def answer(request: Any, left_s: float) -> Any:
             return await self._door.submit(request, timeout_s=left_s)
 
-        await submissions.serve(request_iterator, write, answer, limits=Limits())
+        await submission_stream.serve(request_iterator, write, answer, limits=Limits())
 
 
 async def _told(answer: Any, context: Any) -> Any:

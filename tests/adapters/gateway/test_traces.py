@@ -19,7 +19,7 @@ from molecule.definition.resources.build_results import Environment, ProcessStam
 from molecule.model.encoding import trace_context
 from molecule.model.naming.ids import VersionId
 from molecule.telemetry import otlp
-from molecule.telemetry.spans import SpanRecorder
+from molecule.telemetry.span_recorder import SpanRecorder
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.door_pb2 import SubmitRequest
 from molecule.worker.monitoring.metrics import WorkerMetrics

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from molecule.cli.client.polling import poll_until
-from molecule.cli.local import fork_client, process_sessions
+from molecule.cli.local import fork_server_client, process_sessions
 from molecule.cli.local.process_sessions import ProcessIdentity
 from molecule.supervisor import node_supervisor
 
@@ -21,7 +21,7 @@ PATIENCE_S = 120
 @pytest.fixture
 def nodes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator["Nodes"]:
     # Else a very busy machine would have them started by their command.
-    monkeypatch.setattr(fork_client, "_FORK_TIMEOUT_S", 600.0)
+    monkeypatch.setattr(fork_server_client, "_FORK_TIMEOUT_S", 600.0)
     made = Nodes(tmp_path)
     yield made
     for mark in made.marks:
@@ -143,7 +143,7 @@ async def test_who_is_not_waited_for_any_more_never_runs(
     nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As when a machine is so busy that the one who started it gave up."""
-    monkeypatch.setattr(fork_client, "_FORK_TIMEOUT_S", 0.000_001)
+    monkeypatch.setattr(fork_server_client, "_FORK_TIMEOUT_S", 0.000_001)
     mark = nodes.start("alone")  # by its command
     await nodes.said("alone")
 

@@ -7,7 +7,7 @@ from molecule.access.policy import ADMIN
 from molecule.component.registry import discover
 from molecule.node.actions.apply_plan import ApplyPlanner
 from molecule.node.actions.deploy import Deployer
-from molecule.node.actions.versions import VersionActions
+from molecule.node.actions.promote_rollback import VersionActions
 from molecule.node.documents.package_cache import StoredPackages
 from molecule.node.queries.source_files import SourceQueries
 from molecule.wire.v1 import worker_pb2 as w

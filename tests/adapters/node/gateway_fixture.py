@@ -37,7 +37,7 @@ from molecule.node.services.gateway_service import GatewayService
 from molecule.node.submission.authentication import Authenticator
 from molecule.node.submission.submitter import Submitter
 from molecule.rpc.certificates import KeyPair
-from molecule.rpc.documents import MissingDocuments
+from molecule.rpc.document_service import MissingDocuments
 from molecule.vault.vault import Vault
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import peer_pb2 as p

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
-from molecule.cluster.state.outcome import Outcome
+from molecule.cluster.state.command_outcome import Outcome
 from molecule.config import Limits, NodeConfig, Timing, TlsFiles
 from molecule.model.errors import NoLeader
 from molecule.model.naming.ids import Digest
@@ -22,7 +22,7 @@ from molecule.node.leader import decisions
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.proposer import GroupResult, Proposer
 from molecule.node.replication.replica import Replica
-from molecule.node.submission.dispatcher import Dispatcher
+from molecule.node.submission.dispatch_step_handler import Dispatcher
 from molecule.node.submission.submitter import Submitter
 from molecule.storage.document_store import DocumentStore
 from molecule.storage.state_store import StateStore

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.state.changes import EntryResult
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.config import Limits, NodeConfig, Peer, TlsFiles
 from molecule.model.naming.ids import Digest
 from molecule.node.backup import file_format, log_segment

@@ -16,7 +16,7 @@ from molecule.raft.persistence import memory_log
 from molecule.raft.persistence.disk_files import DiskFiles
 from molecule.raft.persistence.journal import Journal
 from molecule.raft.persistence.recovery import open_journal
-from molecule.storage import disk_usage
+from molecule.storage import usage_by_process
 from molecule.storage.state_store import StateStore
 from tests.adapters.offline.test_survivor_recovery import survivor
 from tests.unit.cluster.builders import Replica
@@ -119,7 +119,7 @@ async def test_a_folder_may_have_any_name(tmp_path: Path, name: str) -> None:
     store = await StateStore.create(folder / "state.db", limits=Limits())
     store.stage(storage_rows.snapshot_batch(replica.machine.take_dirty()))
     await store.flush()
-    assert disk_usage.usage_by_process(folder / "state.db", latest=1) == []
+    assert usage_by_process.usage_by_process(folder / "state.db", latest=1) == []
     assert replica_reader.count_by_state((await replica_reader.read(data)).machine) == {
         "PENDING": 9
     }

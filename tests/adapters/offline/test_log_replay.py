@@ -76,7 +76,9 @@ async def test_a_clock_that_is_behind_does_not_make_what_came_back_new(
 ) -> None:
     """Effects of what is older than the restore are asked about."""
     file = await Story(tmp_path / "backups").tell()
-    monkeypatch.setattr("molecule.offline.bootstrap.time.time_ns", lambda: NOW_MS * 1_000_000)
+    monkeypatch.setattr(
+        "molecule.offline.generation_bootstrap.time.time_ns", lambda: NOW_MS * 1_000_000
+    )
     given = config(tmp_path / "n1")
     told = await restore.restore(file, [KEY], given, sandbox=False, now_ms=NOW_MS, target=LATEST)
     assert told["generation"] == told["last_entry_at_ms"] + 1 == NOW_MS + HOUR_MS + 1

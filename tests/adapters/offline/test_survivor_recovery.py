@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.state.changes import EntryResult
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.offline import replica_reader, survivor_recovery
 from molecule.raft.model.configuration import Configuration

@@ -1,6 +1,6 @@
 """Builders for storage rows, with defaults for the fields that a test does not care about."""
 
-from molecule.storage.rows import (
+from molecule.storage.row_types import (
     Batch,
     DeadLetterRow,
     HistoryRow,

@@ -10,7 +10,7 @@ from molecule.config import Limits
 from molecule.model.errors import DamagedData
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.storage import schema
-from molecule.storage.rows import DeadLetterQuery, HistoryQuery
+from molecule.storage.row_types import DeadLetterQuery, HistoryQuery
 from molecule.storage.snapshot_stream import SnapshotSink
 from molecule.storage.state_store import StateStore
 from tests.adapters.storage.builders import a_dead_letter, an_end, an_event, marked

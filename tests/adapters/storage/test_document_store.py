@@ -23,7 +23,7 @@ from molecule.model.errors import (
     Unavailable,
 )
 from molecule.storage import schema
-from molecule.storage.document_disk import DocumentDisk
+from molecule.storage.document_disk_layout import DocumentDisk
 from molecule.storage.document_store import DocumentStore
 
 LIMITS = Limits(document_small_bytes_max=100, document_bytes_max=10_000)

@@ -13,7 +13,7 @@ KILLED = """
 import asyncio, itertools, sys
 from pathlib import Path
 from molecule.config import Limits
-from molecule.storage.rows import Batch, Mark, PayloadRow, SnapshotRow
+from molecule.storage.row_types import Batch, Mark, PayloadRow, SnapshotRow
 from molecule.storage.state_store import StateStore
 
 async def main():

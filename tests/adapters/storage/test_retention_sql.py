@@ -7,7 +7,7 @@ import pytest
 
 from molecule.config import Limits
 from molecule.model.runtime.retention_classes import RetentionClass
-from molecule.storage.rows import DeadLetterQuery, HistoryQuery, HistoryRow
+from molecule.storage.row_types import DeadLetterQuery, HistoryQuery, HistoryRow
 from molecule.storage.state_store import StateStore
 from tests.adapters.storage.builders import a_dead_letter, a_payload, an_end, an_event, marked
 

@@ -9,7 +9,7 @@ import pytest
 
 from molecule.config import Limits
 from molecule.storage import retention_sql, sql_queries
-from molecule.storage.rows import HistoryQuery
+from molecule.storage.row_types import HistoryQuery
 from molecule.storage.state_store import StateStore
 from tests.adapters.storage.builders import a_payload, marked
 

@@ -17,7 +17,7 @@ from molecule.raft.model.outbox import SnapshotMark
 from molecule.raft.runtime import snapshot_transfers
 from molecule.raft.runtime.data_directory import DataDirectory
 from molecule.raft.runtime.snapshot_transfers import SnapshotTransfers
-from molecule.storage.rows import DeadLetterQuery, HistoryQuery, Mark
+from molecule.storage.row_types import DeadLetterQuery, HistoryQuery, Mark
 from molecule.storage.snapshot_stream import SnapshotSink
 from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import snapshot_pb2

@@ -13,7 +13,7 @@ import pytest
 from molecule.config import Limits
 from molecule.model.errors import BrokenInvariant, InvalidInput, LimitExceeded
 from molecule.storage import schema, sql_queries
-from molecule.storage.rows import EMPTY_MARK, Batch, DeadLetterQuery, HistoryQuery, SnapshotRow
+from molecule.storage.row_types import EMPTY_MARK, Batch, DeadLetterQuery, HistoryQuery, SnapshotRow
 from molecule.storage.state_store import StateStore
 from tests.adapters.storage.builders import (
     a_dead_letter,

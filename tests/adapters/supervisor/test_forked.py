@@ -82,7 +82,7 @@ async def test_a_forked_child_is_what_its_command_would_be(starter: ChildStarter
             child = await starter.start(
                 module("played", "n1", "/data/of/n1"),
                 {"COLOR": "red", "CODE": "7"},
-                hands={"HANDLE": theirs.fileno()},
+                descriptors={"HANDLE": theirs.fileno()},
             )
         assert isinstance(child, ForkedChild)
         assert await code_of(child) == 7

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects._sqlite_file import BEGIN_WRITING, SqliteFile
+from molecule.connectors.sql.dialects._sqlite_connection import BEGIN_WRITING, SqliteFile
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StaleToken, StepError
 from tests.components.builders import Fence, a_call, a_client, a_context, a_document, a_step

@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from molecule.cluster.invariants import state_checks
-from molecule.cluster.state.changes import EntryResult
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.cluster.state.command_outcome import Applied, Outcome
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.model.effect import Effect
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId

@@ -11,7 +11,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from molecule.access.policy import ADMIN
-from molecule.cluster.state.outcome import Rejected
+from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import Limits
 from molecule.model.errors import OutcomeUnknown
 from molecule.model.naming.ids import NodeId
@@ -27,7 +27,7 @@ from molecule.node.replication.replica import Replica
 from molecule.node.services.peer_service import change_members
 from molecule.node.wiring.membership import MembershipComponents
 from molecule.raft.model.configuration import Configuration
-from molecule.rpc.documents import MissingDocuments
+from molecule.rpc.document_service import MissingDocuments
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from tests.simulation.whole.calls import Calls

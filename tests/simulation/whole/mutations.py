@@ -18,8 +18,8 @@ from molecule.cluster.handlers import effect_commands, execution_commands, submi
 from molecule.cluster.lifecycle import failover, transitions
 from molecule.cluster.rules import fencing, run_queues, stragglers
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.outcome import Applied
 from molecule.model.errors import MoleculeError
 from molecule.model.runtime import clock_slew
 from molecule.node.agent.decisions import AgentCore

@@ -11,7 +11,7 @@ from typing import Any, Protocol, cast
 
 from molecule.access.policy import ADMIN
 from molecule.cluster.rules import feature_gates
-from molecule.cluster.state.outcome import Outcome
+from molecule.cluster.state.command_outcome import Outcome
 from molecule.config import Limits, Timing
 from molecule.model.errors import NoLeader, Unavailable
 from molecule.model.naming.ids import ExecutionId
@@ -31,7 +31,7 @@ from molecule.node.replication import wire_conversion
 from molecule.node.replication.command_permissions import check_sender
 from molecule.node.replication.forwarder import Commands, Forwarder
 from molecule.node.replication.proposer import GroupResult, Proposer
-from molecule.node.submission.dispatcher import Dispatcher
+from molecule.node.submission.dispatch_step_handler import Dispatcher
 from molecule.node.submission.submitter import SubmissionResult, Submitter
 from molecule.node.workers.connection_gates import ConnectionGates
 from molecule.node.workers.request_handler import WorkerRequestHandler, WorkerStateReader

@@ -9,11 +9,11 @@ from collections.abc import Mapping, Sequence
 import orjson
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.state.changes import EntryResult
-from molecule.cluster.state.outcome import Outcome as Said
+from molecule.cluster.state.command_outcome import Outcome as Said
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.config import Limits
 from molecule.node.replication.replica import Replica
-from molecule.storage.rows import Batch, Mark, PayloadRow
+from molecule.storage.row_types import Batch, Mark, PayloadRow
 from tests.simulation.register import NOTHING, Outcome, StateCopy
 
 PayloadName = tuple[str, str]

@@ -11,7 +11,7 @@ from molecule.config import Limits, Timing
 from molecule.rpc.message_queue import MessageQueue
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import Services
-from molecule.worker.host import WorkerHost
+from molecule.worker.execution_host import WorkerHost
 from molecule.worker.node_client.cluster_clock import ClusterClock
 from molecule.worker.node_client.kernel_lease import KernelTimer, Lease
 from molecule.worker.node_client.node_stream import NodeStream

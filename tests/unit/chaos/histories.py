@@ -5,7 +5,7 @@ from typing import Any
 
 from molecule.chaos.history import records as r
 from molecule.chaos.history.header import Header
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.record_base import Record
 from molecule.chaos.history.records import Outcome, Phase
 from molecule.model.runtime.execution_states import ExecutionState

@@ -11,7 +11,7 @@ from molecule.chaos.checks.result import CheckResult, Verdict
 from molecule.chaos.history import records as r
 from molecule.chaos.history.external_records import Trouble
 from molecule.chaos.history.header import Header
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.record_base import Record
 from molecule.chaos.history.records import CONSERVATION_TERMS, Outcome
 from molecule.cluster.state.cluster_state import ClusterState

@@ -7,7 +7,7 @@ from typing import Any
 from molecule.chaos import fault_selection
 from molecule.chaos.fault_selection import InjectionMethods, Membership, PlannedFault
 from molecule.chaos.faults import Kind, VictimRole
-from molecule.chaos.hooks import Hook, Hooks
+from molecule.chaos.user_command_runner import Hook, Hooks
 
 HOOK = Hook(("a", "{node}"), ("b", "{node}"))
 

@@ -6,7 +6,7 @@ from typing import Any
 
 from molecule.chaos.checks.checker import check_history
 from molecule.chaos.history import records as r
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.records import Outcome
 from molecule.chaos.report.html_report import render_page
 from molecule.chaos.report.report_data import build_report_data, distribution

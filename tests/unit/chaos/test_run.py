@@ -9,7 +9,7 @@ from typing import Any
 import httpx2
 import pytest
 
-from molecule.chaos import final_reads, run, unhealed_faults
+from molecule.chaos import final_state_reader, run, unhealed_faults
 from molecule.chaos.cluster_client import ClusterClient, Submission
 from molecule.chaos.fault_selection import InjectionMethods
 from molecule.chaos.faults import Kind, NotConfirmed, NotHealed
@@ -18,10 +18,10 @@ from molecule.chaos.history.header import Header
 from molecule.chaos.history.record_base import Record
 from molecule.chaos.history.recorder import HistoryRecorder
 from molecule.chaos.history.records import FaultConfirmed, FaultEnded, FaultUnconfirmed, Probed
-from molecule.chaos.hook_faults import HookFault
-from molecule.chaos.hooks import Hook, Hooks
 from molecule.chaos.run import Run, RunOptions
 from molecule.chaos.unhealed_faults import FaultFile
+from molecule.chaos.user_command_faults import HookFault
+from molecule.chaos.user_command_runner import Hook, Hooks
 
 NAMES = ("n1", "n2", "n3")
 NODES = [{"id": name, "up": True, "incarnation": 1} for name in NAMES]
@@ -221,7 +221,7 @@ async def test_what_is_not_healed_is_told_and_stays_on_the_sheet(
 async def test_who_was_down_before_the_run_is_not_judged(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(final_reads, "_PROBE_WITHIN_S", 0)
+    monkeypatch.setattr(final_state_reader, "_PROBE_WITHIN_S", 0)
     stage = Stage(tmp_path, urls=("https://a", "https://down"))
     Ends(monkeypatch)
 

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable
 from typing import Any, TypeVar
 
 from molecule.chaos.history import records as r
-from molecule.chaos.history.model import History, Operation
+from molecule.chaos.history.queries import History, Operation
 from molecule.chaos.history.record_base import Record
 from molecule.chaos.history.records import Outcome
 from molecule.model.runtime.execution_states import ExecutionState

@@ -3,7 +3,7 @@
 from collections import Counter
 
 from molecule.chaos.history import records as r
-from molecule.chaos.history.model import InjectedFault
+from molecule.chaos.history.queries import InjectedFault
 from molecule.model.runtime.execution_states import ExecutionState
 from tests.unit.chaos_harness.history_edits import Edit, first, require
 from tests.unit.chaos_harness.mutants import Mutants

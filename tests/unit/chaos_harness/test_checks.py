@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from chaos import checker
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from tests.unit.chaos_harness import (
     mutants_cluster,
     mutants_exactly_once,

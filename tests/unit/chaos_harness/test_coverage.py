@@ -7,13 +7,13 @@ import pytest
 from chaos import checker
 from chaos.checks import coverage, i7_registers
 from chaos.linearizability import SearchOutcome, SearchResult
-from molecule.chaos.checks.coverage import kinds_never_injected
+from molecule.chaos.checks.evidence_gaps import kinds_never_injected
 from molecule.chaos.checks.recovery import recoveries
 from molecule.chaos.history import records as r
 from molecule.chaos.history.external_records import Trouble
 from molecule.chaos.history.files import parse_history, to_line
 from molecule.chaos.history.header import DeclaredProcess, Demands
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from tests.unit.chaos_harness.history_edits import Edit
 from tests.unit.chaos_harness.valid_histories import CALM_US, FINAL_US, good
 

@@ -3,7 +3,7 @@
 from chaos import recovery_goals
 from chaos.failover_times import FailoverTimes, measure_failovers
 from molecule.chaos.history import records as r
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.record_base import Record
 from tests.unit.chaos_harness.valid_histories import good
 

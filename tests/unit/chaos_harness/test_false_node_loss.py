@@ -11,7 +11,7 @@ from chaos.report import report_data
 from chaos.report.html_report import render_page
 from molecule.chaos.history import records as r
 from molecule.chaos.history.external_records import Lost
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from tests.unit.chaos_harness.history_edits import Edit
 from tests.unit.chaos_harness.run_builder import RunBuilder, log_index, submitted
 from tests.unit.chaos_harness.valid_histories import FINAL_US, assemble, good

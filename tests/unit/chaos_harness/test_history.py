@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from molecule.chaos.history import files
 from molecule.chaos.history.files import parse_history, to_line
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.validation import BrokenHistory
 from tests.unit.chaos_harness.valid_histories import good
 

@@ -7,7 +7,7 @@ from chaos.report import report_data
 from chaos.report.html_report import render_page
 from chaos.runner.main import print_result
 from molecule.chaos.history import records as r
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from tests.unit.chaos_harness.history_edits import Edit
 from tests.unit.chaos_harness.valid_histories import CALM_US, good
 

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from chaos.checks import i7_registers
 from chaos.linearizability import NEVER, Call, SearchOutcome, check_register
-from molecule.chaos.history.model import Operation
+from molecule.chaos.history.queries import Operation
 from molecule.chaos.history.records import Answered, Invoked
 from tests.unit.chaos_harness import run_builder
 from tests.unit.chaos_harness.run_builder import RunBuilder

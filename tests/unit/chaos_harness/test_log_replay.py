@@ -4,7 +4,7 @@ from pathlib import Path
 
 from chaos.runner import log_replay
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.state.changes import EntryResult
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.raft.persistence import record_format
 from molecule.raft.persistence.memory_log import COMMAND, NO_OPERATION
 from molecule.wire.v1 import commands_pb2 as wire

@@ -7,7 +7,7 @@ import pytest
 
 from chaos import checker
 from molecule.chaos.history import records as r
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.record_base import Record
 from molecule.model.runtime.execution_states import ExecutionState
 from tests.unit.chaos_harness.history_edits import Edit

@@ -13,7 +13,7 @@ from chaos.checker import check_history
 from molecule.chaos.checks import checker
 from molecule.chaos.checks.result import Verdict
 from molecule.chaos.history.files import parse_history
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 
 FIXTURES = Path(__file__).with_name("release_0_2_0")
 REWORDED_RULES = {

@@ -2,7 +2,7 @@
 
 from molecule.chaos.checks.outages import isolated_faults, outages_ms
 from molecule.chaos.history import records as r
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.record_base import Record
 from molecule.chaos.history.records import Outcome
 from tests.unit.chaos_harness.valid_histories import good

@@ -15,7 +15,7 @@ from chaos.report.__main__ import main
 from chaos.report.html_report import render_page
 from chaos.report.record import joined
 from molecule.chaos.history.files import write_history
-from molecule.chaos.history.model import History
+from molecule.chaos.history.queries import History
 from molecule.chaos.history.records import Probed, Searched
 from molecule.chaos.report import report_data as shared_data
 from tests.unit.chaos_harness.history_edits import Edit

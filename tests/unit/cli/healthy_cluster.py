@@ -3,7 +3,7 @@
 import copy
 from typing import Any
 
-from molecule.cli.client.cluster_probe import ClusterSnapshot, Metrics, NodeSnapshot
+from molecule.cli.client.cluster_snapshot import ClusterSnapshot, Metrics, NodeSnapshot
 
 NOW_MS = 1_800_000_000_000
 DAY_MS = 86_400_000

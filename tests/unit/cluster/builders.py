@@ -3,10 +3,10 @@
 from typing import Any
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.state.changes import EntryResult
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.model.naming.ids import ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire
 

@@ -9,7 +9,7 @@ import pytest
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.snapshot import state_encoder
-from molecule.cluster.state.changes import DirtyMarks, EntryResult
+from molecule.cluster.state.entry_changes import DirtyMarks, EntryResult
 
 ROWS_MAX = 200
 """Larger states take too long to be compared at each entry."""

@@ -5,9 +5,9 @@ import pytest
 from molecule.cluster import commands
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.handlers import submission_commands
-from molecule.cluster.state.changes import Changes
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.outcome import Outcome, Rejected, StopNode
+from molecule.cluster.state.command_outcome import Outcome, Rejected, StopNode
+from molecule.cluster.state.entry_changes import Changes
 from molecule.model.errors import DamagedData
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import NOW_MS, Replica

@@ -4,7 +4,7 @@ Every committed command costs each node some time. A node that falls more than a
 its executions and its worker, which is slow to restart.
 """
 
-from molecule.cluster.state.changes import EntryResult
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.config import Limits, Timing
 from molecule.scheduler.liveness import Liveness
 from molecule.scheduler.planner import Moment, plan

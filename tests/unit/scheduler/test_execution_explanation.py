@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from molecule.cluster.lifecycle import execution_record
+from molecule.cluster.lifecycle import execution_json
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime import reason_codes
 from molecule.model.runtime.execution_states import BETWEEN_STEPS, WaitReason
@@ -31,9 +31,7 @@ def test_where_lines_were_purged_or_not_kept_the_answer_says_so(
 ) -> None:
     replica = Replica()
     replica.submit("e1")
-    view = execution_record.execution_view(
-        replica.state, replica.state.executions[ExecutionId("e1")]
-    )
+    view = execution_json.execution_view(replica.state, replica.state.executions[ExecutionId("e1")])
     lines = [a_line(kind) for kind in kinds]
     said = execution_explanation.explain(view, lines, replica.state, blockers={}, leader="n1")[
         "incomplete"
@@ -45,9 +43,7 @@ def test_where_lines_were_purged_or_not_kept_the_answer_says_so(
 def test_a_worker_that_died_in_no_step_died_between_two() -> None:
     replica = Replica()
     replica.submit("e1")
-    view = execution_record.execution_view(
-        replica.state, replica.state.executions[ExecutionId("e1")]
-    )
+    view = execution_json.execution_view(replica.state, replica.state.executions[ExecutionId("e1")])
     died = a_line("quarantined", crashes=1, node="n1", step=BETWEEN_STEPS, evidence="SIGSEGV")
     parked = {**view, "state": "QUARANTINED", "last_death": died["facts"]}
     told = execution_explanation.explain(parked, [died], replica.state, blockers={}, leader="n1")[
@@ -71,9 +67,7 @@ def test_who_rested_at_a_place_repeats_nothing(kind: str, reason: str, repeats: 
     """Whoever asks "twice?" would look for a second letter that nobody sent."""
     replica = Replica()
     replica.submit("e1")
-    view = execution_record.execution_view(
-        replica.state, replica.state.executions[ExecutionId("e1")]
-    )
+    view = execution_json.execution_view(replica.state, replica.state.executions[ExecutionId("e1")])
     lines = [
         a_line("accepted"),
         a_line("assigned"),
@@ -91,9 +85,7 @@ def test_who_rested_at_a_place_repeats_nothing(kind: str, reason: str, repeats: 
 def test_who_cancelled_it_is_told_also_when_it_undid_something_first() -> None:
     replica = Replica()
     replica.submit("e1")
-    view = execution_record.execution_view(
-        replica.state, replica.state.executions[ExecutionId("e1")]
-    )
+    view = execution_json.execution_view(replica.state, replica.state.executions[ExecutionId("e1")])
     lines = [
         a_line("accepted"),
         a_line("cancel", actor="user:anna"),

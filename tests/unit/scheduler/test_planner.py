@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits, Timing
 from molecule.model.naming.ids import NodeId
 from molecule.scheduler import node_selection, placement_hint

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from molecule.cluster.lifecycle import execution_record
+from molecule.cluster.lifecycle import execution_json
 from molecule.cluster.state.cluster_state import Node
 from molecule.config import Limits, Timing
 from molecule.model.naming.ids import ExecutionId, NodeId
@@ -168,7 +168,7 @@ def test_why_tells_what_is_waited_for() -> None:
         cluster.lose_lease()
     state = cluster.replica.state
     waiting = next(name for name, one in state.executions.items() if one.state == "PENDING")
-    view = execution_record.execution_view(state, state.executions[ExecutionId(waiting)])
+    view = execution_json.execution_view(state, state.executions[ExecutionId(waiting)])
     told = execution_explanation.explain(
         view, [], state, blockers={}, leader="n1", slow_start=cluster.slow_start
     )

@@ -4,7 +4,7 @@ import pytest
 
 from molecule.config import Limits
 from molecule.node.workers.metrics_relay import MetricsRelay
-from molecule.telemetry import metric_families
+from molecule.telemetry import worker_metric_definitions
 from molecule.telemetry.exposition import MetricsFormat
 from molecule.telemetry.metric_buffer import MetricBuffer
 from molecule.telemetry.node_metrics import NodeMetrics
@@ -28,9 +28,9 @@ def metrics() -> NodeMetrics:
 def test_counts_and_histograms_of_workers_add_up_and_are_told_once(metrics: NodeMetrics) -> None:
     for worker in ("w1", "w2"):
         tally = MetricBuffer()
-        tally.count(metric_families.DOCUMENTS, "orders", "completed", by=3)
+        tally.count(worker_metric_definitions.DOCUMENTS, "orders", "completed", by=3)
         for seconds in (0.005, 0.006, 500.0):
-            tally.observe(metric_families.STEP_DURATION, "orders", "map", value=seconds)
+            tally.observe(worker_metric_definitions.STEP_DURATION, "orders", "map", value=seconds)
         metrics.workers.add(worker, taken(tally))
         assert tally.take() is None
     registry = metrics.registry
@@ -46,8 +46,8 @@ def test_counts_and_histograms_of_workers_add_up_and_are_told_once(metrics: Node
 def test_gauges_are_folded_over_workers_and_go_with_them(metrics: NodeMetrics) -> None:
     for worker, used, reached in (("w1", 2, 7.0), ("w2", 3, -8.0)):
         tally = MetricBuffer()
-        tally.set_gauge(metric_families.POOL, {("prod", "desk", "used"): used})
-        tally.set_gauge(metric_families.REACHABLE, {("prod", "desk", "n1"): reached})
+        tally.set_gauge(worker_metric_definitions.POOL, {("prod", "desk", "used"): used})
+        tally.set_gauge(worker_metric_definitions.REACHABLE, {("prod", "desk", "n1"): reached})
         metrics.workers.add(worker, taken(tally))
     registry, desk = metrics.registry, {"environment": "prod", "connection": "desk"}
     assert figure(registry, "connection_pool", **desk, state="used") == 5
@@ -60,12 +60,12 @@ def test_gauges_are_folded_over_workers_and_go_with_them(metrics: NodeMetrics) -
 def test_a_gauge_without_values_is_told_too(metrics: NodeMetrics) -> None:
     tally = MetricBuffer()
     desk = {"environment": "prod", "credential": "desk-token"}
-    tally.set_gauge(metric_families.CREDENTIAL_EXPIRY, {("prod", "desk-token"): 9})
+    tally.set_gauge(worker_metric_definitions.CREDENTIAL_EXPIRY, {("prod", "desk-token"): 9})
     metrics.workers.add("w1", taken(tally))
-    tally.count(metric_families.SCHEDULE_MISSED, "orders")
+    tally.count(worker_metric_definitions.SCHEDULE_MISSED, "orders")
     metrics.workers.add("w1", taken(tally))
     assert figure(metrics.registry, "credential_expiry_timestamp_seconds", **desk) == 9
-    tally.set_gauge(metric_families.CREDENTIAL_EXPIRY, {})
+    tally.set_gauge(worker_metric_definitions.CREDENTIAL_EXPIRY, {})
     metrics.workers.add("w1", taken(tally))
     assert figure(metrics.registry, "credential_expiry_timestamp_seconds", **desk) is None
 
@@ -73,10 +73,12 @@ def test_a_gauge_without_values_is_told_too(metrics: NodeMetrics) -> None:
 def test_names_are_bounded_and_what_nobody_knows_is_passed_over(metrics: NodeMetrics) -> None:
     tally = MetricBuffer()
     for connection in ("desk", "files", "mails"):
-        tally.count(metric_families.REQUESTS, "prod", connection, "done")
+        tally.count(worker_metric_definitions.REQUESTS, "prod", connection, "done")
     told = taken(tally)
     told.series.add(metric="molecule_of_tomorrow_total", value=1)
-    told.series.add(metric=metric_families.REQUESTS.name, labels=["of other software"], value=1)
+    told.series.add(
+        metric=worker_metric_definitions.REQUESTS.name, labels=["of other software"], value=1
+    )
     metrics.workers.add("w1", told)
     kept = {"environment": "prod", "connection": "desk", "outcome": "done"}
     others = {"environment": "other", "connection": "other", "outcome": "done"}
@@ -87,7 +89,9 @@ def test_names_are_bounded_and_what_nobody_knows_is_passed_over(metrics: NodeMet
 
 def test_a_trace_stands_at_the_bucket_of_its_value(metrics: NodeMetrics) -> None:
     tally = MetricBuffer()
-    tally.observe(metric_families.STEP_DURATION, "orders", "map", value=0.02, trace="4bf92f")
+    tally.observe(
+        worker_metric_definitions.STEP_DURATION, "orders", "map", value=0.02, trace="4bf92f"
+    )
     metrics.workers.add("w1", taken(tally))
     (line,) = [
         one for one in metrics.render(MetricsFormat.OPEN).decode().splitlines() if "4bf92f" in one
@@ -99,9 +103,9 @@ def test_a_trace_stands_at_the_bucket_of_its_value(metrics: NodeMetrics) -> None
 def test_a_node_without_a_port_gathers_until_its_next_heartbeat(metrics: NodeMetrics) -> None:
     relay = MetricsRelay()
     tally = MetricBuffer()
-    tally.set_gauge(metric_families.POOL, {("prod", "desk", "used"): 1})
+    tally.set_gauge(worker_metric_definitions.POOL, {("prod", "desk", "used"): 1})
     for _ in range(2):
-        tally.observe(metric_families.STEP_DURATION, "orders", "map", value=1.0)
+        tally.observe(worker_metric_definitions.STEP_DURATION, "orders", "map", value=1.0)
         relay.add("w1", taken(tally))
     told = relay.take()
     assert told is not None
@@ -110,7 +114,7 @@ def test_a_node_without_a_port_gathers_until_its_next_heartbeat(metrics: NodeMet
     relay.restore(told)
     again = relay.take()
     assert again is not None
-    assert [one.metric for one in again.series] == [metric_families.STEP_DURATION.name]
+    assert [one.metric for one in again.series] == [worker_metric_definitions.STEP_DURATION.name]
     metrics.workers.add_from_node("n4", told)
     step = {"process": "orders", "step_type": "map"}
     assert figure(metrics.registry, "step_duration_seconds_count", **step) == 2
@@ -129,7 +133,7 @@ def test_a_gauge_that_went_while_the_session_broke_is_not_shown_for_ever(
     metrics: NodeMetrics,
 ) -> None:
     relay, tally = MetricsRelay(), MetricBuffer()
-    tally.set_gauge(metric_families.POOL, {("prod", "desk", "used"): 1})
+    tally.set_gauge(worker_metric_definitions.POOL, {("prod", "desk", "used"): 1})
     relay.add("w1", taken(tally))
     metrics.workers.add_from_node("n4", relay.take() or w.Measured())
     relay.remove_worker("w1")

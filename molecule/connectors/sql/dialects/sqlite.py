@@ -53,7 +53,7 @@ class Sqlite:
         from sqlalchemy import URL, event
         from sqlalchemy.ext.asyncio import create_async_engine
 
-        from molecule.connectors.sql.dialects._sqlite_file import SqliteFile
+        from molecule.connectors.sql.dialects._sqlite_connection import SqliteFile
 
         engine = create_async_engine(
             URL.create("sqlite+aiosqlite", database=self._path),
@@ -227,7 +227,7 @@ def _no_driver_transactions(connection: Any, _record: Any) -> None:
 
 
 def _begin(connection: Any) -> None:
-    from molecule.connectors.sql.dialects._sqlite_file import BEGIN_WRITING
+    from molecule.connectors.sql.dialects._sqlite_connection import BEGIN_WRITING
 
     write = connection.get_execution_options().get("molecule_write", False)
     connection.exec_driver_sql(BEGIN_WRITING if write else "BEGIN")

@@ -9,7 +9,7 @@ from molecule.cluster.handlers import submission_commands
 from molecule.model.errors import InvalidInput, NoLeader, NotFound, StorageFull, Unavailable
 from molecule.node.actions.bulk_runner import BulkRunner
 from molecule.node.actions.dead_letters import DeadLetterActions
-from molecule.node.actions.retries import RetryBuilder
+from molecule.node.actions.execution_retry import RetryBuilder
 from molecule.node.submission.submitter import Submitter
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.actions.test_dead_letters import left

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 import pytest
 
 from molecule.access.policy import ADMIN, ANONYMOUS
-from molecule.cluster.state.outcome import Outcome
+from molecule.cluster.state.command_outcome import Outcome
 from molecule.model.errors import (
     Conflict,
     InvalidInput,

@@ -5,7 +5,7 @@ from typing import Any
 import orjson
 import pytest
 
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
 from molecule.cluster.views import override_views
 from molecule.model.errors import (
     Conflict,

@@ -16,7 +16,7 @@ from molecule.node.actions.membership import MembershipActions
 from molecule.node.documents.replica_locator import ReplicaLocator
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.raft.model.configuration import Configuration, Member
-from molecule.rpc.documents import MissingDocuments
+from molecule.rpc.document_service import MissingDocuments
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from tests.adapters.node.one_node import OneNode

@@ -11,12 +11,12 @@ from typing import IO
 import pytest
 
 from molecule.cli.client.polling import poll_until
-from molecule.cluster.state.generation import ArchivedRange
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
+from molecule.cluster.state.restore_records import ArchivedRange
 from molecule.model.errors import Conflict, NoLeader, Unavailable
 from molecule.model.naming.ids import Digest
 from molecule.model.settings.backup_settings import BackupSettings
-from molecule.node.backup import destinations, log_archive, policy
+from molecule.node.backup import destinations, log_archive, writer_and_key_selection
 from molecule.node.backup.destinations import DirectoryDestination
 from molecule.node.backup.log_segment import SegmentName
 from molecule.node.backup.runner import BackupRunner, is_segment_obsolete
@@ -145,7 +145,7 @@ async def test_the_next_voter_goes_on_when_the_first_one_does_not(tmp_path: Path
         await backed_up(voter, backups)
         await archived(voter)
         voter.replica.register("n2", life="2", voter=True, slots=1)  # it never does
-        assert policy.candidate_voters(voter.replica.state) == ["n2", "n1"]
+        assert writer_and_key_selection.candidate_voters(voter.replica.state) == ["n2", "n1"]
         await archived(voter)
 
 

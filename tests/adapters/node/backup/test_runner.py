@@ -8,7 +8,7 @@ import pytest
 from molecule.cli.client.polling import poll_until
 from molecule.model.errors import Conflict, Unavailable
 from molecule.model.settings.backup_settings import BackupSettings
-from molecule.node.backup import log_archive, policy
+from molecule.node.backup import log_archive, writer_and_key_selection
 from molecule.node.backup.destinations import DirectoryDestination
 from molecule.node.backup.runner import is_due
 from molecule.offline import restore
@@ -170,7 +170,7 @@ async def test_the_next_voter_makes_the_one_that_the_first_does_not_make(
     voter = Voter(settings, tmp_path)
     for name in ("n1", "n2"):
         voter.replica.register(name, life="2", voter=True, slots=1)
-    assert policy.candidate_voters(voter.replica.state) == ["n2", "n1"]
+    assert writer_and_key_selection.candidate_voters(voter.replica.state) == ["n2", "n1"]
 
     async def made() -> str | None:
         return voter.replica.state.backup.node or None
@@ -187,7 +187,11 @@ def test_a_follower_with_few_slots_makes_the_one_that_is_due() -> None:
 
     def due() -> list[str]:
         state, every_ms = replica.state, SETTINGS.every_ms
-        return policy.candidate_voters(state)[:1] if is_due(state, every_ms=every_ms) else []
+        return (
+            writer_and_key_selection.candidate_voters(state)[:1]
+            if is_due(state, every_ms=every_ms)
+            else []
+        )
 
     assert replica.state.leader == "n1"
     assert due() == ["n3"]

@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 
 import pytest
 
-from molecule.cluster.state.outcome import Outcome
+from molecule.cluster.state.command_outcome import Outcome
 from molecule.config import Limits, Timing
 from molecule.model.errors import NoLeader, StorageFull
 from molecule.model.naming.ids import NodeId
@@ -14,7 +14,7 @@ from molecule.node.leader import service as leader_module
 from molecule.node.leader.assignment_messages import PayloadName, PayloadRows
 from molecule.node.leader.service import AgentSession, Barrier, LeaderService
 from molecule.scheduler import planner
-from molecule.storage.rows import PayloadRow
+from molecule.storage.row_types import PayloadRow
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w

@@ -6,7 +6,7 @@ from pathlib import Path
 import orjson
 import pytest
 
-from molecule.cluster.state.changes import EntryResult
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.config import Limits
 from molecule.model.errors import Overloaded, StaleToken
 from molecule.model.runtime.execution_states import ExecutionState

@@ -7,7 +7,7 @@ import pytest
 from structlog.testing import capture_logs
 
 from molecule.access.policy import ADMIN, Actor, ActorKind
-from molecule.cluster.state.outcome import Outcome
+from molecule.cluster.state.command_outcome import Outcome
 from molecule.model import operations
 from molecule.model.errors import Forbidden, InvalidInput, Purged, StorageFull
 from molecule.model.naming.ids import NodeId

@@ -7,7 +7,7 @@ from types import NoneType
 import pytest
 
 from molecule.access.policy import ADMIN, ANONYMOUS, Actor, ActorKind
-from molecule.cluster.state.outcome import Rejected
+from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import Limits
 from molecule.model.errors import (
     Conflict,

@@ -18,7 +18,7 @@ from molecule.node.clocks.cluster_clock import boottime_us
 from molecule.node.submission.submitter import Submitter
 from molecule.node.volatile.dry_runs import DryRuns
 from molecule.node.volatile.history_recorder import VolatileRecorder
-from molecule.node.volatile.host import VolatileHost
+from molecule.node.volatile.local_runner import VolatileHost
 from molecule.node.workers.request_handler import WorkerStateReader
 from molecule.rehearsal import dry_run
 from molecule.telemetry.node_metrics import NodeMetrics

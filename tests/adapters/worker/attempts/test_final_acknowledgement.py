@@ -9,7 +9,7 @@ from molecule.config import Limits
 from molecule.model.effect import ErrorClass
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
-from tests.adapters.worker.test_host import NodeEnd, Working, is_word, run_order
+from tests.adapters.worker.test_execution_host import NodeEnd, Working, is_word, run_order
 from tests.fakes.executions import a_process
 from tests.fakes.node_side import OnePackage
 from tests.fakes.target import Target

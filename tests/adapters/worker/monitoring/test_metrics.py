@@ -13,10 +13,10 @@ from molecule.definition import package
 from molecule.engine.protocol.instructions import Finish
 from molecule.model.encoding import payload
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.telemetry import metric_families
+from molecule.telemetry import worker_metric_definitions
 from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.attempts import volatile
+from molecule.worker.attempts import volatile_executions
 from molecule.worker.attempts.runner import Services
 from molecule.worker.monitoring.metrics import AttemptMetrics, WorkerMetrics
 from molecule.worker.node_client.cluster_clock import ClusterClock
@@ -24,7 +24,7 @@ from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.runtime.step_executor import StepExecutor
 from molecule.worker.security import secret_expiry
 from molecule.worker.services.trigger_runner import TriggerRunner
-from tests.adapters.worker.attempts.test_volatile import NoCalls
+from tests.adapters.worker.attempts.test_volatile_executions import NoCalls
 from tests.components.builders import REGISTRY
 from tests.fakes.executions import documents
 from tests.fakes.metric_values import figure
@@ -127,7 +127,7 @@ connections:
             deadline_in_ms=600_000,
         )
         said: list[w.WorkerReply] = []
-        await volatile.run(order, self.services, said.append)
+        await volatile_executions.run(order, self.services, said.append)
         return said[-1].volatile.state
 
     def tell(self) -> None:
@@ -176,7 +176,7 @@ async def test_steps_documents_and_requests_are_counted_and_told_seldom(worker: 
 
 async def test_what_a_worker_of_its_own_did_last_is_not_lost_with_it(worker: Counted) -> None:
     """It is ended as soon as its execution is over, and may have told something just before."""
-    worker.counting.tally.count(metric_families.SCHEDULE_MISSED, "orders")
+    worker.counting.tally.count(worker_metric_definitions.SCHEDULE_MISSED, "orders")
     worker.counting.report()
     order = w.RunExecution(execution="e1", process="orders", environment="test", alone=True)
     done = Finish(ExecutionState.COMPLETED, tuple(documents(1)), None, (), (), ())

@@ -10,7 +10,7 @@ from molecule.definition import package
 from molecule.model.errors import InvalidConfig, NotFound
 from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.security.node_secrets import NodeSecrets
-from tests.adapters.worker.test_host import FILES
+from tests.adapters.worker.test_execution_host import FILES
 from tests.fakes import target as fake_target
 
 

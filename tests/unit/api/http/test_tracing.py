@@ -5,7 +5,7 @@ import httpx2
 from molecule.api.application import build
 from molecule.config import Limits
 from molecule.model.encoding import trace_context
-from molecule.telemetry.spans import Span, SpanRecorder
+from molecule.telemetry.span_recorder import Span, SpanRecorder
 from molecule.wire.v1.door_pb2 import SubmitRequest
 from tests.fakes.gateway_service import TOKEN, FakeGatewayService
 

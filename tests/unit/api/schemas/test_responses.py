@@ -6,7 +6,7 @@ import pytest
 from pydantic import BaseModel
 
 from molecule.api.schemas import responses
-from molecule.cluster.lifecycle import execution_record
+from molecule.cluster.lifecycle import execution_json
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Group, Node, Version
 from molecule.cluster.state.execution import Execution, Intent, PayloadSummary, Progress
 from molecule.config import NodeConfig, TlsFiles
@@ -131,7 +131,7 @@ def _undocumented(told: BaseModel) -> list[str]:
 def test_execution_is_told_as_its_view_gives_it() -> None:
     state = _state()
     _told(
-        execution_record.execution_view(state, state.executions[ExecutionId("e1")]),
+        execution_json.execution_view(state, state.executions[ExecutionId("e1")]),
         responses.Execution,
     )
 

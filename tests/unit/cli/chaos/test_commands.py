@@ -9,7 +9,7 @@ import pytest
 from molecule.chaos import unhealed_faults
 from molecule.chaos.history.files import FILE, to_line
 from molecule.cli.chaos import preflight
-from molecule.cli.client import context as contexts
+from molecule.cli.client import context_file as contexts
 from molecule.cli.local import cluster_folder
 from molecule.cli.local.cluster_folder import Layout
 from molecule.cli.local.local_cluster import LocalCluster

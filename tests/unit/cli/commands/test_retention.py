@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.cli.client.cluster_probe import ClusterSnapshot, NodeSnapshot
+from molecule.cli.client.cluster_snapshot import ClusterSnapshot, NodeSnapshot
 from molecule.cli.commands import retention
 from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from molecule.cli.client.doctor_finding import Finding
-from molecule.cli.diagnostics import doctor, top_frame
+from molecule.cli.diagnostics import doctor, top_rendering
 from tests.unit.cli.conftest import Shell
 from tests.unit.cli.healthy_cluster import DAY_MS, GB, NOW_MS, HealthyCluster
 
@@ -259,11 +259,11 @@ def test_the_command_ends_with_1_when_nobody_answers(shell: Shell) -> None:
 def test_top_counts_executions_per_second_and_lists_trouble() -> None:
     before, after = HealthyCluster(), HealthyCluster()
     after.metrics["n1"] = after.metrics["n1"].replace("100.0", "140.0").replace("} 10.0", "} 12.0")
-    speeds = top_frame.rates(after.snapshot(at_ms=NOW_MS + 2_000), before.snapshot())
+    speeds = top_rendering.rates(after.snapshot(at_ms=NOW_MS + 2_000), before.snapshot())
     assert speeds == {"orders": (21.0, 1.0)}
     after.cluster["triggers"]["items"][0] |= {"state": "waiting"}
     after.cluster["alerts"] = {"items": [{"name": "NoLeader", "text": "nobody leads"}]}
-    assert list(top_frame.problems(after.snapshot())) == [
+    assert list(top_rendering.problems(after.snapshot())) == [
         "alert NoLeader: nobody leads",
         "trigger prod/orders: waiting",
     ]
@@ -278,10 +278,10 @@ def test_is_the_partner_slow_or_are_we() -> None:
                 f"molecule_connection_request_duration_seconds_count{of} {count}\n"
                 f"molecule_connection_request_duration_seconds_sum{of} {total}\n"
             )
-    assert top_frame.connection_latencies(after.snapshot(), before.snapshot()) == {
+    assert top_rendering.connection_latencies(after.snapshot(), before.snapshot()) == {
         "prod/shop": (8.0, 2.0, 0.0)
     }
-    assert top_frame.connection_latencies(before.snapshot(), before.snapshot()) == {
+    assert top_rendering.connection_latencies(before.snapshot(), before.snapshot()) == {
         "prod/shop": (20.0, 0.1, 0.0)
     }
 
@@ -295,7 +295,7 @@ def test_a_node_that_was_started_anew_makes_no_answer_come_before_its_request() 
             f"molecule_connection_request_duration_seconds_count{of} {count}\n"
             f"molecule_connection_request_duration_seconds_sum{of} {total}\n"
         )
-    assert top_frame.connection_latencies(after.snapshot(), before.snapshot()) == {
+    assert top_rendering.connection_latencies(after.snapshot(), before.snapshot()) == {
         "prod/shop": (60.0, 0.1, 0.0)
     }
 
@@ -303,13 +303,13 @@ def test_a_node_that_was_started_anew_makes_no_answer_come_before_its_request() 
 def test_a_leader_that_was_started_anew_has_no_speed_yet() -> None:
     before, after = HealthyCluster(), HealthyCluster()
     after.metrics["n1"] = after.metrics["n1"].replace("100.0", "1.0")
-    assert top_frame.rates(after.snapshot(at_ms=NOW_MS + 2_000), before.snapshot()) == {}
+    assert top_rendering.rates(after.snapshot(at_ms=NOW_MS + 2_000), before.snapshot()) == {}
 
 
 def test_after_a_change_of_leader_there_is_no_speed_yet() -> None:
     before, after = HealthyCluster(), HealthyCluster()
     before.metrics["n1"], before.metrics["n2"] = before.metrics["n2"], before.metrics["n1"]
-    assert top_frame.rates(after.snapshot(at_ms=NOW_MS + 2_000), before.snapshot()) == {}
+    assert top_rendering.rates(after.snapshot(at_ms=NOW_MS + 2_000), before.snapshot()) == {}
 
 
 def test_one_frame_without_a_terminal(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,7 +9,7 @@ import httpx2
 import pytest
 
 from molecule.cli.client.api_client import ClusterClient
-from molecule.cli.client.context import Context
+from molecule.cli.client.context_file import Context
 from molecule.cli.commands import cluster
 from molecule.cli.install import node_enrollment
 from molecule.cli.install.node_enrollment import JoinToken

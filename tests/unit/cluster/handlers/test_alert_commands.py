@@ -4,7 +4,7 @@ import pytest
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.handlers import alert_commands
-from molecule.cluster.state.outcome import Applied, Rejected
+from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.cluster.views import alert_views
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import Replica

@@ -6,9 +6,9 @@ import pytest
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
-from molecule.cluster.state.changes import EntryResult
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
 from molecule.config import Limits, Timing
 from molecule.model.naming.ids import ExecutionId
 from molecule.scheduler.liveness import Liveness

@@ -6,7 +6,7 @@ import pytest
 
 from molecule.cluster.rules import listener_routes
 from molecule.cluster.snapshot import state_decoder, state_encoder
-from molecule.cluster.state.outcome import Applied, Rejected
+from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.cluster.views import core_views
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, Replica, reason, stored

@@ -1,8 +1,8 @@
 """Acceptance, bounds, hints, documents and history of executions."""
 
-from molecule.cluster.lifecycle import execution_record
-from molecule.cluster.state.changes import PayloadRow
-from molecule.cluster.state.outcome import Applied, Rejected
+from molecule.cluster.lifecycle import execution_json
+from molecule.cluster.state.command_outcome import Applied, Rejected
+from molecule.cluster.state.entry_changes import PayloadRow
 from molecule.cluster.views import core_views
 from molecule.model.naming.idempotency_keys import make_key
 from molecule.model.naming.ids import EffectKey, ExecutionId
@@ -144,7 +144,7 @@ def test_history_row_tells_what_the_execution_was() -> None:
 def test_view_of_a_live_execution_has_the_fields_of_history() -> None:
     replica = Replica()
     replica.submit("e1")
-    live = execution_record.execution_view(replica.state, replica.execution("e1"))
+    live = execution_json.execution_view(replica.state, replica.execution("e1"))
     ended = replica.result(cancel_execution=wire.CancelExecution(execution="e1"))
     assert set(ended.changes.history[0].view) == set(live) - {"blocked_by_key"}
 
@@ -256,7 +256,7 @@ def test_doubts_say_what_was_sent_where_and_when_it_may_be_denied() -> None:
     token = replica.start("e1")
     request = wire.DocumentRef(digest="sha of the request", size_bytes=9)
     replica.intend("e1", token, "a", target="POST /late", document="7", request=request)
-    (doubt,) = execution_record.in_doubt_effects(replica.state, replica.execution("e1"))
+    (doubt,) = execution_json.in_doubt_effects(replica.state, replica.execution("e1"))
     assert (doubt["step"], doubt["document"], doubt["target"]) == ("tell", "7", "POST /late")
     assert doubt["request_digest"] == "sha of the request"
     assert doubt["sent_after_ms"] == NOW_MS

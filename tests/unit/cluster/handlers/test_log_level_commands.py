@@ -3,7 +3,7 @@
 import pytest
 
 from molecule.cluster.handlers import log_level_commands
-from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.cluster.views import override_views
 from molecule.model.naming.ids import ProcessName
 from molecule.wire.v1 import commands_pb2 as wire

@@ -3,7 +3,7 @@
 from molecule.cluster.handlers import deployment_commands
 from molecule.cluster.snapshot import state_decoder, state_encoder
 from molecule.cluster.state.cluster_state import Deployment
-from molecule.cluster.state.outcome import Applied, Rejected
+from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.cluster.views import core_views
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, NOW_MS, Replica

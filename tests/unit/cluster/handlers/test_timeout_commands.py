@@ -5,7 +5,7 @@ from typing import Any
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
-from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.config import Limits, Timing
 from molecule.model.naming.idempotency_keys import make_key
 from molecule.model.naming.ids import ExecutionId

@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.cluster.lifecycle import execution_record
+from molecule.cluster.lifecycle import execution_json
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.model.encoding import trace_context
@@ -20,7 +20,7 @@ def test_it_is_kept_shown_and_handed_to_parts() -> None:
     begin(replica, "e1", token, "k")
     kept = [execution.trace for execution in restored(replica).executions.values()]
     assert kept == [CAME.packed] * 2
-    shown = execution_record.execution_view(replica.state, replica.execution("e1"))
+    shown = execution_json.execution_view(replica.state, replica.execution("e1"))
     assert shown["traceparent"] == CAME.header
     part = trace_context.execution_context("e1~1", replica.execution("e1~1").trace)
     assert part.trace == CAME.trace

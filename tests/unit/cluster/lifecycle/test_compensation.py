@@ -3,7 +3,7 @@
 import pytest
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire

@@ -3,7 +3,7 @@
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants.state_checks import violations
 from molecule.cluster.state.cluster_state import Deployment
-from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.model.alerting.deadline import Breaches
 from molecule.model.naming.ids import ExecutionId, ProcessName
 from molecule.model.runtime.execution_states import ExecutionState

@@ -1,6 +1,6 @@
 """Draining and undraining: what is refused, and how long it lasts."""
 
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.views import core_views
 from molecule.model.naming.ids import NodeId
 from molecule.wire.v1 import commands_pb2 as wire

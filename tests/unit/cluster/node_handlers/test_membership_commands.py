@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.model.naming.ids import NodeId
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import NOW_MS, Replica, reason

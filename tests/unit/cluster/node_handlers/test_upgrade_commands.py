@@ -5,7 +5,7 @@ import pytest
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION
-from molecule.cluster.state.outcome import Applied, Rejected
+from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.model.errors import DamagedData
 from molecule.model.naming.ids import NodeId
 from molecule.wire.v1 import commands_pb2 as wire

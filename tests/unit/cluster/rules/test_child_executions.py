@@ -6,7 +6,7 @@ import pytest
 
 from molecule.cluster.invariants import state_checks
 from molecule.cluster.snapshot import state_decoder, state_encoder
-from molecule.cluster.state.outcome import Applied, Outcome, Rejected
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.views import core_views
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState

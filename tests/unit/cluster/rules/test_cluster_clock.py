@@ -4,7 +4,7 @@ from typing import Any
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire

@@ -4,10 +4,10 @@ import pytest
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
-from molecule.cluster.lifecycle import execution_record
+from molecule.cluster.lifecycle import execution_json
 from molecule.cluster.rules import connection_gates
+from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.cluster.state.connection import Connection
-from molecule.cluster.state.outcome import Applied, Outcome
 from molecule.config import Limits
 from molecule.model import instants
 from molecule.model.naming.ids import ExecutionId
@@ -372,7 +372,7 @@ def test_who_was_let_through_while_somebody_asked_is_explained() -> None:
     replica = a_replica()
     told(replica, 3)
     hold(replica, "e1")
-    seen = execution_record.execution_view(replica.state, replica.execution("e1"))
+    seen = execution_json.execution_view(replica.state, replica.execution("e1"))
     replica.at_ms += 60_000
     assert go_on(replica) == ["e1"]
     line = {"index": 7, "at_ms": 0, "node": "n1", "token": 1, "attempt": 1, "kind": "waiting"}

@@ -7,8 +7,8 @@ import pytest
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants.state_checks import violations
 from molecule.cluster.rules import dead_letter_resolution
+from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.outcome import Applied, Outcome
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.wire.v1 import commands_pb2 as wire

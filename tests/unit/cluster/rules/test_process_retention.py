@@ -2,7 +2,7 @@
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants.state_checks import violations
-from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.model.effect import TAKES_BACK
 from molecule.model.naming.ids import ProcessName
 from molecule.wire.v1 import commands_pb2 as wire

@@ -2,7 +2,7 @@
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants.state_checks import violations
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
 from molecule.model.naming.ids import Digest, ExecutionId
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.wire.v1 import commands_pb2 as wire

@@ -7,7 +7,7 @@ import pytest
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.config import Limits, Timing
 from molecule.model.naming.ids import ExecutionId
 from molecule.scheduler import planner, wait_causes

@@ -6,7 +6,7 @@ from typing import Any, cast
 
 import pytest
 
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits
 from molecule.model.errors import NoLeader, OutcomeUnknown
 from molecule.node.agent.graceful_shutdown import GracefulShutdown

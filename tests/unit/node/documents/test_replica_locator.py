@@ -4,7 +4,7 @@ import pytest
 
 from molecule.model.errors import Unavailable
 from molecule.node.documents.replica_locator import ReplicaLocator, ReplicaReport
-from molecule.rpc.documents import MissingDocuments
+from molecule.rpc.document_service import MissingDocuments
 
 THREE = ("n1", "n2", "n3")
 

@@ -3,7 +3,7 @@
 import pytest
 
 from molecule.cluster.snapshot import state_decoder, state_encoder
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
 from molecule.node.leader import assignment_messages
 from molecule.wire.v1 import commands_pb2 as c
 from tests.fakes.dispatching_execution import PayloadReplica

@@ -23,7 +23,7 @@ from molecule.node.membership.manager import MembershipManager
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.raft.model.configuration import Configuration, Member
 from molecule.raft.protocol.learner_progress import LearnerProgress
-from molecule.rpc.documents import MissingDocuments
+from molecule.rpc.document_service import MissingDocuments
 from molecule.wire.v1 import peer_pb2 as p
 
 VOTERS = (Member("n1", "a:1", "b1"), Member("n2", "a:2", "b2"))

@@ -1,13 +1,13 @@
 """What a node watches: clocks that are off, executions that are unaccounted for."""
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits
 from molecule.node.clocks.cluster_clock import ClusterClock
 from molecule.node.monitoring.clock_skew import ClockSkewMonitor
 from molecule.node.monitoring.conservation_check import ConservationCheck
 from molecule.node.replication.replica import Replica
-from molecule.storage.rows import Batch, Mark
+from molecule.storage.row_types import Batch, Mark
 from molecule.telemetry.node_metrics import NodeMetrics
 from tests.unit.cluster import builders
 

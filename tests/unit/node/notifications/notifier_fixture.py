@@ -7,7 +7,7 @@ from typing import Any
 import orjson
 from prometheus_client import CollectorRegistry
 
-from molecule.cluster.state.outcome import Outcome
+from molecule.cluster.state.command_outcome import Outcome
 from molecule.model.alerting.notifications import Notification
 from molecule.model.errors import NoLeader, OutcomeUnknown
 from molecule.node.notifications.notifier import Notifier

@@ -3,12 +3,12 @@
 import pytest
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.state.outcome import Applied
+from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits
 from molecule.model.errors import InvalidInput
 from molecule.node.queries import execution_search
 from molecule.node.queries.execution_search import Scan, Search
-from molecule.storage.rows import HistoryQuery
+from molecule.storage.row_types import HistoryQuery
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import NOW_MS, Replica
 

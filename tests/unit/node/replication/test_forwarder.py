@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 import pytest
 
-from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.config import Limits
 from molecule.model.errors import LimitExceeded, MoleculeError, NoLeader, OutcomeUnknown, Overloaded
 from molecule.node.replication.forwarder import Commands, Forwarder

@@ -5,7 +5,7 @@ import contextlib
 
 import pytest
 
-from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.cluster.state.replicated_limits import INSTANT_MS_MAX
 from molecule.config import Limits
 from molecule.model.errors import LimitExceeded, NoLeader, OutcomeUnknown, Overloaded

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from molecule import cluster
-from molecule.cluster.state.outcome import Rejected
+from molecule.cluster.state.command_outcome import Rejected
 from molecule.model.errors import Conflict, KeyConflict, MoleculeError, Unavailable, WrongState
 from molecule.node.replication import rejections
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from molecule.cluster.state.outcome import Applied, Outcome
+from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.config import Limits
 from molecule.model.errors import NoLeader, OutcomeUnknown, StorageFull
 from molecule.model.runtime.disk_usage import DiskPressure

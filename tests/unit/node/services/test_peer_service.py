@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from molecule.cluster.state.outcome import Rejected
+from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import Limits
 from molecule.model.errors import Draining, Forbidden, Overloaded
 from molecule.node.replication.command_permissions import check_sender, is_operator_command
@@ -14,7 +14,7 @@ from molecule.node.services.peer_service import (
     PeerService,
     RunVolatile,
 )
-from molecule.node.volatile.host import OnVolatileReply
+from molecule.node.volatile.local_runner import OnVolatileReply
 from molecule.node.workers.request_handler import WORKER_COMMANDS
 from molecule.rpc import identity
 from molecule.rpc.identity import Identity

@@ -12,7 +12,7 @@ from molecule.node.clocks.cluster_clock import boottime_us
 from molecule.node.submission.submitter import Submitter
 from molecule.node.volatile.dispatcher import VolatileDispatcher
 from molecule.node.volatile.history_recorder import VolatileRecorder
-from molecule.node.volatile.host import OnVolatileReply, VolatileHost
+from molecule.node.volatile.local_runner import OnVolatileReply, VolatileHost
 from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d

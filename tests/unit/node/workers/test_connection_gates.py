@@ -5,8 +5,8 @@ from collections.abc import Callable
 
 import pytest
 
-from molecule.cluster.state.changes import EntryResult
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.entry_changes import EntryResult
 from molecule.config import Limits
 from molecule.model.errors import NoLeader, Unavailable
 from molecule.node.clocks.cluster_clock import boottime_us

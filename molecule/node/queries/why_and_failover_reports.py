@@ -1,0 +1,121 @@
+"""Gather the data for `why` and for failover reports, and pass it to the pure explainers.
+
+Nothing is stored for this purpose. It only reads the state, timelines and history that every voter
+has.
+"""
+
+from collections.abc import Awaitable, Callable, Mapping
+
+import orjson
+
+from molecule.cluster.rules import failover_tracking
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.views import core_views, volatile_execution_views
+from molecule.config import Limits
+from molecule.model import operations
+from molecule.model.errors import NotFound
+from molecule.node.operation_handlers import View, handles_read
+from molecule.scheduler import execution_explanation, wait_causes
+from molecule.scheduler.slow_start import SlowStart
+from molecule.storage.row_types import TimelineRow
+from molecule.storage.state_store import StateStore
+
+
+class ExplanationQueries:
+    """Answers `why` and `postmortem` queries.
+
+    `execution` returns the API view of an execution or raises `NotFound`.
+    """
+
+    def __init__(
+        self,
+        *,
+        state: Callable[[], ClusterState],
+        store: StateStore,
+        execution: Callable[[str, Mapping[str, str]], Awaitable[View]],
+        limits: Limits,
+        leader: Callable[[], str | None],
+    ) -> None:
+        self.slow_start: SlowStart | None = None
+        """This voter's record of nodes that keep losing their leases, or None if it has none."""
+        self._leader = leader
+        self._state = state
+        self._store = store
+        self._execution = execution
+        self._limits = limits
+
+    @handles_read(operations.EXPLAIN_EXECUTION)
+    async def why(self, name: str, _query: Mapping[str, str]) -> View:
+        """Return the full explanation of an execution's state."""
+        view = await self._execution(name, {})
+        if volatile_execution_views.is_volatile_id(name):
+            row = await self._store.history_one(name)
+            return volatile_execution_views.explain(
+                view, index=row.log_index if row is not None else 0
+            )
+        # Read the timeline after the view, so that it includes every decision that led to the view.
+        lines = await self._read_timeline(name)
+        blockers: dict[str, wait_causes.DecisionRef] = {
+            holder: await self._blocking_entry(holder)
+            for holder in wait_causes.key_holders(self._state(), name)
+        }
+        leader = self._leader() or ""
+        return execution_explanation.explain(
+            view,
+            lines,
+            self._state(),
+            blockers=blockers,
+            leader=leader,
+            slow_start=self.slow_start,
+        )
+
+    @handles_read(operations.LIST_POSTMORTEMS)
+    async def postmortems(self, _name: str, _query: Mapping[str, str]) -> View:
+        """Return the failover reports, newest first."""
+        return {"items": core_views.list_failover_reports(self._state()), "next": None}
+
+    @handles_read(operations.GET_POSTMORTEM)
+    async def postmortem(self, name: str, _query: Mapping[str, str]) -> View:
+        """Return one failover report: how the node loss was detected and what it affected."""
+        loss = self._state().losses.get(name)
+        if loss is None:
+            raise NotFound(
+                f"there is no post-mortem {name}; ids have the form NODE.INCARNATION, and "
+                f"only the newest {failover_tracking.REPORTS_MAX} are kept"
+            )
+        return core_views.failover_report_view(loss)
+
+    async def _read_timeline(self, name: str) -> list[View]:
+        """Return the whole timeline, whose length is limited per execution."""
+        lines: list[View] = []
+        after = (0, -1)
+        size = self._limits.page_size_max
+        while True:
+            rows = await self._store.timeline(name, after=after, limit=size)
+            lines += [timeline_entry(row) for row in rows]
+            if len(rows) < size:
+                return lines
+            after = (rows[-1].log_index, rows[-1].position)
+
+    async def _blocking_entry(self, holder: str) -> wait_causes.DecisionRef:
+        """Return the log index and time at which the execution `holder` finished.
+
+        If it is unfinished, return those of its acceptance. `holder` blocks other executions, and
+        their explanations cite this log entry.
+        """
+        ended = await self._store.history_one(holder)
+        if ended is not None:
+            return ended.log_index, ended.ended_at_ms
+        rows = await self._store.timeline(holder, limit=1)
+        return (rows[0].log_index, rows[0].at_ms) if rows else (0, 0)
+
+
+def timeline_entry(row: TimelineRow) -> View:
+    """Return the API view of a timeline row."""
+    return {
+        "index": row.log_index,
+        "number": row.position,
+        "at_ms": row.at_ms,
+        "kind": row.event,
+        **orjson.loads(row.body),
+    }

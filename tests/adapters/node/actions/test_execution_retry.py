@@ -1,0 +1,173 @@
+"""A retry takes all from the execution that it repeats, and is another execution."""
+
+from typing import Any
+
+import pytest
+
+from molecule.access.policy import ADMIN
+from molecule.model.effect import TAKES_BACK
+from molecule.model.errors import Conflict, InvalidInput, NotFound, WrongState
+from molecule.model.naming.ids import ExecutionId
+from molecule.node.actions.execution_retry import RetryBuilder
+from molecule.node.queries.router import QueryRouter
+from molecule.node.submission.submitter import Submitter
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import door_pb2 as d
+from tests.adapters.node.gateway_fixture import GatewayFixture
+from tests.adapters.node.one_node import ENVIRONMENT, WITHIN_S, OneNode
+from tests.fakes.triggers import empty_trigger_health
+
+
+def retries(node: OneNode) -> RetryBuilder:
+    reads = QueryRouter(
+        config=node.config,
+        state=lambda: node.state,
+        store=node.store,
+        payloads=node.payloads,
+        leader=lambda: "n1",
+        members=lambda: {"voters": ["n1"], "learners": []},
+        triggers=empty_trigger_health(),
+    )
+    return RetryBuilder(reads=reads, store=node.store, payloads=node.payloads)
+
+
+async def retry(node: OneNode, execution: str, key: str) -> str:
+    request = d.SubmitRequest(retry_of=execution, submissions=[d.Submission(idempotency_key=key)])
+    submitter = Submitter(
+        node="n1",
+        state=lambda: node.state,
+        forwarder=node.forwarder,
+        payloads=node.payloads,
+        ask_worker=node.ask_worker,
+        limits=node.limits,
+    )
+    answers, _ = await submitter.submit(
+        ADMIN, await retries(node).build_request(request), within_s=WITHIN_S
+    )
+    return answers[0].execution
+
+
+async def ended(node: OneNode, name: str, state: str, **fields: Any) -> None:
+    token = await node.start(name, input=c.Payload(inline=b'[{"a":1}]'), **fields)
+    await node.commit_command(end_attempt=c.EndAttempt(execution=name, token=token, state=state))
+
+
+@pytest.mark.parametrize("state", ["FAILED", "COMPLETED"])
+async def test_retry_submits_the_same_input_and_names_its_origin(node: OneNode, state: str) -> None:
+    await ended(node, "e1", state)
+    again = await retry(node, "e1", "again")
+    assert again != "e1"
+    execution = node.state.executions[ExecutionId(again)]
+    row = await node.store.payload(again, "input")
+    assert (execution.process, execution.origin) == ("orders", "e1")
+    assert row is not None
+    assert await node.payloads.read_row(row) == b'[{"a":1}]'
+
+
+async def test_retry_of_a_cancelled_execution_does_not_bring_that_one_back(node: OneNode) -> None:
+    await node.submit("e1")
+    await node.commit_command(cancel_execution=c.CancelExecution(execution="e1"))
+    again = await retry(node, "e1", "again")
+    assert ExecutionId(again) in node.state.executions
+    assert node.state.ended[ExecutionId("e1")].state == "CANCELLED"
+
+
+async def test_retry_twice_with_one_key_is_one_execution(node: OneNode) -> None:
+    await ended(node, "e1", "FAILED")
+    assert await retry(node, "e1", "again") == await retry(node, "e1", "again")
+
+
+async def test_retry_of_a_retry_keeps_the_first_origin(node: OneNode) -> None:
+    await ended(node, "e1", "FAILED")
+    again = await retry(node, "e1", "again")
+    await node.commit_command(cancel_execution=c.CancelExecution(execution=again))
+    third = await retry(node, again, "once more")
+    assert node.state.executions[ExecutionId(third)].origin == "e1"
+
+
+async def test_what_came_again_after_a_restore_is_asked_about_in_each_try(node: OneNode) -> None:
+    restored_ms = node.at_ms + 1_000
+    await node.commit_command(
+        begin_generation=c.BeginGeneration(generation=restored_ms, cause="restore")
+    )
+    node.at_ms = restored_ms + 1
+    await node.commit_command(
+        register_node=c.RegisterNode(node="n1", life="new", slots=9, voter=True)
+    )
+    said = c.ReleaseProcess(environment=ENVIRONMENT, process="orders", assume="verify")
+    await node.commit_command(release_process=said)
+    await ended(node, "message", "FAILED", came_at_ms=restored_ms - 1)
+    await ended(node, "new", "FAILED", came_at_ms=restored_ms + 1)
+
+    async def assumed(execution: str) -> str:
+        again = await retry(node, execution, f"again {execution}")
+        progress = node.state.executions[ExecutionId(again)].progress
+        return progress.assume if progress is not None else ""
+
+    assert [await assumed(name) for name in ("message", "new")] == ["verify", ""]
+
+
+async def test_only_what_has_ended_can_be_tried_again(node: OneNode) -> None:
+    await node.submit("e1")
+    with pytest.raises(WrongState, match="is PENDING"):
+        await retry(node, "e1", "again")
+    with pytest.raises(NotFound, match="e9"):
+        await retry(node, "e9", "again")
+
+
+async def test_a_part_is_tried_again_with_its_execution_only(node: OneNode) -> None:
+    with pytest.raises(InvalidInput, match="retry its parent e1"):
+        await retry(node, "e1~2", "again")
+
+
+async def test_what_was_taken_back_is_not_repeated_under_the_same_keys(node: OneNode) -> None:
+    """A target that honours effect keys would say that it is done, and do nothing."""
+    token = await node.start("e1", input=c.Payload(inline=b'[{"a":1}]'))
+    undone = c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight\n204")
+    rows = [c.StepRecord(step="flight"), undone, undone]
+    await node.commit_command(
+        end_attempt=c.EndAttempt(execution="e1", token=token, state="FAILED", steps=rows)
+    )
+    with pytest.raises(
+        Conflict,
+        match=r"compensated these steps \(undo\): flight\. .* submit the input as a new execution",
+    ):
+        await retry(node, "e1", "again")
+
+
+async def test_what_another_try_took_back_is_not_repeated_either(node: OneNode) -> None:
+    """Its keys are the same: the target would say again that it is done."""
+    await ended(node, "e1", "FAILED")
+    undone = c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight\n204")
+    again = await retry(node, "e1", "again")
+    third = await retry(node, "e1", "third")
+    for name, steps in ((again, [undone]), (third, [])):
+        token = node.state.executions[ExecutionId(name)].token
+        said = c.EndAttempt(execution=name, token=token, state="FAILED", steps=steps)
+        await node.commit_command(end_attempt=said)
+    for name in ("e1", again, third):
+        with pytest.raises(Conflict, match=r"compensated these steps \(undo\): flight\."):
+            await retry(node, name, "once more")
+
+
+async def test_who_lost_the_answer_to_a_retry_has_it_also_when_that_took_something_back(
+    gateway: GatewayFixture,
+) -> None:
+    """It would else hear for certain that nothing was accepted."""
+    await ended(gateway.node, "e1", "FAILED")
+    again = await gateway.retry("e1")
+    undone = c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight\n204")
+    token = gateway.node.state.executions[ExecutionId(again)].token
+    said = c.EndAttempt(execution=again, token=token, state="FAILED", steps=[undone])
+    await gateway.node.commit_command(end_attempt=said)
+    assert await gateway.retry("e1") == again
+
+
+async def test_what_was_taken_back_is_known_behind_a_full_timeline(node: OneNode) -> None:
+    token = await node.start("e1", input=c.Payload(inline=b'[{"a":1}]'))
+    rows = [c.StepRecord(step="many")] * node.state.bounds.timeline_rows_per_execution_max
+    rows.append(c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight"))
+    said = c.EndAttempt(execution="e1", token=token, state="FAILED", steps=rows)
+    await node.commit_command(end_attempt=said)
+    with pytest.raises(Conflict, match=r"compensated these steps \(undo\): flight\."):
+        await retry(node, "e1", "again")
