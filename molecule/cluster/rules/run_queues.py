@@ -195,7 +195,7 @@ def is_held_by_restore(state: ClusterState, execution: Execution) -> bool:
 
 
 def release_share(state: ClusterState, execution: Execution) -> None:
-    """Count one slot fewer in the fair-share accounting of the execution's process."""
+    """Decrement the slots held by the execution's process, for fair-share scheduling."""
     state.shares[execution.environment, execution.process].held -= 1
 
 
