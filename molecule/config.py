@@ -325,13 +325,17 @@ class NodeConfig(Settings):
     )
     peers: tuple[Peer, ...] = Field(
         (),
-        description=("All voters, including this node. Leave it empty for a single-node cluster."),
+        description=(
+            "All voters (the nodes that take part in Raft consensus), including this node. "
+            "Leave the list empty for a single-node cluster."
+        ),
     )
     role: Literal["voter", "worker"] = Field(
         "voter",
         description=(
-            "The node's role. A `worker` node has no vote, log or state, and its "
-            "`peers` are the voters, without this node."
+            "The node's role. A `voter` takes part in Raft consensus. A `worker` node "
+            "has no vote, Raft log or cluster state, and its `peers` lists only the "
+            "voters."
         ),
     )
     join: bool = Field(
@@ -354,14 +358,17 @@ class NodeConfig(Settings):
     ca_key: str | None = Field(
         None,
         description=(
-            "Path of the PEM key of the CA in `tls.ca`. A node that has it signs the "
-            "certificates of joining nodes."
+            "Path of the PEM key of the CA in `tls.ca`. A node that has this key signs "
+            "the certificates of joining nodes."
         ),
     )
     master_key: str | None = Field(
         None,
         pattern="^(env|file):.",
-        description=("The key that encrypts credentials, given as env:NAME or file:PATH."),
+        description=(
+            "The key that encrypts the credentials stored in the cluster, given as env:NAME "
+            "or file:PATH."
+        ),
     )
     credentials_from: tuple[Annotated[str, Field(pattern="^(env:.|file:/)")], ...] = Field(
         (),

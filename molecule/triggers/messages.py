@@ -61,8 +61,8 @@ ERRORS: Final = (
     "then acknowledged."
 )
 ACROSS_FAILOVER: Final = (
-    "Unacknowledged messages are redelivered to the next node. Those already submitted "
-    "do not run again within `dedup_window`."
+    "Unacknowledged messages are redelivered to the next node. A message that was "
+    "already submitted does not run again within the process's `dedup_window`."
 )
 
 _DECOMPRESSED_BYTES_MAX: Final = 64 * 1024 * 1024

@@ -50,15 +50,16 @@ _Entry = tuple[bytes, Sequence[bytes] | None]
         fields={
             "stream": Field.text("Key of the stream."),
             "field": Field.text(
-                "Entry field that holds the message. An entry without it is read as an "
-                "object of all its fields.",
+                "Entry field that holds the message. An entry without this field is read "
+                "as an object of all its fields.",
                 default="content",
             ),
             "group": GROUP,
             "from": FROM,
             "partitioned": Field.choice(
-                "Ordering of executions: `stream` runs them one at a time. To order by "
-                "key, use `concurrency.by`.",
+                "Ordering of executions: `stream` runs all executions from the stream "
+                "one at a time. To order by key, use the process's `concurrency.by` "
+                "option.",
                 ("none", "stream"),
                 default="none",
             ),

@@ -49,7 +49,8 @@ class Route:
         summary="An AMQP 0-9-1 broker, such as RabbitMQ.",
         fields={
             "url": Field.text(
-                "`amqps://USER@HOST:PORT/VIRTUAL_HOST`. The virtual host defaults to `/`."
+                "URL of the broker: `amqps://USER@HOST:PORT/VIRTUAL_HOST`. The virtual "
+                "host defaults to `/`."
             ),
             **brokers.ADDRESS,
             "pool": brokers.pool(10),

@@ -40,7 +40,9 @@ _STRING_PROPERTIES: Final = {
             ),
             "message_type": Field.template("The `type` property of the message.", required=False),
             "correlation_id": Field.template(
-                "ID that links the message to another, such as its request.", required=False
+                "ID that links this message to another message, such as the request that "
+                "it answers.",
+                required=False,
             ),
             "reply_to": Field.template("Queue that replies should be sent to.", required=False),
             "priority": Field.integer(
@@ -59,13 +61,14 @@ _STRING_PROPERTIES: Final = {
         errors=(
             "transient.definite: connection failure, or the broker is out of memory or "
             "disk. transient.unknown: no confirmation, or a queue rejected the message "
-            "(it is full, or it lost its node and may have stored it). permanent: "
-            "unroutable message, exchange not found, or access denied."
+            "(the queue is full, or it lost its broker node and may have stored the "
+            "message). permanent: unroutable message, exchange not found, or access "
+            "denied."
         ),
         across_failover=(
-            "A message that may have been published is not resent. Its message ID is the "
-            "effect key, so if consumers deduplicate by ID, set `effect_key` and "
-            "`target_honours_key` to allow a retry."
+            "A message that may have been published is not resent. The message ID is the "
+            "effect key, which stays the same across retries. If consumers deduplicate "
+            "by ID, set `effect_key` and `target_honours_key` to allow a retry."
         ),
         example=Example(
             config="""

@@ -28,13 +28,13 @@ _RECORD_BYTES_DEFAULT: Final = 1024 * 1024
 
 SIZE_LIMIT_FIELDS: Final[Mapping[str, Field]] = {
     "file_bytes_max": Field.integer(
-        "Maximum size of a file that is read into memory.",
+        "Maximum size in bytes of a file that is read into memory.",
         default=_BYTES_DEFAULT,
         minimum=1,
         maximum=_BYTES_MAX,
     ),
     "record_bytes_max": Field.integer(
-        "Maximum size of one record. Longer records are invalid.",
+        "Maximum size in bytes of one record in a file. Longer records are invalid.",
         default=_RECORD_BYTES_DEFAULT,
         minimum=1,
         maximum=_RECORD_BYTES_MAX,

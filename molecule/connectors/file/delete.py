@@ -22,7 +22,9 @@ from molecule.model.effect import Effect
 FIELDS: Final[Mapping[str, Field]] = {
     "path": Field.template("Path of the file, relative to the connection root."),
     "stamp": Field.template(
-        "Delete the file only if it still has this `stamp`, as returned by `list`.", required=False
+        "Delete the file only if it still has this version marker, which the connector's "
+        "`list` step outputs as `stamp`.",
+        required=False,
     ),
 }
 
@@ -65,8 +67,9 @@ def deletion_reply(name: str, file: FileInfo | None, stamp: str) -> Reply:
         effect=None,
         connection=True,
         errors=(
-            "permanent: access denied, or a folder or link. data: path outside the root. "
-            "transient.definite: disk error. A missing file is not an error."
+            "permanent: access denied, or the path is a folder or link. data: path "
+            "outside the root. transient.definite: disk error. A missing file is not an "
+            "error."
         ),
         across_failover=(
             "The deletion is repeated. A newer file with the same name is also deleted, "

@@ -30,7 +30,9 @@ FIELDS: Final[Mapping[str, Field]] = {
         default="*",
     ),
     "order": Field.choice(
-        "Sort by `name`, or by `age` with the oldest first.", ("name", "age"), default="name"
+        "Sort the files by `name`, or by `age` with the oldest first.",
+        ("name", "age"),
+        default="name",
     ),
     "rows": Field.choice(
         "`each` outputs one document per file; `all` outputs one list.",

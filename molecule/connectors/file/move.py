@@ -47,7 +47,7 @@ class _MovePlan:
 FIELDS: Final[Mapping[str, Field]] = {
     "path": Field.template("Path of the file, relative to the connection root."),
     "to": Field.template(
-        "Destination, relative to the connection root. End it with `/` to keep the file name."
+        "Destination, relative to the connection root. End the path with `/` to keep the file name."
     ),
     "if_exists": Field.choice(
         "What to do if the destination already exists.", ("fail", "replace"), default="fail"
@@ -88,13 +88,13 @@ class BaseMove:
         connection=True,
         errors=(
             "permanent: file not found, destination exists or is on another disk, access "
-            "denied, or a folder or link. data: path outside the root. "
+            "denied, or the path is a folder or link. data: path outside the root. "
             "transient.definite: disk error."
         ),
         across_failover=(
-            "A completed move is recognized, even if a new file has the old name. If the "
-            "node cannot set extended attributes, or the file has left its destination, "
-            "the retry fails as not found."
+            "A retry recognizes a completed move, even if a new file has the old name. "
+            "If the node cannot set extended attributes, or the file has left its "
+            "destination, the retry fails as not found."
         ),
         example=Example(
             config="{type: file.move, connection: inbox, path: '${path}', to: done/}",

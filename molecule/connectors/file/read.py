@@ -49,8 +49,8 @@ FIELDS: Final[Mapping[str, Field]] = {
     "compression": Field.choice("Compression of the file.", COMPRESSIONS, default="none"),
     "layout": Field.layout(),
     "large": Field.boolean(
-        "Store the file in the cluster instead of memory, for a `split` directly before "
-        "a `foreach`. Requires `format: bytes`."
+        "Store the file in the cluster instead of memory, so that a `split` step "
+        "directly before a `foreach` can stream its records. Requires `format: bytes`."
     ),
 }
 
@@ -117,8 +117,9 @@ class BaseRead:
         reads_outside=True,
         errors=(
             "permanent: file not found, or access denied. data: invalid record, reported "
-            "with its line. limit: larger than `file_bytes_max` (8 GB with `large`). "
-            "transient.definite: disk error, or a large file changed during the read."
+            "with its line. limit: content larger than `file_bytes_max` (8 GB with "
+            "`large`). transient.definite: disk error, or a large file changed during "
+            "the read."
         ),
         across_failover="The file is read again, and it may have changed.",
         example=Example(

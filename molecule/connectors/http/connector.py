@@ -87,11 +87,11 @@ _REQUEST_STATE: ContextVar[_RequestState] = ContextVar("molecule_http_sending")
             ),
             "headers": Field.text_map("Headers sent with every request. Do not put secrets here."),
             "auth": Field.any(
-                "Authentication, by `type`: `bearer`, `basic` (`user`), `api_key` "
-                "(`header`), `hmac` (`signature`, `timestamp` and more, as in "
-                "`http.listen`) or `oauth2.client_credentials` (`client`, `scope`, "
-                "`audience`, `as`). `as` sends the client credentials in the `header` "
-                "(default) or the `form`."
+                "Authentication method, selected by `type`, with each type's fields in "
+                "parentheses: `bearer`, `basic` (`user`), `api_key` (`header`), `hmac` "
+                "(`signature`, `timestamp` and more, as in `http.listen`) or "
+                "`oauth2.client_credentials` (`client`, `scope`, `audience`, `as`). `as` "
+                "sends the client credentials in the `header` (default) or the `form`."
             ),
             "credential": Field.credential("Token, password, key or client secret used by `auth`."),
             "token_url": Field.text("URL of the OAuth2 token endpoint.", required=False),
@@ -103,18 +103,19 @@ _REQUEST_STATE: ContextVar[_RequestState] = ContextVar("molecule_http_sending")
             ),
             "ca_file": Field.text("Former name of `ca`.", required=False),
             "tls": Field.choice(
-                "`verify` rejects `http://` URLs; `off` accepts sending credentials "
-                "unencrypted. `https://` is always verified.",
+                "`verify` rejects `http://` URLs. `off` silences the warning about "
+                "sending credentials unencrypted. The certificate of an `https://` URL "
+                "is always verified.",
                 ("verify", "off"),
                 required=False,
             ),
             "treat_503_as_definite": Field.boolean(
                 "Treat every 503, even from a proxy, as proof that the request had no "
-                "effect. Otherwise a write that gets a 503 without `Retry-After` is in "
-                "doubt."
+                "effect. If false, a write that gets a 503 without `Retry-After` is in "
+                "doubt: it may have taken effect."
             ).formerly("refuses_by_503"),
             "response_bytes_max": Field.integer(
-                "Maximum size of a response body.",
+                "Maximum size of a response body in bytes.",
                 default=8 * 1024 * 1024,
                 minimum=1,
                 maximum=_BODY_MAX,

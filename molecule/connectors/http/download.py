@@ -47,7 +47,7 @@ _OK, _PARTIAL_CONTENT, _RANGE_NOT_SATISFIABLE = 200, 206, 416
                 required=False,
             ),
             "bytes_max": Field.integer(
-                "Maximum size of the download.",
+                "Maximum size of the download in bytes.",
                 default=_BYTES_DEFAULT,
                 minimum=1,
                 maximum=_BYTES_MAX,
@@ -59,9 +59,10 @@ _OK, _PARTIAL_CONTENT, _RANGE_NOT_SATISFIABLE = 200, 206, 416
         second="file",
         errors=(
             "The same as `http.request`, plus the following. transient.unknown: "
-            "connection lost (the retry requests the rest). data: `checksum` mismatch. "
-            "limit: larger than `bytes_max`. permanent: access to the file denied. "
-            "transient.definite: disk error."
+            "connection lost (the retry requests the remaining bytes). data "
+            "(`checksum`): the content does not match `sha256`. limit: download larger "
+            "than `bytes_max`. permanent: access to the file denied. transient.definite: "
+            "disk error."
         ),
         across_failover=(
             "The download resumes if the new node sees the same folder, and restarts "

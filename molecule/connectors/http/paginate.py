@@ -47,9 +47,10 @@ _PORTS: Final = {"http": 80, "https": 443}
         fields={
             **REQUEST_HEAD_FIELDS,
             "by": Field.choice(
-                "How to find the next page: the `Link` header (`link`), a URL from "
-                "`next` (`next`), a value for `parameter` from `next` (`cursor`), or by "
-                "counting up `parameter` until a page is empty (`page`).",
+                "How to find the next page. `link` follows the `Link` header. `next` "
+                "follows the URL that the `next` expression returns. `cursor` sends that "
+                "expression's result in the query parameter named by `parameter`. `page` "
+                "increments that parameter until a page is empty.",
                 ("link", "next", "cursor", "page"),
                 default="link",
             ),
@@ -60,14 +61,17 @@ _PORTS: Final = {"http": 80, "https": 443}
                 of_answer=True,
             ),
             "items": Field.expression(
-                "Expression on the page body that returns its items. Defaults to the body itself.",
+                "Expression on the page body that returns the page's items. Defaults to "
+                "the body itself.",
                 required=False,
                 of_answer=True,
             ),
             "parameter": Field.text(
                 "Query parameter that carries the cursor or page number.", default="page"
             ),
-            "first": Field.integer("Number of the first page.", default=1, maximum=_FIRST_MAX),
+            "first": Field.integer(
+                "With `by: page`: the number of the first page.", default=1, maximum=_FIRST_MAX
+            ),
             "pages_max": Field.integer(
                 "Fail if the list has more than this many pages.",
                 default=100,
@@ -82,9 +86,10 @@ _PORTS: Final = {"http": 80, "https": 443}
         errors=(
             "The same as `http.request` for each page, plus the following. limit: more "
             "than `pages_max` pages or 64 MB. data: the page contains no list. "
-            "permanent: the next page is outside the connection. A retry after "
-            "transient.definite or transient.unknown starts at the first page. Not allowed on a "
-            "connection with a `rate`, which cannot count pages."
+            "permanent: the URL of the next page is outside the connection's `base_url`. "
+            "A retry after transient.definite or transient.unknown starts at the first "
+            "page. The step is not allowed on a connection with a `rate` limit, because "
+            "the limit cannot count individual pages."
         ),
         across_failover="All pages are fetched again, and they may have changed.",
         example=Example(

@@ -45,17 +45,17 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
         connection=True,
         reads_outside=True,
         errors=(
-            "transient.definite: connection failure, 429, and 503 for a read, with "
-            "`Retry-After` or with `treat_503_as_definite`. transient.unknown: timeout or reset "
-            "after sending, 408, other 5xx except 501 and 505, and for a write 301 to "
-            "303 or any failure after such a redirect. permanent: all other statuses. "
-            "limit: response too large."
+            "transient.definite: connection failure, 429, or a 503 if the request is a "
+            "read, the response has `Retry-After` or `treat_503_as_definite` is set. "
+            "transient.unknown: timeout or reset after sending, 408, other 5xx except "
+            "501 and 505, or, for a write, a status from 301 to 303 or any failure after "
+            "such a redirect. permanent: all other statuses. limit: response too large."
         ),
         across_failover=(
-            "Reads are resent, as are PUT and DELETE with the same body and key. POST "
-            "and PATCH are resent only if `verify` shows that they had no effect. A 404 "
-            "or 410 to a DELETE counts as success if an earlier attempt may have "
-            "performed it."
+            "Reads are resent, as are PUT and DELETE with the same body and "
+            "`Idempotency-Key` header. POST and PATCH are resent only if the step's "
+            "`verify` check shows that they had no effect. A 404 or 410 to a DELETE "
+            "counts as success if an earlier attempt may have deleted the resource."
         ),
         example=Example(
             config="""

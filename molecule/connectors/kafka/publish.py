@@ -24,7 +24,8 @@ from molecule.model.effect import Effect
                 "Message key. Messages with the same key keep their order.", required=False
             ),
             "partition": Field.template(
-                "Partition number. By default the key selects the partition.", required=False
+                "Partition number. By default the message key selects the partition.",
+                required=False,
             ),
             **CONTENT,
             "headers": Field.template("Message headers, as a map of names to strings.", default={}),

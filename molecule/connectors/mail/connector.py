@@ -51,12 +51,15 @@ class Envelope:
         summary="An email account that sends over SMTP and receives over IMAP.",
         fields={
             "smtp": Field.text(
-                "`smtps://USER@HOST:465`, or `smtp://USER@HOST:587` for STARTTLS. Write "
-                "an `@` in the user name as `%40`.",
+                "URL of the SMTP server: `smtps://USER@HOST:465`, or "
+                "`smtp://USER@HOST:587` for STARTTLS. Write an `@` in the user name as "
+                "`%40`.",
                 required=False,
             ),
             "imap": Field.text(
-                "`imaps://USER@HOST:993`, or `imap://USER@HOST:143` for STARTTLS.", required=False
+                "URL of the IMAP server: `imaps://USER@HOST:993`, or "
+                "`imap://USER@HOST:143` for STARTTLS.",
+                required=False,
             ),
             **brokers.ADDRESS,
             "pool": Field.integer(

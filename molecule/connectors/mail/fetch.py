@@ -26,7 +26,7 @@ _SEARCH_FIELDS: Final = {"FROM": "sender", "SUBJECT": "subject"}
 @operation(
     "mail.fetch",
     Spec(
-        summary="Read emails from a folder, oldest first, and output one document each.",
+        summary="Read emails from a folder, oldest first, and output one document per email.",
         fields={
             "folder": Field.text("Name of the IMAP folder.", default="INBOX"),
             "unread": Field.boolean("Fetch only unread emails.", default=True),

@@ -70,13 +70,13 @@ _ADDRESS_FIELDS: Final = ("to", "cc", "bcc", "reply_to")
             "transient.definite: connection failure, or a temporary rejection (4xx). "
             "transient.unknown: no reply after the content was sent. permanent: "
             "credentials, recipient or content rejected (5xx). If one recipient is "
-            "rejected, none gets the email. data: invalid address. limit: too many "
-            "recipients."
+            "rejected, no recipient gets the email. data: invalid address. limit: too "
+            "many recipients."
         ),
         across_failover=(
             "An email that may have been sent is not resent, because SMTP offers no way "
-            "to check. Its message ID is derived from the effect key, so duplicates can "
-            "be recognized."
+            "to check. The email's message ID stays the same across retries, so "
+            "duplicates can be recognized."
         ),
         example=Example(
             config="""

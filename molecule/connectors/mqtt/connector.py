@@ -49,7 +49,7 @@ class OutgoingMessage:
     ConnectorSpec(
         summary="An MQTT broker, such as Mosquitto.",
         fields={
-            "url": Field.text("mqtts://USER@HOST:PORT."),
+            "url": Field.text("URL of the broker: `mqtts://USER@HOST:PORT`."),
             **brokers.ADDRESS,
             "version": Field.choice(
                 "MQTT protocol version. A 3.1.1 broker silently drops the messages that "

@@ -25,7 +25,8 @@ _TOPIC_BYTES_MAX: Final = 65_535
             **brokers.CONTENT,
             "qos": Field.choice(
                 "Quality of service: 1 is at least once; 2 is exactly once for QoS 2 "
-                "subscribers. Neither deduplicates a retried step.",
+                "subscribers. Neither level prevents a duplicate message when the step "
+                "is retried.",
                 ("1", "2"),
                 default="1",
             ),
@@ -39,13 +40,15 @@ _TOPIC_BYTES_MAX: Final = 65_535
         errors=(
             "transient.definite: connection failure, or quota exceeded. "
             "transient.unknown: no acknowledgement. permanent: access denied, or topic "
-            "rejected. limit: larger than the broker allows. An MQTT 3.1.1 broker drops "
-            "messages without reporting it."
+            "rejected. limit: message larger than the broker allows. An MQTT 3.1.1 "
+            "broker drops the messages that it does not accept, without reporting an "
+            "error."
         ),
         across_failover=(
-            "A message that may have been published is not resent. Its `message-id` user "
-            "property is the effect key, so if subscribers deduplicate by it, set "
-            "`effect_key` and `target_honours_key` to allow a retry."
+            "A message that may have been published is not resent. The `message-id` user "
+            "property is the effect key, which stays the same across retries. If "
+            "subscribers deduplicate by that property, set `effect_key` and "
+            "`target_honours_key` to allow a retry."
         ),
         example=Example(
             config="{type: mqtt.publish, connection: broker, topic: 'gates/${gate}/open'}",

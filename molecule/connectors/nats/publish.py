@@ -26,7 +26,9 @@ _ID: Final = "Nats-Msg-Id"
     Spec(
         summary="Publish each document to a JetStream subject.",
         fields={
-            "subject": Field.template("Subject to publish to. It must belong to a stream."),
+            "subject": Field.template(
+                "Subject to publish to. A JetStream stream must capture the subject."
+            ),
             **CONTENT,
             "headers": Field.template("Message headers, as a map of names to strings.", default={}),
         },
@@ -39,8 +41,8 @@ _ID: Final = "Nats-Msg-Id"
             "value that the format cannot represent."
         ),
         across_failover=(
-            "The message is not resent, unless `effect: idempotent` is set. Set that if "
-            "the stream's duplicate window is longer than any outage."
+            "The message is not resent, unless `effect: idempotent` is set. Set `effect: "
+            "idempotent` if the stream's duplicate window is longer than any outage."
         ),
         example=Example(
             config="""

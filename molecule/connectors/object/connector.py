@@ -56,7 +56,7 @@ class CallState:
         summary="A bucket in S3 or a compatible store, Google Cloud Storage or Azure.",
         fields={
             "url": Field.text(
-                "`s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or "
+                "URL of the bucket: `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or "
                 "`az://ACCOUNT/CONTAINER/PREFIX`. The prefix is optional."
             ),
             "endpoint": Field.text(
@@ -82,8 +82,8 @@ class CallState:
             ),
             **SIZE_LIMIT_FIELDS,
             "copy_bytes_max": Field.integer(
-                "Maximum size of an object that `watch` accepts. It first copies each "
-                "object to the node's disk.",
+                "Maximum size in bytes of an object that `object.watch` accepts. The "
+                "trigger first copies each object to the node's disk.",
                 default=_COPY_BYTES_DEFAULT,
                 minimum=1,
                 maximum=_COPY_BYTES_MAX,

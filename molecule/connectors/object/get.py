@@ -34,8 +34,8 @@ _CHUNK_BYTES: Final = 256 * 1024
         reads_outside=True,
         errors=(
             "permanent: object not found, or access denied. data: invalid record, "
-            "reported with its line. limit: larger than `file_bytes_max` (8 GB with "
-            "`large`). transient.definite: connection failure, 429, 503, or a large "
+            "reported with its line. limit: content larger than `file_bytes_max` (8 GB "
+            "with `large`). transient.definite: connection failure, 429, 503, or a large "
             "object changed during the read. transient.unknown: timeout, other 5xx "
             "statuses."
         ),

@@ -36,8 +36,8 @@ _CONCURRENT_PARTS: Final = 4
         fields={
             **FIELDS,
             "if_exists": Field.choice(
-                "What to do if the object already exists. `skip` keeps it and passes the "
-                "document on.",
+                "What to do if the object already exists. `skip` keeps the existing "
+                "object and passes the document on.",
                 ("fail", "replace", "skip"),
                 default="replace",
             ),

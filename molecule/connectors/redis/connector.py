@@ -61,8 +61,8 @@ class Reader(Protocol):
         summary="A Redis server, for streams and pub/sub channels.",
         fields={
             "url": Field.text(
-                "`rediss://USER@HOST:PORT/DATABASE`. The user defaults to `default` and the "
-                "database to 0."
+                "URL of the server: `rediss://USER@HOST:PORT/DATABASE`. The user "
+                "defaults to `default` and the database to 0."
             ),
             **brokers.ADDRESS,
             "pool": Field.integer(

@@ -53,10 +53,13 @@ _ADD_ONCE: Final = """
                 maximum=_LENGTH_MAX,
             ),
             "exactly_once": Field.boolean(
-                "Store the effect key in Redis, so that a retry adds no second entry."
+                "Store the message's idempotency key (the effect key) in Redis, so that "
+                "a retry adds no second stream entry. Requires `stream`."
             ),
             "dedup_ttl": Field.duration(
-                "How long Redis keeps the effect key when `exactly_once` is set.", default="7d"
+                "How long Redis keeps each message's idempotency key (the effect key) "
+                "when `exactly_once` is set.",
+                default="7d",
             ).formerly("remember"),
         },
         effect=None,
@@ -68,8 +71,9 @@ _ADD_ONCE: Final = """
             "stream. data: a value that the format cannot represent."
         ),
         across_failover=(
-            "The entry is resent only with `exactly_once`, which prevents a duplicate. "
-            "If Redis loses recent writes, it loses the entry and its key together."
+            "A stream entry is resent only with `exactly_once`, which prevents a "
+            "duplicate. If Redis loses recent writes, it loses the entry and the stored "
+            "effect key together."
         ),
         example=Example(
             config="""

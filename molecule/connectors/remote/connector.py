@@ -43,8 +43,8 @@ FIELDS: Final[Mapping[str, Field]] = {
     ),
     **SIZE_LIMIT_FIELDS,
     "copy_bytes_max": Field.integer(
-        "Maximum size of a file that `watch` accepts. It first copies each file to the "
-        "node's disk.",
+        "Maximum size in bytes of a file that the watch trigger accepts. The trigger "
+        "first copies each file to the node's disk.",
         default=_COPY_BYTES_DEFAULT,
         minimum=1,
         maximum=_COPY_BYTES_MAX,

@@ -16,9 +16,10 @@ def _spec(connector: str) -> Spec:
         effect=None,
         connection=True,
         errors=(
-            "permanent: access denied, credentials rejected, or a folder or link. data: "
-            "path outside the root. transient.definite: server error. transient.unknown: "
-            "no response to the deletion. A missing file is not an error."
+            "permanent: access denied, credentials rejected, or the path is a folder or "
+            "link. data: path outside the root. transient.definite: server error. "
+            "transient.unknown: no response to the deletion. A missing file is not an "
+            "error."
         ),
         across_failover=(
             "The deletion is repeated. A newer file with the same name is also deleted, "

@@ -19,14 +19,14 @@ def _spec(connector: str) -> Spec:
         connection=True,
         errors=(
             "permanent: file not found, destination exists, access denied, credentials "
-            "rejected, or a folder or link. data: path outside the root. "
+            "rejected, or the path is a folder or link. data: path outside the root. "
             "transient.definite: server error. transient.unknown: no response to the "
             "rename."
         ),
         across_failover=(
             "The move counts as done if the source is missing and the destination "
-            "exists. If a new file has the old name, it is moved with `if_exists: "
-            "replace`; otherwise the step fails."
+            "exists. If a new file has taken the source name after the move, the retry "
+            "moves that file too when `if_exists` is `replace`, and fails otherwise."
         ),
         example=Example(
             config=f"{{type: {connector}.move, connection: inbox, path: '${{path}}', to: done/}}",

@@ -27,10 +27,10 @@ def _spec(connector: str) -> Spec:
         connection=True,
         reads_outside=True,
         errors=(
-            "permanent: file not found, a link, access denied, or credentials rejected. "
-            "data: invalid record, reported with its line. limit: larger than "
-            "`file_bytes_max` (8 GB with `large`). transient.definite: server error, or "
-            "a large file changed during the read."
+            "permanent: file not found, the path is a link, access denied, or "
+            "credentials rejected. data: invalid record, reported with its line. limit: "
+            "content larger than `file_bytes_max` (8 GB with `large`). "
+            "transient.definite: server error, or a large file changed during the read."
         ),
         across_failover="The file is read again, and it may have changed.",
         example=Example(

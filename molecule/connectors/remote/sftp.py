@@ -49,7 +49,7 @@ tries more login methods than it allows attempts.
             ),
             "known_hosts": Field.text(
                 "Trusted host keys: the output of `ssh-keyscan`, or the absolute path of "
-                "a file that contains it."
+                "a file that contains that output."
             ),
             **FIELDS,
         },

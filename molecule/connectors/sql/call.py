@@ -24,8 +24,8 @@ _NAME_PARTS_MAX: Final = 2
         summary="Call a stored function or procedure in a transaction for each document.",
         fields={
             "routine": Field.text(
-                "Function or procedure, as `name` or `schema.name`. Use lower case unless it "
-                "was created with a quoted name."
+                "Function or procedure, as `name` or `schema.name`. Use lower case "
+                "unless the routine was created with a quoted name."
             ),
             "parameters": Field.mapping(
                 "Map of parameter names to expressions. Only PostgreSQL applies defaults "
@@ -40,13 +40,13 @@ _NAME_PARTS_MAX: Final = 2
         errors=(
             "transient.definite: lock timeout, pool exhausted, or timeout before the "
             "commit. transient.unknown: timeout during the commit. data: invalid value, "
-            "constraint violation, unknown parameter, or not exactly one row. permanent: "
-            "routine not found, a routine that commits, or more than `rows_max` rows. "
-            "The transaction is rolled back."
+            "constraint violation, unknown parameter, or not exactly one row with `rows: "
+            "one`. permanent: routine not found, a routine that commits, or more than "
+            "`rows_max` rows. The transaction is rolled back."
         ),
         across_failover=(
             "With `exactly_once`, the call is safely retried and returns the same rows. "
-            "Otherwise it is never retried automatically."
+            "Without `exactly_once`, the step is never retried automatically."
         ),
         example=Example(
             config="""

@@ -85,9 +85,10 @@ def _cautions(settings: Config) -> tuple[str, ...]:
         ),
         fields={
             "url": Field.text(
-                "`sqlite:////absolute/path.db` or `SCHEME://USER@HOST:PORT/DATABASE`. "
-                "The scheme is `postgresql`, `mariadb` or `mysql`, or the experimental "
-                "`oracle` or `sqlserver` (never tested on a real server)."
+                "URL of the database: `sqlite:////absolute/path.db` or "
+                "`SCHEME://USER@HOST:PORT/DATABASE`. The scheme is `postgresql`, "
+                "`mariadb` or `mysql`, or the experimental `oracle` or `sqlserver` "
+                "(never tested on a real server)."
             ),
             "password": Field.credential("Password of the database user. Not used for SQLite."),
             "tls": Field.choice(
@@ -103,7 +104,7 @@ def _cautions(settings: Config) -> tuple[str, ...]:
             ),
             "writer": Field.text(
                 "Session name that lets database triggers ignore this connection's "
-                "writes. They read it from `application_name` (PostgreSQL), "
+                "writes. Triggers read the name from `application_name` (PostgreSQL), "
                 "`@molecule_writer` (MariaDB, MySQL), `CLIENT_IDENTIFIER` (Oracle) or "
                 "`SESSION_CONTEXT(N'molecule_writer')` (SQL Server).",
                 default="molecule",

@@ -16,7 +16,10 @@ from molecule.model.effect import Effect
         summary="Delete the rows that match each document.",
         fields={
             "table": Field.text("Table to delete from."),
-            "match": Field.texts("Columns that identify the rows. Each must have a value."),
+            "match": Field.texts(
+                "Columns that identify the rows to delete. The document, or `values` if set, "
+                "must supply a non-null value for each column."
+            ),
             "values": Field.mapping(
                 "Map of columns to expressions, used instead of the document's fields.",
                 required=False,

@@ -29,8 +29,8 @@ from molecule.model.effect import Effect
             "MariaDB and MySQL cannot roll back."
         ),
         across_failover=(
-            "With `exactly_once`, the statement is safely retried. Otherwise it is never "
-            "retried automatically."
+            "With `exactly_once`, the statement is safely retried. Without "
+            "`exactly_once`, the step is never retried automatically."
         ),
         example=Example(
             config="""

@@ -39,7 +39,7 @@ building the statement blocks the event loop.
             ),
             "returning": Field.texts(
                 "Columns to output as the database filled them, such as a generated key. "
-                "A list of rows outputs a list in the same order.",
+                "If a list of rows is inserted, the output is a list in the same order.",
                 required=False,
             ),
             "exactly_once": EXACTLY_ONCE,
@@ -53,7 +53,8 @@ building the statement blocks the event loop.
         ),
         across_failover=(
             "With `exactly_once`, the insert is safely retried and `returning` outputs "
-            "the same values. Otherwise it is never retried automatically."
+            "the same values. Without `exactly_once`, the step is never retried "
+            "automatically."
         ),
         example=Example(
             config="""

@@ -18,8 +18,8 @@ from molecule.model.errors import StepError
         summary="Run a query and output its rows.",
         fields={
             "statement": Field.text(
-                "SQL query with `:name` placeholders. If columns share a name, the last "
-                "one wins; rename them with `AS`."
+                "SQL query with `:name` placeholders. If columns share a name, only the "
+                "last is output; rename the columns with `AS`."
             ),
             "parameters": Field.mapping("Map of placeholder names to expressions.", required=False),
             "rows": ROWS,
@@ -29,8 +29,8 @@ from molecule.model.errors import StepError
         reads_outside=True,
         errors=(
             "transient.definite: lock timeout, pool exhausted, or timeout. data: not "
-            "exactly one row. limit: more than `rows_max` rows. permanent: a rejected "
-            "statement, including any write."
+            "exactly one row with `rows: one`. limit: more than `rows_max` rows. "
+            "permanent: a rejected statement, including any write."
         ),
         across_failover="The query runs again, and its result may have changed.",
         example=Example(

@@ -16,8 +16,8 @@ if TYPE_CHECKING:
     from sqlalchemy import CursorResult, TableClause
 
 EXACTLY_ONCE: Final = Field.boolean(
-    "Record the effect key in the database in the same transaction, so that a retry "
-    "changes nothing."
+    "Record the write's idempotency key (the effect key) in the database, in the same "
+    "transaction as the write, so that a retry changes nothing."
 )
 
 ROWS: Final = Field.choice(

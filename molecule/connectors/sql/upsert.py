@@ -39,8 +39,9 @@ transaction takes.
                 or_expression=True,
             ),
             "exactly_once": Field.boolean(
-                "Record the effect key in the database in the same transaction, so that "
-                "a retry cannot overwrite later changes."
+                "Record the write's idempotency key (the effect key) in the database, in "
+                "the same transaction as the write, so that a retry cannot overwrite "
+                "later changes."
             ),
         },
         effect=None,
@@ -50,7 +51,9 @@ transaction takes.
             "commit. transient.unknown: timeout during the commit. data: invalid value "
             "or unknown column. permanent: table not found, or a rejected statement."
         ),
-        across_failover="The same row is written again with the same key, with the same result.",
+        across_failover=(
+            "The same row is written again with the same `match` values, so the result is the same."
+        ),
         example=Example(
             config="""
                 type: sql.upsert

@@ -11,7 +11,7 @@ from molecule.model.errors import InvalidConfig
 
 FIELDS: Final = {
     "tls": Field.choice(
-        "`verify` encrypts and checks the certificate and host name; `off` sends plain text.",
+        "`verify` encrypts and checks the certificate and host name; `off` disables encryption.",
         ("verify", "off"),
         default="verify",
     ),

@@ -24,7 +24,7 @@ class BackupSettings(BaseModel):
         ge=0,
         le=3_600_000,
         description=(
-            "How often log entries committed after the last backup are archived to "
+            "How often Raft log entries committed after the last backup are archived to "
             "the backup destination. 0 disables archiving."
         ),
     )
@@ -33,8 +33,8 @@ class BackupSettings(BaseModel):
         ge=1,
         le=10_000,
         description=(
-            "Number of most recent backups to keep. Older backups are deleted "
-            "together with their archived log."
+            "Number of most recent backups to keep. Older backups are deleted together "
+            "with their archived Raft log entries."
         ),
     )
     verify: bool = Field(True, description="Whether to read each backup back and verify it.")
@@ -48,7 +48,8 @@ class BackupSettings(BaseModel):
     server: str | None = Field(
         None,
         description=(
-            "URL of the object store (https://HOST), if it is not the provider's default."
+            "URL of the object store (https://HOST), if the store is not at the "
+            "provider's default endpoint."
         ),
     )
     region: str | None = Field(None, description="Region of the S3 bucket.")

@@ -8,7 +8,10 @@ from molecule.component.spec import Example, Field, Spec
 @step(
     "call",
     Spec(
-        summary="Run a process that has the `called` trigger inline, and output what it returns.",
+        summary=(
+            "Run another process inside this execution, and output what it returns. That "
+            "process must have the `called` trigger."
+        ),
         fields={
             "process": Field.text("Name of the process to call, in the same repository."),
             "into": Field.text(

@@ -19,27 +19,30 @@ from molecule.model.naming.ids import DocumentId
         fields={
             "process": Field.template(
                 "Process to start, deployed in the same environment. Use `${...}` to "
-                "choose it per document."
+                "choose the process per document."
             ),
             "input": Field.template(
                 "Input of the new execution. Default: the document.", required=False
             ),
             "wait": Field.boolean(
-                "Wait for the execution without holding a worker slot, then output its "
-                "result or fail with its error. If false, the output is `{execution: "
+                "Wait for the new execution without holding a worker slot, then output "
+                "its result or fail with its error. If false, the output is `{execution: "
                 "ID}`."
             ),
         },
         effect=None,
         inside="cluster",
         errors=(
-            "`data`: the process does not exist. `limit`: `dispatch_depth_max`, "
+            "`data`: the process does not exist. `limit`: the chain of dispatched "
+            "executions exceeds `dispatch_depth_max`, or the input exceeds "
             "`submission_body_bytes_max`. `transient.definite` (`overloaded`, "
             "`storage_full`): the cluster is rejecting new executions. `permanent` "
             "(`waits_for_itself`): waiting would deadlock. With `wait`, also the error "
             "code of the failed execution."
         ),
-        across_failover="Started once per effect key; a retry returns the same execution.",
+        across_failover=(
+            "Each document starts one execution; a retry of the step returns the same execution."
+        ),
         example=Example(
             config="{type: dispatch, process: 'orders-${region}', input: {order: '${id}'}}",
             given=({"id": "A1", "region": "north"},),

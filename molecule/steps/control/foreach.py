@@ -28,12 +28,13 @@ _AT_ONCE_MAX: Final = 1_000
                 maximum=_AT_ONCE_MAX,
             ).formerly("at_once"),
             "ordered": Field.boolean(
-                "Output results in input order. If false, output them in order of completion.",
+                "Output results in input order. If false, output results in the order in "
+                "which iterations finish.",
                 default=True,
             ),
             "pass_output": Field.boolean(
                 "Pass the output of the iterations to the next step. Set to false to "
-                "discard it and save memory.",
+                "discard that output and save memory.",
                 default=True,
             ).formerly("hand_on"),
             "spread": Field.boolean(

@@ -26,8 +26,8 @@ from molecule.model.settings.gate_policy import AT_ONCE_MAX
             ),
             "breaker": Field.any(
                 "Circuit breaker, such as `{failures: 5, within: 30s, open: 1m}`. After "
-                "that many failures it blocks requests for the `open` time, then sends "
-                "one probe request."
+                "`failures` failures in the `within` period, the breaker blocks requests "
+                "for the `open` time, then sends one probe request."
             ),
             "concurrency": Field(
                 FieldKind.INTEGER,

@@ -14,8 +14,9 @@ _PATHS_MAX = 1_000
         summary="Send the same documents down all paths concurrently.",
         fields={
             "wait_for": Field.choice(
-                "Number of paths that must complete; the rest are then abandoned. A path "
-                "may fail as long as enough others can still complete.",
+                "How many paths must complete: `all`, `any` (one) or a number. The "
+                "remaining paths are then abandoned. A path may fail as long as enough "
+                "others can still complete.",
                 ("all", "any"),
                 default="all",
                 or_number_max=_PATHS_MAX,

@@ -19,7 +19,8 @@ _CODE: Final = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,63}")
     "raise",
     Spec(
         summary=(
-            "Fail the document with a custom error code. Without a code, re-raise the caught error."
+            "Fail the document with a custom error code. Without `code`, re-raise the "
+            "error that the enclosing `catch` caught."
         ),
         fields={
             "code": Field.text(

@@ -34,7 +34,8 @@ _DOUBLINGS_MAX: Final = 30
             ),
             "delay": Field.duration("Delay between iterations, at least 100ms.", default="5s"),
             "cap": Field.duration(
-                "Maximum delay. If set, the delay doubles after each iteration up to this value."
+                "Maximum delay between iterations. If set, `delay` doubles after each "
+                "iteration up to this value."
             ),
         },
         paths=("steps",),
@@ -42,7 +43,10 @@ _DOUBLINGS_MAX: Final = 30
         per="block:rounds",
         waits=True,
         has_timeout=True,
-        errors=("`limit`: `repeat_max`, `repeat_timeout`. Also any error of the nested steps."),
+        errors=(
+            "`limit`: `until` is still not satisfied after `max` iterations (`repeat_max`) "
+            "or within `timeout` (`repeat_timeout`). Also any error of the nested steps."
+        ),
         example=Example(
             config="""
                 type: repeat
@@ -54,7 +58,7 @@ _DOUBLINGS_MAX: Final = 30
             """,
         ),
         across_failover=(
-            "Resumes in the current iteration; a pending delay ends at its original time."
+            "The loop resumes in the current iteration; a pending delay ends at its original time."
         ),
     ),
 )

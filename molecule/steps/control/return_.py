@@ -10,7 +10,10 @@ from molecule.model.document import Document
 @step(
     "return",
     Spec(
-        summary="Return documents to the caller, skipping all remaining steps.",
+        summary=(
+            "Return documents to the calling process, or as results of the execution, "
+            "skipping their remaining steps."
+        ),
         returns=True,
         example=Example(
             config="{type: return, when: found}",

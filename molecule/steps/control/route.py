@@ -21,7 +21,8 @@ _Matcher = Callable[[Document, StepContext, str], bool]
         ),
         fields={
             "by": Field.expression(
-                "Expression for the string that `is` and `like` are compared with.", required=False
+                "Expression for the string that each path's `is` and `like` are compared with.",
+                required=False,
             )
         },
         named_paths="paths",

@@ -14,8 +14,8 @@ from molecule.model.errors import InvalidConfig
         fields={
             "each": Field.boolean(
                 "Catch failures per document, so that the other documents continue. If "
-                "false, one failure sends all documents to `catch`, including finished "
-                "ones."
+                "false, one failure sends all documents to `catch`, including those that "
+                "already finished `body`."
             )
         },
         paths=("body", "finally"),

@@ -9,7 +9,8 @@ from molecule.expression.expression import data_error, format_value
 from molecule.model.document import Document
 
 FROM: Final = Field.texts(
-    "Field that holds the input, or a list of names for a nested field. Default: the whole value.",
+    "Document field that holds the input, or a list of names for a nested field. "
+    "Default: the document's whole value.",
     required=False,
 )
 

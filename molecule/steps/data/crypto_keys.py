@@ -19,8 +19,8 @@ from molecule.model.errors import StepError
 
 ALGORITHMS: Final = ("hmac-sha256", "ed25519")
 AS: Final = Field.choice(
-    "Signature algorithm. `hmac-sha256` verifies with the shared key, and `ed25519` with "
-    "the public key.",
+    "Signature algorithm. An `hmac-sha256` signature is verified with the shared key, "
+    "and an `ed25519` signature with the public key.",
     ALGORITHMS,
     default="hmac-sha256",
 )
@@ -29,7 +29,7 @@ SIGNATURE_ENCODING: Final = Field.choice(
 ).formerly("written")
 ASSOCIATED: Final = Field.expression(
     "Expression for associated data, such as an id, that must be the same to encrypt and "
-    "decrypt. It is not kept secret.",
+    "decrypt. The associated data is not kept secret.",
     required=False,
 )
 ERRORS: Final = (

@@ -90,7 +90,7 @@ _TO_TEXT: Final[dict[str, Callable[[str], str]]] = {"html": html.unescape, "xml"
                 required=False,
             ),
         },
-        errors="`data`: the input is not valid in this encoding or charset.",
+        errors="`data`: the input is not valid in the `as` encoding or in `charset`.",
         slow=True,
         example=Example(
             config="{type: data.decode, as: base64, charset: utf-8}",

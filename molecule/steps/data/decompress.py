@@ -51,8 +51,8 @@ _SUPPORTED_ZIP_METHODS: Final = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
             "from": FROM,
         },
         errors=(
-            "`data`: the input is corrupt, encrypted, truncated or a zip with several files. "
-            "`limit`: `bytes_max`."
+            "`data`: the input is corrupt, encrypted, truncated or a zip with several "
+            "files. `limit`: the decompressed data exceeds `bytes_max`."
         ),
         slow=True,
         example=Example(

@@ -34,7 +34,7 @@ _NONCE_LABEL: Final = b"molecule: nonces of data.encrypt"
         fields={
             "associated": ASSOCIATED,
             "encoding": Field.choice(
-                "Encoding of the encrypted output. Use `base64` to embed it in JSON.",
+                "Encoding of the encrypted output. Use `base64` to embed the output in JSON.",
                 ("bytes", "base64"),
                 default="bytes",
             ).formerly("written"),

@@ -29,7 +29,7 @@ from molecule.steps.data.crypto_keys import (
         summary="Verify the signature of a string or bytes with the key of a connection.",
         fields={
             "signature": Field.expression(
-                "Expression for the signature. A missing signature counts as invalid."
+                "Expression for the signature to verify. A missing signature counts as invalid."
             ),
             "as": AS,
             "encoding": SIGNATURE_ENCODING,

@@ -24,7 +24,8 @@ _WITH_NULL: Final = ("first", "last", "list")
     "aggregate",
     Spec(
         summary=(
-            "Group the documents and output one per group, with counts, sums and other aggregates."
+            "Group the documents and output one document per group, with counts, sums "
+            "and other aggregates."
         ),
         fields={
             "by": Field.mapping(
@@ -43,13 +44,13 @@ _WITH_NULL: Final = ("first", "last", "list")
             "min": Field.mapping(
                 "Output fields mapped to the values to take the minimum of. Numbers and "
                 "decimal strings compare by value and other strings by character; mixing "
-                "the two is an error.",
+                "numeric values with other strings is an error.",
                 required=False,
             ),
             "max": Field.mapping(
                 "Output fields mapped to the values to take the maximum of. Numbers and "
-                "decimal strings compare by value and other strings by character; mixing the "
-                "two is an error.",
+                "decimal strings compare by value and other strings by character; mixing "
+                "numeric values with other strings is an error.",
                 required=False,
             ),
             "average": Field.mapping(
@@ -58,22 +59,24 @@ _WITH_NULL: Final = ("first", "last", "list")
                 required=False,
             ),
             "first": Field.mapping(
-                "Output fields mapped to expressions; each takes the first value in the group.",
+                "Output fields mapped to expressions; each field receives its "
+                "expression's first value in the group.",
                 required=False,
             ),
             "last": Field.mapping(
-                "Output fields mapped to expressions; each takes the last value in the group.",
+                "Output fields mapped to expressions; each field receives its "
+                "expression's last value in the group.",
                 required=False,
             ),
             "list": Field.mapping(
-                "Output fields mapped to expressions; each lists all values in the group, in "
-                "order.",
+                "Output fields mapped to expressions; each field lists all of its "
+                "expression's values in the group, in order.",
                 required=False,
             ),
             "to": Field.mapping(
-                "Output fields mapped to JSONata over the list of the group's values, "
-                "such as `$count($distinct(article))`. JSONata rounds fractions, so "
-                "prefer `sum` and `average` for those.",
+                "Output fields mapped to JSONata over the list of the group's document "
+                "values, such as `$count($distinct(article))`. JSONata rounds fractions, "
+                "so prefer the `sum` and `average` fields for fractional numbers.",
                 required=False,
             ),
         },

@@ -25,17 +25,18 @@ PROPERTY = "collected"
                 "Expression for the grouping key. Documents with the same key join the same list."
             ),
             "max": Field.expression(
-                "Number of documents that completes the list: a constant, or an "
-                "expression over each document.",
+                "Number of documents at which the collected list is complete: a "
+                "constant, or an expression over each document.",
                 required=False,
             ),
             "until": Field.expression(
-                "Condition that completes the list as soon as it is true for a document.",
+                "Condition checked for each arriving document. The collected list is "
+                "complete as soon as the condition is true.",
                 required=False,
             ),
             "timeout": Field.duration(
-                "Time after its first document at which the list is completed regardless "
-                "of its contents.",
+                "Maximum time to collect a list, measured from its first document. The "
+                "list then continues with the documents collected so far.",
                 default="1d",
             ),
         },
@@ -43,11 +44,14 @@ PROPERTY = "collected"
         inside="cluster",
         at_top=True,
         errors=(
-            "`limit`: `queue_item_bytes_max`, `collection_bytes_max`. `data`: `by` "
-            "returns no key. `transient.definite` (`queue_full`, `overloaded`): the "
-            "cluster has no capacity right now."
+            "`limit`: a document exceeds `queue_item_bytes_max`, or the list exceeds "
+            "`collection_bytes_max`. `data`: `by` returns no key. `transient.definite` "
+            "(`queue_full`, `overloaded`): the cluster has no capacity right now."
         ),
-        across_failover="Added once per effect key; each list starts exactly one execution.",
+        across_failover=(
+            "Each document is added once, even if the step is retried; each list starts "
+            "exactly one execution."
+        ),
         example=Example(
             config="{type: collect, by: order, max: parts, timeout: 2h}",
             given=({"order": "A1", "parts": 3},),

@@ -30,8 +30,8 @@ _SIZE_MAX: Final = 100_000
                 maximum=_SIZE_MAX,
             ),
             "format": Field.choice(
-                "Format in which to serialize the list as bytes. By default, the value "
-                "is the list itself.",
+                "Format in which to serialize the combined documents as bytes. By "
+                "default, the output is a list of their values.",
                 tuple(name for name in FORMATS if name not in {"text", "bytes"}),
                 required=False,
             ),

@@ -25,12 +25,14 @@ _ON_LOOP_MAX: Final = 500
     "diff",
     Spec(
         summary=(
-            "Compare the list with the previous list that this step saw, and output the changes."
+            "Compare the documents with those that this step received in the last "
+            "completed execution, and output the changes."
         ),
         fields={
             "by": Field.expression("Expression for the key of a document. Keys must be unique."),
             "compare": Field.expression(
-                "Expression for the part of a document to compare. Default: the whole value.",
+                "Expression for the part of a document to compare. Default: the "
+                "document's whole value.",
                 required=False,
             ),
         },
@@ -44,8 +46,8 @@ _ON_LOOP_MAX: Final = 500
             "`transient.definite`: never."
         ),
         across_failover=(
-            "The next owner compares with the same baseline. The new list becomes the "
-            "baseline when the execution completes."
+            "The node that takes over compares with the same previous list. The new list "
+            "replaces the previous one when the execution completes."
         ),
         example=Example(
             config="{type: diff, by: id}",

@@ -21,7 +21,10 @@ _MATCHES_MAX: Final = 1_000_000
 @step(
     "join",
     Spec(
-        summary="Add fields from matching rows of a table, or from other documents in the list.",
+        summary=(
+            "Add fields to each document from matching rows of a lookup table, or from other "
+            "input documents."
+        ),
         fields={
             "by": Field.expression(
                 "Expression for the join key of a document. A null or missing key matches nothing."
@@ -29,15 +32,18 @@ _MATCHES_MAX: Final = 1_000_000
             "table": Field.table("Lookup table to join with.", required=False),
             "others": Field.expression(
                 "Condition that selects the documents to join with, instead of a "
-                "`table`. These documents are not output.",
+                "`table`. The selected documents are not output.",
                 required=False,
             ),
             "on": Field.expression(
                 "Expression for the join key of a row or of a document selected by "
-                "`others`. Default: the table's first column, or `by`.",
+                "`others`. Default: the first column with `table`, or the `by` "
+                "expression with `others`.",
                 required=False,
             ),
-            "set": Field.mapping("Fields to write, as expressions over the match."),
+            "set": Field.mapping(
+                "Document fields to write, as expressions over the matching row or document."
+            ),
             "rows": Field.choice(
                 "How to handle several matches: `each` outputs one document per match, "
                 "`all` gives `set` the list of matches, and `one` fails.",
@@ -50,7 +56,8 @@ _MATCHES_MAX: Final = 1_000_000
                 default="fail",
             ),
             "max": Field.integer(
-                "Maximum total number of matches for the list. Exceeding it is a `limit` error.",
+                "Maximum total number of matches across all input documents. Exceeding "
+                "it is a `limit` error.",
                 default=_MATCHES_DEFAULT,
                 minimum=1,
                 maximum=_MATCHES_MAX,

@@ -39,8 +39,8 @@ _LINE_END: Final = re.compile(r"\r\n|\r|\n")
         summary="Split each document into the items of an array or the records of its content.",
         fields={
             "path": Field.expression(
-                "Expression for the items. A single value is one item, and no value "
-                "means no items.",
+                "Expression for the array to split. A result that is not an array is one "
+                "item, and no result means no items.",
                 required=False,
             ),
             "format": Field.choice(
@@ -66,8 +66,8 @@ _LINE_END: Final = re.compile(r"\r\n|\r|\n")
         streams=True,
         errors=(
             "`data`: a record is malformed, reported with its line. `limit`: more than "
-            "`max` parts. For stored bytes, a bad record fails on its own and `max` does "
-            "not apply."
+            "`max` parts. For content stored in the cluster, such as a file read with "
+            "`large`, a bad record fails on its own and `max` does not apply."
         ),
         example=Example(
             config="{type: split, path: lines}",

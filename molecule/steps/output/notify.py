@@ -24,7 +24,7 @@ _TITLE_MAX = 200
             ),
             "severity": Field.choice(
                 "Urgency of the notification. `page` is sent at once; `ticket` and "
-                "`info` wait until quiet hours end.",
+                "`info` wait until the route's quiet hours end, if it has any.",
                 ("page", "ticket", "info"),
                 default="info",
             ),
@@ -40,8 +40,8 @@ _TITLE_MAX = 200
             "cluster rejected the notification."
         ),
         across_failover=(
-            "Stored once per effect key, and delivered at least once with a key that "
-            "lets receivers detect duplicates."
+            "The notification is stored once, even if the step is retried, and delivered "
+            "at least once with a key that lets receivers detect duplicates."
         ),
         example=Example(
             config='{type: notify, route: desk, title: "Order ${id} waits", severity: ticket}',

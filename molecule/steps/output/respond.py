@@ -48,8 +48,8 @@ _RESERVED_HEADERS: Final = frozenset(
             gives=((None, {"number": 7}),),
         ),
         across_failover=(
-            "The response is committed before it is sent, so the caller gets only one; a "
-            "retry of the step is ignored."
+            "The response is committed before it is sent, so the caller gets only one "
+            "response; a retry of the step is ignored."
         ),
     ),
 )

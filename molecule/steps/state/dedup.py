@@ -19,7 +19,8 @@ from molecule.model.effect import Effect
                 default="default",
             ),
             "window": Field.duration(
-                "How long a key stays claimed after its execution completes.", default="1d"
+                "How long a key stays claimed after the execution that claimed it completes.",
+                default="1d",
             ),
             "duplicate": Field.choice(
                 "Action for a duplicate: `drop` discards it, and `report` passes it on "
@@ -38,11 +39,13 @@ from molecule.model.effect import Effect
         inside="cluster",
         of_whole=True,
         errors=(
-            "`transient.definite` (`under_way`): only with `in_progress: fail`. `limit`: "
-            "`claims_max`. `data`: the key is not a string."
+            "`transient.definite` (`under_way`): an unfinished execution holds the key, "
+            "and `in_progress` is `fail`. `limit`: the number of claimed keys has "
+            "reached `claims_max`. `data`: the key is not a string."
         ),
         across_failover=(
-            "The claim is tied to the effect key, so the next owner or a redrive still holds it."
+            "The document keeps its claim on the key after a failover or a redrive, so "
+            "it is not treated as its own duplicate."
         ),
         example=Example(
             config="{type: dedup, key: id, window: 1h}",

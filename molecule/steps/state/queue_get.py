@@ -22,7 +22,8 @@ from molecule.steps.state.queue_put import validate_queue_name
                 "Maximum number of items to take.", default=1, minimum=1, maximum=1_000
             ),
             "tries": Field.integer(
-                "Number of failed executions after which an item moves to the queue `NAME.failed`.",
+                "Number of failed executions after which an item moves to the queue "
+                "`NAME.failed`, where `NAME` is the value of `queue`.",
                 default=5,
                 minimum=1,
                 maximum=100,
@@ -34,8 +35,9 @@ from molecule.steps.state.queue_put import validate_queue_name
         reads_outside=True,
         errors="`data`: the queue name is invalid. `transient.definite`: never.",
         across_failover=(
-            "The next owner gets the same items. They are removed when the execution "
-            "completes, and return to the queue if it fails or is cancelled."
+            "The node that takes over gets the same items. The items are removed when "
+            "the execution completes, and return to the queue if the execution fails or "
+            "is cancelled."
         ),
         example=Example(
             config="{type: queue.get, queue: parcels, max: 50}",

@@ -32,10 +32,10 @@ from molecule.steps.state.table_put import canonical_json
         inside="cluster",
         errors=(
             "`transient.definite` (`queue_full`): `queue_items_max` or "
-            "`queues_bytes_max`. `limit`: `queue_item_bytes_max`. `data`: the value is "
-            "not valid JSON."
+            "`queues_bytes_max` is reached. `limit`: the item exceeds "
+            "`queue_item_bytes_max`. `data`: the value is not valid JSON."
         ),
-        across_failover="Enqueued once per effect key, however often the step is retried.",
+        across_failover="Each document is enqueued once, however often the step is retried.",
         example=Example(
             config="{type: queue.put, queue: parcels, key: customer, delay: 1m}",
             given=({"id": 7, "customer": "Ada"},),

@@ -13,13 +13,13 @@ from molecule.steps.state.table_put import apply_change, canonical_json
 @operation(
     "table.delete",
     Spec(
-        summary=("Delete a row from a replicated key table, optionally under a condition."),
+        summary=("Delete a row from a replicated key-value table, optionally under a condition."),
         fields={
-            "table": Field.text("Name of the key table in this environment."),
+            "table": Field.text("Name of the key-value table in this environment."),
             "key": Field.expression("Expression for the row key."),
             "if": Field.choice(
-                "Condition for the deletion: `present` requires the row to "
-                "exist, and `equals` requires it to have the value in `equals`.",
+                "Condition for the deletion: `present` requires the row to exist, and "
+                "`equals` requires the row to have the value in the `equals` field.",
                 ("always", "present", "equals"),
                 default="always",
             ),
@@ -33,7 +33,8 @@ from molecule.steps.state.table_put import apply_change, canonical_json
             "`data` (`table_conflict`): the row does not satisfy `if`. `transient.definite`: never."
         ),
         across_failover=(
-            "Deleted once; a retry gets the original result, even if that was a conflict."
+            "The row is deleted once; a retry gets the original result, even if that "
+            "result was a conflict."
         ),
         example=Example(
             config="{type: table.delete, table: orders, key: id}",

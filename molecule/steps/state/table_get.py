@@ -21,14 +21,15 @@ from molecule.model.effect import Effect
 @operation(
     "table.get",
     Spec(
-        summary="Read the value of a row from a replicated key table.",
+        summary="Read the value of a row from a replicated key-value table.",
         fields={
             "table": Field.text(
-                "Name of the key table in this environment. Tables need no declaration."
+                "Name of the key-value table in this environment. Tables need no declaration."
             ),
             "key": Field.expression("Expression for the row key."),
             "by": Field.text(
-                "Name of a unique key to look up by, instead of the row's primary key.",
+                "Name of a secondary key, declared under `unique` in `table.put`, to "
+                "search for `key` instead of the primary key.",
                 required=False,
             ),
             "missing": Field.choice(
@@ -39,7 +40,10 @@ from molecule.model.effect import Effect
         },
         effect=None,
         inside="cluster",
-        errors="`data`: the row does not exist. `limit`: never. `transient.definite`: never.",
+        errors=(
+            "`data`: the row does not exist, and `missing` is `fail`. `limit`: never. "
+            "`transient.definite`: never."
+        ),
         across_failover="The row is read again, so a retry may see newer writes.",
         example=Example(
             config="{type: table.get, table: orders, key: id, output: {into: seen}}",

@@ -24,10 +24,10 @@ from molecule.model.errors import InvalidConfig, StepError
 @operation(
     "table.put",
     Spec(
-        summary=("Write a row to a replicated key table, optionally under a condition."),
+        summary=("Write a row to a replicated key-value table, optionally under a condition."),
         fields={
             "table": Field.text(
-                "Name of the key table in this environment. Tables need no declaration."
+                "Name of the key-value table in this environment. Tables need no declaration."
             ),
             "key": Field.expression("Expression for the row key."),
             "value": Field.template("Value of the row. Default: the document.", required=False),
@@ -60,7 +60,8 @@ from molecule.model.errors import InvalidConfig, StepError
             "row, table or environment is full. `transient.definite`: never."
         ),
         across_failover=(
-            "Written once; a retry gets the original result, even if that was a conflict."
+            "The row is written once; a retry gets the original result, even if that "
+            "result was a conflict."
         ),
         example=Example(
             config="{type: table.put, table: orders, key: id, value: {at: '${desk}'}, if: absent}",

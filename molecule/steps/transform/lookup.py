@@ -17,7 +17,8 @@ from molecule.model.errors import invariant
             "table": Field.table("Lookup table in the repository. Its first column is the key."),
             "by": Field.expression("Expression for the key to look up."),
             "set": Field.mapping(
-                "Fields to write, as expressions over the row. All row values are strings."
+                "Document fields to write, as expressions over the matching table row. "
+                "All row values are strings."
             ),
             "missing": Field.choice(
                 "Action when the key has no row: fail the document, or keep it unchanged.",

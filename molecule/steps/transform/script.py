@@ -27,9 +27,9 @@ _NULL: Final = "null"
         },
         slow=True,
         errors=(
-            "`data`: the code raised an exception, reported with its line. `limit`: "
-            "time, memory or recursion depth. `transient.definite` (`sandbox_lost`): the "
-            "sandbox process exited."
+            "`data`: the code raised an exception, reported with its line. `limit`: the "
+            "code exceeded its time, memory or recursion depth limit. "
+            "`transient.definite` (`sandbox_lost`): the sandbox process exited."
         ),
         example=Example(
             config="""

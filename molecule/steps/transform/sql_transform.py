@@ -37,11 +37,11 @@ _TIME_MS_MAX: Final = 600_000
             "statement": Field.text(
                 "DuckDB SELECT over the table `documents`, which has one column per "
                 "field (or `value` for non-objects). Use ORDER BY if order matters; "
-                "`rowid` is the position in the list."
+                "`rowid` is the document's position in the input."
             ),
             "columns": Field.text_map(
                 "Column types, such as `{amount: 'DECIMAL(12,2)'}`. Declared columns "
-                "always exist; others are inferred from the documents."
+                "always exist; other columns are inferred from the documents."
             ),
             "tables": Field.tables(
                 "Lookup tables that the statement may also query. All their columns are text."

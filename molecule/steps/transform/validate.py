@@ -25,10 +25,14 @@ INVALID = "invalid"
         ),
         fields={
             "schema": Field.schema(
-                "JSON Schema that the document's value must match. `format` is not "
-                "enforced, so check dates with `pattern` or a rule."
+                "JSON Schema that the document's value must match. The schema keyword "
+                "`format` is not enforced, so check dates with the keyword `pattern` or "
+                "with `rules`."
             ),
-            "rules": Field.rules("Conditions that must be true, as a list of `{name, that}`."),
+            "rules": Field.rules(
+                "Conditions that must be true, as a list of `{name, that}`, where `that` is "
+                "the condition's expression."
+            ),
         },
         paths=(REJECTED,),
         closed_paths=(REJECTED,),

@@ -32,23 +32,27 @@ _FAIL: Final = "fail"
             ),
             "on_timeout": Field.text(
                 "Action when `timeout` passes without a decision: `fail` "
-                "(`approval_timeout`, class `limit`), or a choice to apply "
+                "(`approval_timeout`, class `limit`), or one of `choices` to apply "
                 "automatically.",
                 default=_FAIL,
             ),
             "notify": Field.text(
-                "Notification route that announces the pending approval.",
+                "Notification route, defined in the environment file, that announces the "
+                "pending approval.",
                 required=False,
             ),
             "into": Field.text(
-                "Document field that receives `{choice, by, at, comment}`, "
-                "unless `output` overrides it.",
+                "Document field that receives `{choice, by, at, comment}`, unless the "
+                "step sets `output`.",
                 default="decision",
             ),
         },
         waits=True,
         has_timeout=True,
-        errors="`limit`: `approval_timeout`, `approval_show_bytes_max`.",
+        errors=(
+            "`limit`: no decision arrived in time (`approval_timeout`), or the `show` values "
+            "exceed `approval_show_bytes_max`."
+        ),
         example=Example(
             config="{type: approval, show: {amount: total}, timeout: 2d, on_timeout: reject}",
             given=({"order": 7, "total": 1200},),

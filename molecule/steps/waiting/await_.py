@@ -19,8 +19,9 @@ from molecule.model.naming.signal_names import CORRELATION_LENGTH_MAX, is_signal
         fields={
             "signal": Field.text(
                 "Name of the signal, sent with `POST "
-                "/api/v1/executions/{id}/signals/{name}` or `molecule execution signal`. "
-                "A signal that arrives early is stored."
+                "/api/v1/executions/{id}/signals/{name}` or `molecule execution "
+                "signal`. A signal that arrives before the step starts waiting "
+                "is stored."
             ),
             "correlation": Field.expression(
                 "Expression for a string that the signal must also carry, so that each "
@@ -29,7 +30,8 @@ from molecule.model.naming.signal_names import CORRELATION_LENGTH_MAX, is_signal
             ),
             "on_timeout": Field.choice(
                 "Action when `timeout` passes without a signal: fail with "
-                "`await_timeout` (class `limit`), or continue unchanged.",
+                "`await_timeout` (class `limit`), or continue with the documents "
+                "unchanged.",
                 ("fail", "continue"),
                 default="fail",
             ),
@@ -42,7 +44,9 @@ from molecule.model.naming.signal_names import CORRELATION_LENGTH_MAX, is_signal
             given=({"order": 7},),
             gives=(("waits", {"signal": "approved", "fails": True}),),
         ),
-        across_failover="The cluster stores signals; each is consumed once, in a checkpoint.",
+        across_failover=(
+            "The cluster stores signals; each signal is consumed once, in a checkpoint."
+        ),
     ),
 )
 class Await:

@@ -20,8 +20,8 @@ from molecule.model.errors import InvalidConfig
             "for": Field.duration("How long to wait from the start of the step, such as `30m`."),
             "until": Field.expression(
                 "Expression for the time to resume: ISO 8601 with a time zone "
-                "(`2026-01-31T12:00:00Z`) or Unix milliseconds. A past time does not "
-                "wait.",
+                "(`2026-01-31T12:00:00Z`) or Unix milliseconds. If the time has passed, "
+                "the step does not wait.",
                 required=False,
             ),
         },
@@ -32,7 +32,10 @@ from molecule.model.errors import InvalidConfig
             given=({"due": "2026-01-31T12:00:00+01:00"},),
             gives=(("waits", {"until_ms": 1_769_857_200_000}),),
         ),
-        across_failover="The wake-up time is unchanged, because it is measured in cluster time.",
+        across_failover=(
+            "The wake-up time is unchanged, because it is measured on the clock that all "
+            "nodes share."
+        ),
     ),
 )
 class Wait:

@@ -58,14 +58,15 @@ _PROPERTIES: Final = (
             "queue": Field.text("Name of the queue."),
             **messages.FIELDS,
             "prefetch": Field.integer(
-                "Maximum number of messages that are delivered but not yet committed.",
+                "Maximum number of messages that the broker has delivered but the "
+                "cluster has not yet committed.",
                 default=100,
                 minimum=1,
                 maximum=_PREFETCH_MAX,
             ),
             "declare": Field.choice(
                 "Type of durable queue to create if the queue is missing. `never` "
-                "requires it to exist.",
+                "requires the queue to exist.",
                 ("never", *_QUEUE_ARGUMENTS),
                 default="never",
             ),
@@ -77,9 +78,10 @@ _PROPERTIES: Final = (
             "unavailable."
         ),
         across_failover=(
-            f"{messages.ACROSS_FAILOVER} A redelivered message without a message id or "
-            "`dedup` runs again. A lost node's messages are redelivered after newer "
-            "ones; set `x-single-active-consumer` on the queue if order matters."
+            f"{messages.ACROSS_FAILOVER} If `dedup` is not set, a redelivered message "
+            "without a message id runs again. A lost node's messages are redelivered "
+            "after newer ones; set `x-single-active-consumer` on the queue if order "
+            "matters."
         ),
         example=Example(config="{type: amqp, connection: broker, queue: orders}"),
     ),

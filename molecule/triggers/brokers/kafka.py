@@ -54,8 +54,9 @@ days after the last commit, and a predecessor's delayed commit could move them b
             "group": GROUP,
             "from": FROM,
             "partitioned": Field.choice(
-                "Ordering of executions: `key` runs those with the same message key one "
-                "at a time, and `partition` those from the same partition.",
+                "Ordering of executions: `key` runs executions with the same message key "
+                "one at a time, and `partition` runs executions from the same partition "
+                "one at a time.",
                 ("none", "key", "partition"),
                 default="none",
             ),

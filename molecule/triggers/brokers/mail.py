@@ -52,8 +52,9 @@ class _MailIntake(Intake):
         fields={
             "folder": Field.text("Name of the folder on the mail server.", default="INBOX"),
             "move_to": Field.text(
-                "Folder to move accepted emails to. If omitted, only unread emails are "
-                "taken, and they are marked as read.",
+                "Folder to move each email to once the cluster has accepted it. If "
+                "omitted, only unread emails start executions, and they are marked as "
+                "read.",
                 required=False,
             ),
             "every": Field.duration("Polling interval.", default="30s"),

@@ -50,7 +50,8 @@ _PROPERTIES: Final = {"ContentType": "content_type", "ResponseTopic": "reply_to"
                 required=False,
             ),
             "prefetch": Field.integer(
-                "Maximum number of messages that are delivered but not yet committed (MQTT 5).",
+                "Maximum number of messages that the broker has delivered but the "
+                "cluster has not yet committed (MQTT 5).",
                 default=100,
                 minimum=1,
                 maximum=_PREFETCH_MAX,

@@ -49,7 +49,8 @@ _ACK_WAIT_S: Final = 30.0
             "group": GROUP,
             "from": FROM,
             "partitioned": Field.choice(
-                "Ordering of executions: `subject` runs those with the same subject one at a time.",
+                "Ordering of executions: `subject` runs executions with the same message "
+                "subject one at a time.",
                 ("none", "subject"),
                 default="none",
             ),

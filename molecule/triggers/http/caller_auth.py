@@ -22,25 +22,28 @@ FIELDS: Final = {
         required=False,
     ),
     "prefix": Field.text(
-        "Prefix of the signature in its header, such as `sha256=`.", required=False
+        "For `auth: hmac`: the text that precedes the signature in the `signature` "
+        "header, such as `sha256=`.",
+        required=False,
     ),
     "algorithm": Field.choice("Hash algorithm of the HMAC signature.", HASHES, default=HASHES[0]),
     "encoding": Field.choice(
         "Encoding of the HMAC signature.", ENCODINGS, default=ENCODINGS[0]
     ).formerly("written"),
     "timestamp": Field.text(
-        "Header that holds the signing time, as Unix seconds, Unix milliseconds or "
-        "`2026-01-31T12:00:00Z`.",
+        "For `auth: hmac`: the header that holds the signing time, as Unix seconds, Unix "
+        "milliseconds or `2026-01-31T12:00:00Z`.",
         required=False,
     ),
     "tolerance": Field.duration(
-        "Maximum difference between `timestamp` and the current time before a request is rejected.",
+        "For `auth: hmac`: reject a request if the time in its `timestamp` header "
+        "differs from the current time by more than this.",
         default="5m",
     ),
     "signed": Field.text(
-        "Template of the signed content, using `{body}`, `{NAME}` for a header, "
-        "`{:method}` and `{:path}` (with query). Default: the body, preceded by the "
-        "`timestamp` header and a dot if that is set.",
+        "For `auth: hmac`: the template of the signed content, using `{body}`, `{NAME}` "
+        "for a header, `{:method}` and `{:path}` (with query). Default: the body, "
+        "preceded by the timestamp and a dot if `timestamp` is set.",
         required=False,
     ),
 }

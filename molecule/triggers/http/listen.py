@@ -32,7 +32,7 @@ _WAIT_MS_MAX: Final = Limits().wait_ms_max
             "path": Field.text("Request path, which may have parameters: `/orders/{order}`."),
             "reply": Field.choice(
                 "When to respond: `result` waits for the execution's result, and "
-                "`accepted` returns its id immediately.",
+                "`accepted` returns the execution's id immediately.",
                 ("result", "accepted"),
                 default="result",
             ),
@@ -56,7 +56,9 @@ _WAIT_MS_MAX: Final = Limits().wait_ms_max
                 maximum=_BODY_BYTES_MAX,
             ),
             "timeout": Field.duration(
-                "How long the caller waits for the result before receiving a 504.", default="30s"
+                "With `reply: result`: how long the caller waits for the execution's "
+                "result before receiving a 504.",
+                default="30s",
             ),
             "rate": rate_limit.FIELD,
         },

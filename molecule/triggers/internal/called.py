@@ -17,7 +17,7 @@ from molecule.component.triggering import TriggerContext
             "returns": Field.schema("JSON Schema that each returned document must match."),
         },
         example=Example(config="{type: called, input: {type: object, required: [order]}}"),
-        across_failover="Resumes with the calling execution.",
+        across_failover="The called process resumes as part of the calling execution.",
     ),
 )
 class Called:

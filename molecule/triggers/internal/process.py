@@ -28,19 +28,23 @@ _STATES: Final = {state.value.lower(): state.value for state in sorted(TERMINAL)
         fields={
             "process": Field.text("Process to observe, in the same environment."),
             "on": Field.texts(
-                "Final states to react to: `completed`, `failed`, `cancelled`. Default: all.",
+                "Final states of the observed executions that start this process: "
+                "`completed`, `failed`, `cancelled`. Default: all.",
                 required=False,
             ),
             "every": EVERY,
         },
         runs_always=True,
         errors=(
-            "An event that the process cannot accept, such as one without a value for "
-            "`concurrency.by`, is set aside in a queue. After a chain of 16 executions, "
-            "or with 50000 events queued, the event is dropped and the finished "
-            "execution's timeline shows `not_heard`."
+            "A completion event that this process cannot accept, such as one without a "
+            "value for `concurrency.by`, is set aside in a queue. After a chain of 16 "
+            "executions that started one another, or with 50000 events queued, the event "
+            "is dropped and the finished execution's timeline shows `not_heard`."
         ),
-        across_failover="The next node continues with the queued events; none starts twice.",
+        across_failover=(
+            "The next node continues with the queued completion events; no event starts two "
+            "executions."
+        ),
         example=Example(config="{type: process, process: take-order, on: [failed]}"),
     ),
 )

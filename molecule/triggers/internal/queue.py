@@ -21,10 +21,13 @@ from molecule.triggers.internal.queue_consumer import EVERY, ItemTrigger
         fields={"queue": Field.text("Name of the queue in this environment."), "every": EVERY},
         runs_always=True,
         errors=(
-            "An item that the process cannot accept, such as one without a value for "
-            "`concurrency.by` or `track`, moves to the queue `NAME.failed`."
+            "An item that the process cannot accept, such as one without a value "
+            "for `concurrency.by` or `track`, moves to the queue `NAME.failed`, "
+            "where `NAME` is the value of `queue`."
         ),
-        across_failover="The next node continues with the queued items; none starts twice.",
+        across_failover=(
+            "The next node continues with the queued items; no item starts two executions."
+        ),
         example=Example(config="type: queue\nqueue: parcels"),
     ),
 )

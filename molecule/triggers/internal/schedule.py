@@ -69,13 +69,14 @@ day. It covers more than a year of a daily schedule.
                 "Time zone of the schedule, such as `Europe/Berlin`.", default="UTC"
             ),
             "missed": Field.choice(
-                "How to handle missed times: `skip` ignores them, `once` runs the latest "
-                "and `all` runs each.",
+                "How to handle scheduled times that did not fire within `late_after`: "
+                "`skip` ignores them, `once` runs only the latest and `all` runs each.",
                 _MISSED,
                 default="once",
             ),
             "late_after": Field.duration(
-                "Delay after which a time that has not fired counts as missed.", default="1m"
+                "Delay after which a scheduled time that has not fired counts as missed.",
+                default="1m",
             ),
             "calendar": Field.table(
                 "Lookup table whose first column lists dates (`2026-12-25`) on which the "
@@ -87,8 +88,8 @@ day. It covers more than a year of a daily schedule.
         runs_always=True,
         errors="None: the trigger uses no external system.",
         across_failover=(
-            "The next node handles times that fell due in between according to `missed`; "
-            "no time fires twice."
+            "The next node handles scheduled times that fell due during the failover "
+            "according to `missed`; no scheduled time fires twice."
         ),
         example=Example(
             config="""

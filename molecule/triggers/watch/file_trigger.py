@@ -87,9 +87,9 @@ FIELDS: Final[Mapping[str, Field]] = {
         default="event",
     ),
     "stable_for": Field.duration(
-        "How long a file must stay unchanged before it is read. Set it above the "
-        "writer's longest pause, or have the writer rename finished files; otherwise a "
-        "partial file is read, and later read again in full.",
+        "How long a file must stay unchanged before it is read. Set this above the "
+        "longest pause of the program that writes the file, or have that program rename "
+        "finished files; otherwise a partial file is read, and later read again in full.",
         default="1s",
     ),
     "every": Field.duration("Polling interval.", default="1s"),

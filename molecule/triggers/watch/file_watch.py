@@ -17,12 +17,14 @@ from molecule.triggers.watch.local_folder import LocalFolder
         reads_outside=True,
         errors=(
             "A bad record becomes a dead letter with its line number, and an unreadable "
-            "file goes to `failed`. The trigger is `failing` while the folder is missing."
+            "file moves to the `after.failed` folder. The trigger is `failing` while the "
+            "folder is missing."
         ),
         across_failover=(
             "The next node resumes after the last committed record; nothing is submitted "
-            "twice. Within `dedup_window`, a file with identical content does not run "
-            "again, and goes to `failed` if any of it failed before."
+            "twice. Within the process's `dedup_window`, a file with the same content as "
+            "an earlier file does not run again, and moves to the `after.failed` folder "
+            "if any part of the earlier file failed."
         ),
         example=Example(
             config="""

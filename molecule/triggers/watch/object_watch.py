@@ -29,14 +29,15 @@ from molecule.triggers.watch.object_folder import ObjectFolder
         reads_outside=True,
         errors=(
             "A bad record becomes a dead letter with its line number. An object that is "
-            "unreadable or larger than `copy_bytes_max` goes to `failed`. The trigger is "
-            "`failing` while the store is unreachable."
+            "unreadable or larger than `copy_bytes_max` moves to the `after.failed` "
+            "folder. The trigger is `failing` while the store is unreachable."
         ),
         across_failover=(
             "The next node resumes after the last committed record; nothing is submitted "
-            "twice. Within `dedup_window`, an object with identical content does not run "
-            "again, and goes to `failed` if any of it failed before. The next node "
-            "completes an interrupted move (copy, then delete)."
+            "twice. Within the process's `dedup_window`, an object with the same content "
+            "as an earlier object does not run again, and moves to the `after.failed` "
+            "folder if any part of the earlier object failed. The next node completes an "
+            "interrupted move (copy, then delete)."
         ),
         example=Example(
             config="""

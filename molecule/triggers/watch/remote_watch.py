@@ -24,14 +24,15 @@ def _spec(connector: str) -> Spec:
         reads_outside=True,
         errors=(
             "A bad record becomes a dead letter with its line number. A file that is "
-            "unreadable or larger than `copy_bytes_max` goes to `failed`; one with a "
-            "line break in its name is ignored. The trigger is `failing` while the "
-            "server or the folder is unavailable."
+            "unreadable or larger than `copy_bytes_max` moves to the `after.failed` "
+            "folder. A file with a line break in its name is ignored. The trigger is "
+            "`failing` while the server or the folder is unavailable."
         ),
         across_failover=(
             "The next node resumes after the last committed record; nothing is submitted "
-            "twice. Within `dedup_window`, a file with identical content does not run "
-            "again, and goes to `failed` if any of it failed before."
+            "twice. Within the process's `dedup_window`, a file with the same content as "
+            "an earlier file does not run again, and moves to the `after.failed` folder "
+            "if any part of the earlier file failed."
         ),
         example=Example(
             config=f"""

@@ -45,32 +45,33 @@ _ROWS_MAX: Final = 1_000
     Spec(
         summary=(
             "Start executions for new and changed rows of a table, or for the rows of a "
-            "change table."
+            "change table (an outbox)."
         ),
         fields={
             "table": Field.text("Table or view to watch."),
             "key": Field.text(
-                "Column that uniquely identifies a row. For a change table, the sequence "
-                "number that defines the order."
+                "Column that uniquely identifies a row. Without `watermark`, this is the "
+                "sequence number that defines the order of the rows."
             ),
             "watermark": Field.text(
                 "Column that increases with each write, such as a modification time. If "
-                "omitted, the table is a change table, whose rows are deleted once taken.",
+                "omitted, the table is a change table (an outbox): each row is deleted "
+                "once it is submitted, unless `mark` is set.",
                 required=False,
             ),
             "margin": Field.duration(
-                "With `watermark`: delay before a row is taken, so that rows with lower "
-                "values can still commit. Default: 5s."
+                "With `watermark`: delay before a row is submitted, so that rows with "
+                "lower watermark values can still commit. Default: 5s."
             ),
             "from": Field.choice(
-                "With `watermark`: whether the first run includes existing rows "
-                "(`beginning`, the default) or skips them (`end`).",
+                "With `watermark`: whether the trigger's first run includes existing "
+                "rows (`beginning`, the default) or skips them (`end`).",
                 ("beginning", "end"),
                 required=False,
             ),
             "mark": Field.text(
-                "For a change table: a nullable column that is set to the time a row was "
-                "taken, instead of deleting the row.",
+                "Without `watermark`: a nullable column that is set to the time a row "
+                "was submitted, instead of deleting the row.",
                 required=False,
             ),
             "per": Field.choice(
@@ -92,8 +93,9 @@ _ROWS_MAX: Final = 1_000
             "unavailable."
         ),
         across_failover=(
-            "The next node resumes after the committed position. Rows that were "
-            "submitted but not yet deleted are deleted then, and do not run again."
+            "The next node resumes after the committed position. Rows of a change table "
+            "that were submitted but not yet deleted or marked do not run again; the "
+            "next node deletes or marks them."
         ),
         example=Example(
             config="""
