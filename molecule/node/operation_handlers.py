@@ -52,6 +52,14 @@ class ActionCall(Generic[ArgumentsT]):
         """The time allowed for committing the action."""
         return self.barrier.within_s
 
+    async def wait_until_visible(self) -> None:
+        """Wait until this node's replica has applied the committed action, if a majority responds.
+
+        A submission takes its process version from the local replica. Without this wait, the
+        caller's next submission to a follower could run the version that was just replaced.
+        """
+        await self.barrier.catch_up_if_possible()
+
     async def read_back(
         self, operation: ReadOperation, name: str, *, must_catch_up: bool = False
     ) -> View:

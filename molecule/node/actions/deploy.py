@@ -64,9 +64,11 @@ class Deployer:
         if settings_only:
             # The result depends on the versions that are currently active.
             await call.barrier.catch_up()
-        return await self.apply(
+        result = await self.apply(
             call.actor, call.name, call.files, within_s=call.within_s, settings_only=settings_only
         )
+        await call.wait_until_visible()
+        return result
 
     async def apply(
         self,

@@ -63,7 +63,9 @@ class VersionActions:
 
     @handles_action(operations.PROMOTE)
     async def _handle_promote(self, call: ActionCall[operations.PromoteArguments]) -> View:
-        return await self.promote(call.actor, call.name, call.arguments, within_s=call.within_s)
+        result = await self.promote(call.actor, call.name, call.arguments, within_s=call.within_s)
+        await call.wait_until_visible()
+        return result
 
     async def promote(
         self, actor: Actor, process: str, fields: operations.PromoteArguments, *, within_s: float
@@ -108,7 +110,9 @@ class VersionActions:
 
     @handles_action(operations.ROLL_BACK)
     async def _handle_roll_back(self, call: ActionCall[operations.RollbackArguments]) -> View:
-        return await self.roll_back(call.actor, call.name, call.arguments, within_s=call.within_s)
+        result = await self.roll_back(call.actor, call.name, call.arguments, within_s=call.within_s)
+        await call.wait_until_visible()
+        return result
 
     async def roll_back(
         self, actor: Actor, process: str, fields: operations.RollbackArguments, *, within_s: float

@@ -102,6 +102,8 @@ class GatewayFixture:
         self.deployed_behind: list[str] = []
         """Processes that reach the replica only when a read barrier runs."""
         self.caught_up = 0
+        self.caught_up_to = 0
+        """The log index at which the last read barrier ran."""
         self.changes: list[p.ChangeRequest] = []
         self.tested: list[w.TestConnection] = []
         self.is_partitioned = False
@@ -292,6 +294,7 @@ class GatewayFixture:
         if self.is_partitioned:
             raise NoLeader("no majority confirmed the read in time")
         self.caught_up += 1
+        self.caught_up_to = self.node.state.index
         behind, self.behind = self.behind, []
         for name in behind:
             await self.node.submit(name)

@@ -15,7 +15,9 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.ids import ProcessName
 from molecule.node.replication.proposer import GroupResult
-from tests.adapters.node.deployment_site import DEV, GREET, ORDERS, Site
+from molecule.wire.v1 import door_pb2 as d
+from tests.adapters.node import gateway_fixture
+from tests.adapters.node.deployment_site import DEV, GREET, ORDERS, Site, repository
 from tests.adapters.node.one_node import WITHIN_S, OneNode
 
 PROCESS = ProcessName("greet")
@@ -217,3 +219,21 @@ async def test_triggers_of_versions_that_left_meanwhile_are_not_switched(node: O
     with pytest.raises(OutcomeUnknown, match="some triggers were not switched"):
         await site.apply(settings=DEV.replace("on}", "off}"), settings_only=True)
     assert site.active(process="orders") == newer["is"]
+
+
+@pytest.mark.parametrize("action", ["apply", "promote", "rollback"])
+async def test_a_node_applies_an_activation_before_it_responds(node: OneNode, action: str) -> None:
+    site, gateway = Acting(node), gateway_fixture.GatewayFixture(node)
+    await site.greets(TEXTS[0], environment="prod")
+    await site.greets(TEXTS[0], TEXTS[1])
+    index_before = node.state.index
+    if action == "apply":
+        files = repository("dev", {"greet": TEXTS[2]})
+        request = d.ActRequest(
+            credentials=gateway_fixture.ADMIN, action="apply", id="dev", files=files
+        )
+        await gateway.service.Act(request, gateway_fixture.CallContext())
+    else:
+        fields = TO_PROD if action == "promote" else {"environment": "dev"}
+        await gateway.act(action, "greet", **fields)
+    assert gateway.caught_up_to == node.state.index > index_before
