@@ -9,8 +9,8 @@ from molecule.component.spec import Example, Field, Spec
     "call",
     Spec(
         summary=(
-            "Run another process inside this execution, and output what it returns. That "
-            "process must have the `called` trigger."
+            "Run a process that has the `called` trigger inside "
+            "this execution, and output its results."
         ),
         fields={
             "process": Field.text("Name of the process to call, in the same repository."),

@@ -19,8 +19,7 @@ _CODE: Final = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,63}")
     "raise",
     Spec(
         summary=(
-            "Fail the document with a custom error code. Without `code`, re-raise the "
-            "error that the enclosing `catch` caught."
+            "Fail the document with a custom error code, or re-raise the caught error in a `catch`."
         ),
         fields={
             "code": Field.text(

@@ -11,8 +11,8 @@ from molecule.model.document import Document
     "return",
     Spec(
         summary=(
-            "Return documents to the calling process, or as results of the execution, "
-            "skipping their remaining steps."
+            "Skip the remaining steps, and return documents to the "
+            "caller or as the execution's results."
         ),
         returns=True,
         example=Example(

@@ -24,10 +24,7 @@ _ON_LOOP_MAX: Final = 500
 @operation(
     "diff",
     Spec(
-        summary=(
-            "Compare the documents with those that this step received in the last "
-            "completed execution, and output the changes."
-        ),
+        summary=("Output what changed in this step's input since the last completed execution."),
         fields={
             "by": Field.expression("Expression for the key of a document. Keys must be unique."),
             "compare": Field.expression(

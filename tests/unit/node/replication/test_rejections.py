@@ -14,13 +14,13 @@ from molecule.node.replication import rejections
 CLUSTER = Path(cluster.__file__).parent
 OPERATOR_HANDLERS = (
     "handlers/submission_commands",
-    "rules/overlap",
+    "rules/overlap_policy",
     "handlers/deployment_commands",
     "handlers/signal_commands",
-    "handlers/dispatch_commands",
+    "handlers/start_execution_commands",
     "node_handlers/drain_commands",
     "node_handlers/membership_commands",
-    "handlers/parked_commands",
+    "handlers/parked_execution_commands",
     "handlers/connection_overrides",
     "handlers/override_commands",
     "handlers/bulk_commands",
