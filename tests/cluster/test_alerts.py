@@ -156,5 +156,5 @@ async def test_the_loss_of_a_node_reaches_who_is_on_call_and_so_does_its_return(
         (one,) = [one for one in page.json()["items"] if one["id"] == tried.json()["id"]]
         return one if one["told"] == "resolved" else None
 
-    told = await poll_until(was_told, what="the test to be told and over", within_s=120)
-    assert (told["text"], told["severity"]) == ("does it arrive?", "page")
+    result = await poll_until(was_told, what="the test to be told and over", within_s=120)
+    assert (result["text"], result["severity"]) == ("does it arrive?", "page")

@@ -15,9 +15,9 @@ LIMITS = Limits()
 async def problem(answer: httpx2.Response, status: int) -> dict[str, object]:
     assert answer.status_code == status, answer.text
     assert answer.headers["content-type"].startswith("application/problem+json")
-    told: dict[str, object] = answer.json()
-    assert {"code", "retryable", "definite", "detail"} <= told.keys()
-    return told
+    body: dict[str, object] = answer.json()
+    assert {"code", "retryable", "definite", "detail"} <= body.keys()
+    return body
 
 
 async def test_an_unknown_process_is_not_found(cluster: Cluster) -> None:
@@ -52,8 +52,8 @@ async def test_the_same_key_with_the_same_body_gets_the_first_answer(cluster: Cl
 async def test_a_body_over_the_limit_names_the_limit(cluster: Cluster) -> None:
     big = "x" * (LIMITS.submission_body_bytes_max + 1)
     answer = await cluster.submit("nothing", cluster.name("big"), text=big)
-    told = await problem(answer, 413)
-    assert told["limit"] == "submission_body_bytes_max"
+    result = await problem(answer, 413)
+    assert result["limit"] == "submission_body_bytes_max"
 
 
 async def test_a_batch_over_the_limit_names_the_limit(cluster: Cluster) -> None:
@@ -106,8 +106,8 @@ async def test_a_faulty_process_is_refused_with_its_places(
     files = processes.repository(target=cluster.recorder.url, inbox=cluster.inbox)
     files["processes/bad.yaml"] = text
     answer = await cluster.post("/api/v1/apply", {"files": files}, environment="test")
-    told = str(await problem(answer, 422))
-    assert all(word in told for word in words), told
+    message = str(await problem(answer, 422))
+    assert all(word in message for word in words), message
     listed = await cluster.get("/api/v1/processes", environment="test")
     assert "bad" not in {each["process"] for each in listed.json()["items"]}
 

@@ -117,8 +117,8 @@ async def test_certificates_are_renewed_under_load_and_all_expired_ones_brought_
     advice = certificate_status.advice(
         await poll_until(look, what="three nodes that tell it", within_s=120)
     )
-    told = {line.partition(";")[0] for line in advice}
-    assert {f"{node}: certificates_expired" for node in NODES} <= told, advice
+    result = {line.partition(";")[0] for line in advice}
+    assert {f"{node}: certificates_expired" for node in NODES} <= result, advice
     refused = await held.told(allow_expired=False)
     assert not refused.views
     assert all("--expired-certificate-ok" in why for why in refused.unreachable.values())

@@ -29,15 +29,15 @@ async def molecule(*tokens: str, folder: Path) -> tuple[int | None, str]:
         stderr=asyncio.subprocess.STDOUT,
     )
     async with asyncio.timeout(RUN_WITHIN_S):
-        said, _ = await process.communicate()
-    return process.returncode, said.decode()
+        result, _ = await process.communicate()
+    return process.returncode, result.decode()
 
 
 def report(folder: Path) -> dict[str, Any]:
     """What `report` wrote."""
-    told = json.loads((folder / "report.json").read_text(encoding="utf-8"))
-    assert isinstance(told, dict)
-    return told
+    text = json.loads((folder / "report.json").read_text(encoding="utf-8"))
+    assert isinstance(text, dict)
+    return text
 
 
 async def test_a_node_is_killed_and_one_frozen_and_every_promise_is_kept(
@@ -46,17 +46,17 @@ async def test_a_node_is_killed_and_one_frozen_and_every_promise_is_kept(
     context = str(cluster.local.files.folder / "context.json")
     faults = ("--faults", "kill,freeze", "--minutes", "0.01", "--seed", "3", "--out", "run")
 
-    code, said = await molecule("run", *faults, "--context", context, folder=tmp_path)
-    assert code == 0, said
-    code, said = await molecule("report", "run", folder=tmp_path)
-    assert code == 0, said
+    code, actual = await molecule("run", *faults, "--context", context, folder=tmp_path)
+    assert code == 0, actual
+    code, actual = await molecule("report", "run", folder=tmp_path)
+    assert code == 0, actual
 
-    told = report(tmp_path / "run")
-    assert told["verdict"] == "kept"
-    seen = {fault["kind"]: fault["evidence"] for fault in told["faults"] if fault["confirmed"]}
+    result = report(tmp_path / "run")
+    assert result["verdict"] == "kept"
+    seen = {fault["kind"]: fault["evidence"] for fault in result["faults"] if fault["confirmed"]}
     assert seen["kill"]["processes_left"] == 0
     assert seen["freeze"]["until_the_end"] > 0
-    assert told["acknowledged"] == told["ended"]["COMPLETED"]
+    assert result["acknowledged"] == result["ended"]["COMPLETED"]
     assert not Path(f"{context}.chaos-unhealed").exists()
 
 
@@ -69,10 +69,10 @@ async def test_a_hook_that_does_nothing_makes_the_run_prove_nothing(
     context["chaos"] = {"hooks": {"partition": idle}, "seen_within": "2s"}
     (tmp_path / "context.json").write_text(json.dumps(context), encoding="utf-8")
 
-    code, said = await molecule(
+    code, result = await molecule(
         "run", "--minutes", "0.01", "--out", "run", "--context", "context.json", folder=tmp_path
     )
 
-    assert code == 3, said
-    assert re.search("not confirmed: timed out .* the cluster to detect the fault", said), said
-    assert "proves nothing" in said, said
+    assert code == 3, result
+    assert re.search("not confirmed: timed out .* the cluster to detect the fault", result), result
+    assert "proves nothing" in result, result

@@ -38,11 +38,11 @@ async def test_a_mended_document_goes_on_where_it_failed(cluster: Cluster) -> No
     (again,) = {answer.json()["redriven_as"] for answer in answers}
     await cluster.all_completed([again, second])
 
-    told = [effect for effect in cluster.recorder.effects if effect[0].startswith(name)]
-    assert [effect for effect, _ in told] == [
+    result = [effect for effect in cluster.recorder.effects if effect[0].startswith(name)]
+    assert [effect for effect, _ in result] == [
         *(f"{name}.1-first", f"{name}.1-last", f"{name}.2-first", f"{name}.2-last"),
     ]
-    assert {key.partition("/")[0] for _, key in told[:2]} == {first}
+    assert {key.partition("/")[0] for _, key in result[:2]} == {first}
     shown = await cluster.read(f"deadletters/{letter['id']}", fresh="true")
     assert (shown["state"], shown["documents"][0]["value"]["code"]) == ("redriven", "wrong")
     assert shown["edited_documents"][0]["value"] == mended

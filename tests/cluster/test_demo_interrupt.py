@@ -55,10 +55,10 @@ class Terminal:
             if not entry.name.isdigit() or int(entry.name) == self.demo.pid:
                 continue
             try:
-                told = (entry / "cmdline").read_bytes() + (entry / "environ").read_bytes()
+                result = (entry / "cmdline").read_bytes() + (entry / "environ").read_bytes()
             except OSError:
                 continue
-            if str(self.folder).encode() in told:
+            if str(self.folder).encode() in result:
                 found.append(int(entry.name))
         return found
 

@@ -32,8 +32,8 @@ async def test_a_drained_node_gives_its_work_back_and_each_effect_happens_once(
         await wait_until_draining(cluster, node)
     await drained(cluster, node)
     await cluster.all_completed(executions)
-    told = (await cluster.get("/readyz", at=node)).json()
-    assert (told["ready"], told["draining"]) == (False, True), told
+    body = (await cluster.get("/readyz", at=node)).json()
+    assert (body["ready"], body["draining"]) == (False, True), body
     assert set(cluster.recorder.counts(name).values()) == {1}
     assert not [each for each in cluster.recorder.questions if each.startswith(name)]
     handed = [

@@ -15,7 +15,7 @@ async def test_a_lost_cluster_comes_back_from_its_backup() -> None:
         "sh", DRILL, env=environ, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT
     )
     async with asyncio.timeout(600):
-        told = (await drill.communicate())[0].decode()
-    assert drill.returncode == 0, told
-    assert "recovery point" in told.splitlines()[-1], told
-    assert "COMPLETED" in told, told
+        text = (await drill.communicate())[0].decode()
+    assert drill.returncode == 0, text
+    assert "recovery point" in text.splitlines()[-1], text
+    assert "COMPLETED" in text, text

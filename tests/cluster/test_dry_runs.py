@@ -30,17 +30,17 @@ async def test_nothing_is_sent_and_every_node_shows_it_as_a_dry_run(cluster: Clu
     name = cluster.name("dry")
     before = (await cluster.status(fresh="true"))["conservation"]["accepted"]
     node = await cluster.follower()
-    told = await dry_run(cluster, "once", name, at=node)
-    assert (told["state"], cluster.recorder.count(name)) == ("COMPLETED", 0)
-    assert [(one["step"], one["effect"]) for one in told["effects"]] == [("tell", "once")]
+    result = await dry_run(cluster, "once", name, at=node)
+    assert (result["state"], cluster.recorder.count(name)) == ("COMPLETED", 0)
+    assert [(one["step"], one["effect"]) for one in result["effects"]] == [("tell", "once")]
     assert (await cluster.status(fresh="true"))["conservation"]["accepted"] == before
 
     for at in NODES:
         shown = await poll_until(
-            partial(record, cluster, told["execution"], at), what="its record", within_s=120
+            partial(record, cluster, result["execution"], at), what="its record", within_s=120
         )
         assert shown["durability"] == "dry run"
-    last = (await cluster.timeline(told["execution"]))[-1]
+    last = (await cluster.timeline(result["execution"]))[-1]
     assert (last["facts"]["dry_run"], last["facts"]["effects_not_sent"]) == (True, 1)
 
 
@@ -54,6 +54,6 @@ async def test_its_worker_dies_and_it_runs_again_and_sends_nothing(cluster: Clus
             os.kill(worker.pid, signal.SIGKILL)
         hold.waiting.clear()
         await hold.reached()
-    told = await running
-    assert [one["step"] for one in told["effects"]] == ["tell"]
+    result = await running
+    assert [one["step"] for one in result["effects"]] == ["tell"]
     assert cluster.recorder.count(name) == 0

@@ -42,18 +42,18 @@ async def test_after_a_kill_behind_any_step_every_effect_was_seen_once(cluster: 
 async def test_a_request_that_the_target_still_works_on_is_not_sent_again(cluster: Cluster) -> None:
     """Another path waits for its answer until the first intent would have been over."""
     name = cluster.name("beside")
-    told = cluster.recorder.slow(name, seconds=TIMEOUT_S - 1)
+    result = cluster.recorder.slow(name, seconds=TIMEOUT_S - 1)
     with cluster.recorder.hold(f"{name}-read") as answers:
         execution = await cluster.accepted("beside", name)
         async with asyncio.timeout(MOVED_WITHIN_S):
-            await told.came.wait()
+            await result.came.wait()
         asyncio.get_running_loop().call_later(LEASE_S + TIMEOUT_S + 1, answers.released.set)
         node = (await cluster.show(execution))["node"]
         for worker in cluster.members(node, "worker"):
             os.kill(worker.pid, signal.SIGKILL)
         await cluster.all_completed([execution])
         async with asyncio.timeout(MOVED_WITHIN_S):
-            await told.done.wait()
+            await result.done.wait()
     assert (await cluster.show(execution))["attempts"] > 1
     assert cluster.recorder.count(name) == 1
 
@@ -86,7 +86,7 @@ async def test_the_key_of_an_effect_is_the_same_on_every_attempt(cluster: Cluste
         kill_caller(cluster, hold, name)
         await cluster.becomes(execution, lambda shown: shown["attempts"] > 1, what="is tried again")
     await cluster.all_completed([execution])
-    keys = {key for told, key in cluster.recorder.effects if told == name}
+    keys = {key for result, key in cluster.recorder.effects if result == name}
     assert len(keys) == 1
     assert execution in keys.pop()
 
@@ -100,8 +100,8 @@ async def test_executions_with_one_key_run_in_the_order_of_acceptance(cluster: C
         for number in range(9)
     ]
     await cluster.all_completed(executions)
-    told = [each for each, _ in cluster.recorder.effects if each.startswith(f"{name}.")]
-    assert told == [f"{name}.{number}" for number in range(9)]
+    result = [each for each, _ in cluster.recorder.effects if each.startswith(f"{name}.")]
+    assert result == [f"{name}.{number}" for number in range(9)]
 
 
 async def test_a_cancelled_execution_stays_cancelled(cluster: Cluster) -> None:
@@ -136,8 +136,8 @@ async def test_the_next_of_a_key_waits_for_what_a_cancelled_one_has_sent(cluster
         assert pending["facts"]["reason"] == "key_held_by_straggler", pending
         assert cluster.recorder.count(f"{name}.1") == 0
     await cluster.all_completed([second])
-    told = [each for each, _ in cluster.recorder.effects if each.startswith(f"{name}.")]
-    assert told == [f"{name}.{number}" for number in (2, 0, 1)]
+    result = [each for each, _ in cluster.recorder.effects if each.startswith(f"{name}.")]
+    assert result == [f"{name}.{number}" for number in (2, 0, 1)]
 
 
 def is_terminal(shown: dict[str, object]) -> bool:

@@ -49,8 +49,8 @@ async def test_a_target_that_is_down_is_waited_for_without_slots_and_told_once_e
     await cluster.all_completed(executions, within_s=120)
     assert cluster.fragile.counts(name) == {each: 1 for each, _ in names}
     for key in range(KEYS):
-        told = [one for one, _ in cluster.fragile.effects if one.startswith(f"{name}.{key}.")]
-        assert told == [f"{name}.{key}.{number}" for number in range(EACH)]
+        result = [one for one, _ in cluster.fragile.effects if one.startswith(f"{name}.{key}.")]
+        assert result == [f"{name}.{key}.{number}" for number in range(EACH)]
     after = await connection(cluster, "fragile")
     assert (after["breaker_state"], after["waiting"]) == ("closed", 0)
 

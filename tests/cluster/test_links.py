@@ -66,10 +66,10 @@ def test_the_last_words_of_whoever_closes_arrive(
     links.slow("n1", "n2", delay_s=(0.1, 0.1))
     here.sendall(b"the last")
     here.close()
-    told = b""
-    while len(told) < 8:
-        told += there.recv(100)
-    assert told == b"the last"
+    result = b""
+    while len(result) < 8:
+        result += there.recv(100)
+    assert result == b"the last"
     assert is_dropped(there)
 
 

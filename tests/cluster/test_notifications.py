@@ -64,8 +64,8 @@ async def test_what_is_to_be_told_outlives_the_leader_and_is_told_during_mainten
         await cluster.fragile.come_back()
 
         async def heard() -> bool | None:
-            told = (cluster.fragile.count(name) for name in (desk, pager))
-            return (cluster.fragile.count(ops) > tests and all(told)) or None
+            result = (cluster.fragile.count(name) for name in (desk, pager))
+            return (cluster.fragile.count(ops) > tests and all(result)) or None
 
         await poll_until(heard, what="all routes to be told", within_s=120)
     finally:

@@ -19,8 +19,8 @@ async def pull(cluster: Cluster, path: str, **body: Any) -> dict[str, Any]:
     """Move a lever, through an election if need be."""
     answer = await retry_until_success(lambda: cluster.post(f"/api/v1/{path}", body))
     assert answer.is_success, answer.text
-    told: dict[str, Any] = answer.json()
-    return told
+    result: dict[str, Any] = answer.json()
+    return result
 
 
 async def states(cluster: Cluster, process: str, state: str) -> int:
@@ -61,11 +61,11 @@ async def test_an_incident_with_its_leader_killed_in_the_middle(cluster: Cluster
         answer = await retry_until_success(
             lambda: cluster.get("/api/v1/bulk-actions/b1", fresh="true")
         )
-        told: dict[str, Any] = answer.json()
-        return told if told["state"] == "done" else None
+        result: dict[str, Any] = answer.json()
+        return result if result["state"] == "done" else None
 
-    told = await poll_until(is_done, what="the next leader to end the action", within_s=120)
-    assert (told["done"], told["refused"]) == (MANY, 0)
+    result = await poll_until(is_done, what="the next leader to end the action", within_s=120)
+    assert (result["done"], result["refused"]) == (MANY, 0)
     assert await states(cluster, "nothing", "PENDING") == 0
     assert sum(cluster.recorder.counts(name).values()) == begun, "frozen under any leader"
 
@@ -98,8 +98,8 @@ async def test_a_schedule_fires_by_hand_and_a_closed_cluster_says_until_when(
             return any("/by-hand/" in key for key in keys) or None
 
         await poll_until(fired, what="the execution that was asked for", within_s=120)
-        told = await pull(cluster, "triggers/fired/ticks/pause")
-        assert told["state"] == "paused"
+        result = await pull(cluster, "triggers/fired/ticks/pause")
+        assert result["state"] == "paused"
 
         closing = {"mode": "refuse", "for_ms": 600_000, "reason": "new switches"}
         await pull(cluster, "cluster/maintenance", **closing)

@@ -49,11 +49,11 @@ async def test_a_rolling_restart_under_load_loses_no_call(cluster: Cluster) -> N
             answer = await cluster.submit("once", key, at=at)
         except httpx2.ConnectError:
             return None  # chosen a moment before it stopped: it never had the call
-        told = answer.json()
+        body = answer.json()
         if not answer.is_success:
-            assert told["retryable"], told
+            assert body["retryable"], body
             return None
-        return str(told["execution"])
+        return str(body["execution"])
 
     restarting = ""
     async with asyncio.TaskGroup() as group:

@@ -52,11 +52,11 @@ async def test_no_time_is_left_out_or_fires_twice(cluster: Cluster) -> None:
         await cluster.start_all()
         await switch(cluster, is_on=False)
     await cluster.quiet("ticks")
-    told = cluster.recorder.counts("ticking.")
-    assert set(told.values()) == {1}
+    result = cluster.recorder.counts("ticking.")
+    assert set(result.values()) == {1}
     seconds = sorted(
         datetime.strptime(name, "ticking.%Y-%m-%dT%H-%M-%SZ").timestamp()  # noqa: DTZ007 - all alike
-        for name in told
+        for name in result
     )
     gaps = [later - earlier for earlier, later in itertools.pairwise(seconds)]
     assert set(gaps) == {1.0}, "every second of the whole time"

@@ -66,8 +66,8 @@ def with_a_newer_snapshot(data: Path) -> None:
 
 def of_another_cluster_of_the_same_names(data: Path) -> None:
     births = {name: secrets.token_hex(16) for name in NODES}
-    told = json.loads((data / "identity.json").read_text())
-    rewritten(data, birth=births[told["node"]], births=births)
+    text = json.loads((data / "identity.json").read_text())
+    rewritten(data, birth=births[text["node"]], births=births)
 
 
 DAMAGES = [
@@ -118,8 +118,8 @@ async def works(cluster: Cluster) -> None:
 
 async def test_a_node_started_twice_is_refused_while_the_first_goes_on(cluster: Cluster) -> None:
     place = cluster.place(await cluster.follower())
-    said = await refused(cluster, place)
-    assert "in use" in said
+    result = await refused(cluster, place)
+    assert "in use" in result
     await cluster.local.wait_until_ready(place, within_s=120)
     await works(cluster)
 
@@ -136,8 +136,8 @@ async def test_a_second_node_with_the_same_identity_and_another_folder_is_refuse
         rpc=f"127.0.0.1:{ports[0]}",
         http=f"127.0.0.1:{ports[1]}",
     )
-    said = await refused(cluster, double)
-    assert "emptied" in said, said
+    result = await refused(cluster, double)
+    assert "emptied" in result, result
     await cluster.local.wait_until_ready(first)
     await works(cluster)
 
@@ -178,10 +178,10 @@ async def test_a_data_folder_is_refused_with_its_reason(
     rest: Cluster, stopped: LocalNode, damage: Callable[[Path], None], word: str
 ) -> None:
     damage(stopped.data)
-    said = await refused(rest, stopped)
-    assert "cannot run" in said
-    assert word in said
-    assert "Traceback" not in said
+    result = await refused(rest, stopped)
+    assert "cannot run" in result
+    assert word in result
+    assert "Traceback" not in result
     await works(rest)
     for node in rest.local.files.nodes:
         if node.id != stopped.id:
@@ -191,18 +191,18 @@ async def test_a_data_folder_is_refused_with_its_reason(
 async def test_a_port_in_use_is_named(rest: Cluster, stopped: LocalNode, tmp_path: Path) -> None:
     others = [node for node in rest.local.files.nodes if node.id != stopped.id]
     taken = with_settings(stopped, tmp_path, http=others[0].http, data=str(stopped.data))
-    said = await refused(rest, taken)
-    assert others[0].http.rpartition(":")[2] in said
-    assert "Traceback" not in said
+    result = await refused(rest, taken)
+    assert others[0].http.rpartition(":")[2] in result
+    assert "Traceback" not in result
 
 
 async def test_a_missing_certificate_is_named(
     rest: Cluster, stopped: LocalNode, tmp_path: Path
 ) -> None:
     (stopped.folder / "node.pem").unlink()
-    said = await refused(rest, stopped)
-    assert "node.pem" in said
-    assert "Traceback" not in said
+    result = await refused(rest, stopped)
+    assert "node.pem" in result
+    assert "Traceback" not in result
 
 
 async def test_a_certificate_of_another_authority_is_refused(
@@ -213,8 +213,8 @@ async def test_a_certificate_of_another_authority_is_refused(
         stranger, cluster="local", node=stopped.id, addresses=["127.0.0.1"]
     )
     certificates.write(pair, stopped.folder / "node.pem", stopped.folder / "node.key")
-    said = await refused(rest, stopped)
-    assert "signed" in said
+    result = await refused(rest, stopped)
+    assert "signed" in result
     await works(rest)
 
 
@@ -244,8 +244,8 @@ async def test_a_node_of_another_authority_is_not_listened_to(
         await works(rest)
 
         async def noticed() -> bool | None:
-            said = rogue.log.read_text(errors="replace") if rogue.log.exists() else ""
-            return True if "ertificate" in said or "CERTIFICATE" in said else None
+            text = rogue.log.read_text(errors="replace") if rogue.log.exists() else ""
+            return True if "ertificate" in text or "CERTIFICATE" in text else None
 
         await poll_until(noticed, what="a word about certificates in its log", within_s=120)
         after = await rest.status(fresh="true")
@@ -273,9 +273,9 @@ async def test_faults_of_a_configuration_are_told_all_at_once(
     rest: Cluster, stopped: LocalNode, tmp_path: Path
 ) -> None:
     wrong = with_settings(stopped, tmp_path, slots="many", colour="blue", timing_profile="lazy")
-    said = await refused(rest, wrong)
-    assert all(field in said for field in ("slots", "colour", "timing_profile"))
-    assert "Traceback" not in said
+    result = await refused(rest, wrong)
+    assert all(field in result for field in ("slots", "colour", "timing_profile"))
+    assert "Traceback" not in result
 
 
 def with_settings(place: LocalNode, folder: Path, **changes: Any) -> LocalNode:

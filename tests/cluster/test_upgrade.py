@@ -107,8 +107,8 @@ async def leads(cluster: MixedVersionCluster, node: str) -> None:
 
 async def not_final_yet(cluster: MixedVersionCluster, *, old: str) -> None:
     """While an old node is a member an upgrade cannot end, and its new side says which one."""
-    told = await cluster.read("upgrade", at=NODES[0])
-    assert (told["waits_for"], told["can_finalize"]) == ([old], False)
+    result = await cluster.read("upgrade", at=NODES[0])
+    assert (result["waits_for"], result["can_finalize"]) == ([old], False)
     refused = await retry_until_final(
         lambda: cluster.post("/api/v1/upgrade/finalize", {}, at=NODES[0])
     )
@@ -121,8 +121,8 @@ async def finalized(cluster: MixedVersionCluster) -> None:
     await retry_until_success(
         lambda: cluster.post("/api/v1/upgrade/finalize", {"reason": "tested"})
     )
-    told = await cluster.read("upgrade")
-    assert told["final"], told
+    result = await cluster.read("upgrade")
+    assert result["final"], result
 
 
 async def ready_for_the_next(cluster: MixedVersionCluster) -> None:

@@ -27,8 +27,8 @@ async def look(cluster: Cluster, name: str, at: str) -> dict[str, Any]:
     """Ask `looks` for one document and wait for the answer."""
     answer = await cluster.submit("looks", name, at=at, wait="60s")
     assert answer.status_code == 200, answer.text
-    told: dict[str, Any] = answer.json()
-    return told
+    body: dict[str, Any] = answer.json()
+    return body
 
 
 async def test_they_are_answered_by_every_node_and_the_law_does_not_count_them(
@@ -38,11 +38,11 @@ async def test_they_are_answered_by_every_node_and_the_law_does_not_count_them(
     for node in NODES:
         name = cluster.name("seen")
         answer = await cluster.submit("looks", name, at=node, wait="60s")
-        told = answer.json()
-        assert (answer.status_code, told["state"]) == (200, "COMPLETED"), answer.text
-        assert told["durability"] == "volatile"
+        body = answer.json()
+        assert (answer.status_code, body["state"]) == (200, "COMPLETED"), answer.text
+        assert body["durability"] == "volatile"
         assert "location" not in answer.headers
-        assert told["documents"][0]["value"] == {"name": name}
+        assert body["documents"][0]["value"] == {"name": name}
     assert (await cluster.status(fresh="true"))["conservation"]["accepted"] == accepted
     await cluster.conserved()
 
@@ -82,9 +82,9 @@ async def test_one_of_the_sample_is_in_the_history_of_every_node_and_outlives_it
         return answer.json() if answer.is_success else None
 
     with cluster.recorder.hold(name):
-        told = await poll_until(late, what="one that runs out of time", within_s=120)
-    assert (told["state"], told["error"]["code"]) == ("FAILED", "deadline_exceeded"), told
-    execution = str(told["execution"])
+        result = await poll_until(late, what="one that runs out of time", within_s=120)
+    assert (result["state"], result["error"]["code"]) == ("FAILED", "deadline_exceeded"), result
+    execution = str(result["execution"])
     other = next(each for each in NODES if each != node)
 
     async def recorded() -> dict[str, object] | None:
@@ -110,9 +110,9 @@ async def test_a_worker_dies_in_the_middle_and_the_caller_gets_its_one_answer(
         await hold.reached()
         kill_caller(cluster, hold)
         await poll_until(_seen(hold.waiting, 2), what="the second try", within_s=120)
-    told = await asked
-    assert told["state"] == "COMPLETED"
-    assert [document["value"] for document in told["documents"]] == [{"name": name}]
+    result = await asked
+    assert result["state"] == "COMPLETED"
+    assert [document["value"] for document in result["documents"]] == [{"name": name}]
 
 
 async def test_the_node_that_runs_it_dies_and_the_caller_gets_its_one_answer(
@@ -142,8 +142,8 @@ async def test_what_kills_every_worker_is_given_up_after_a_few(cluster: Cluster)
         for tries in range(1, TRIES + 1):
             await poll_until(_seen(hold.waiting, tries), what=f"try {tries}", within_s=120)
             kill_caller(cluster, hold)
-        told = await asked
-    assert (told["state"], told["error"]["code"]) == ("FAILED", "crash"), told
+        result = await asked
+    assert (result["state"], result["error"]["code"]) == ("FAILED", "crash"), result
     assert len(hold.waiting) == TRIES
 
 
@@ -175,15 +175,15 @@ async def test_a_node_that_is_cut_off_runs_none_after_its_lease(cluster: Cluster
 
     async def refused() -> bool | None:
         answer = await cluster.submit("quick", cluster.name("cut"), at=node, wait="1s")
-        told = answer.json()
+        body = answer.json()
         if answer.status_code == 200:
             # The last one may lose its worker with the lease, and nobody else can be asked.
-            lost = told["state"] == "FAILED" and told["error"]["code"] in _LOST
-            assert told["state"] == "COMPLETED" or lost, told["error"]
+            lost = body["state"] == "FAILED" and body["error"]["code"] in _LOST
+            assert body["state"] == "COMPLETED" or lost, body["error"]
             return None
-        if told["code"] == Unavailable.code:
+        if body["code"] == Unavailable.code:
             return None  # its time was over before anybody took it
-        assert (answer.status_code, told["code"]) == (503, "no_leader"), answer.text
+        assert (answer.status_code, body["code"]) == (503, "no_leader"), answer.text
         assert answer.headers["retry-after"]
         return True
 

@@ -72,8 +72,8 @@ async def lost(cluster: Cluster) -> Lost:
         await cluster.leader(other_than=leader)
     await cluster.all_completed([*executions, effect])
     await cluster.start_all()
-    told = {node: await decided(cluster, there[0], node) for node in NODES}
-    return Lost(leader, effect, there, told, await postmortems(cluster, leader))
+    result = {node: await decided(cluster, there[0], node) for node in NODES}
+    return Lost(leader, effect, there, result, await postmortems(cluster, leader))
 
 
 async def guarded(cluster: Cluster, name: str) -> str:
@@ -136,9 +136,9 @@ async def remembered(shared: Cluster) -> AsyncIterator[Remembered]:
     await restore_health(shared)
     after_a_loss = await lost(shared)
     executions = await held_up(shared)
-    told = {node: await all_decided(shared, executions, node) for node in NODES}
+    result = {node: await all_decided(shared, executions, node) for node in NODES}
     await restart_all(shared)
-    yield Remembered(after_a_loss, executions, told)
+    yield Remembered(after_a_loss, executions, result)
     await shared.fragile.come_back()
 
 
@@ -146,11 +146,11 @@ async def test_why_and_post_mortem_are_the_same_everywhere_and_after_a_restart(
     shared: Cluster, remembered: Remembered
 ) -> None:
     before = remembered.lost
-    told = before.told[before.node]
-    moved = [each for each in told if each["question"] == "moved"]
+    result = before.told[before.node]
+    moved = [each for each in result if each["question"] == "moved"]
     # Another node that was silent for too long may have had it meanwhile.
     moves = [each for each in moved if each["facts"]["node"] == before.node]
-    assert len(moves) == 1, (told, await shared.timeline(before.there[0], at=before.node))
+    assert len(moves) == 1, (result, await shared.timeline(before.there[0], at=before.node))
     assert moves[0]["index"] > 0
     loss = next(one for one in before.postmortems if one["id"] == moves[0]["facts"]["postmortem"])
     assert loss["node"] == before.node
@@ -160,10 +160,10 @@ async def test_why_and_post_mortem_are_the_same_everywhere_and_after_a_restart(
     assert loss["moved"] == len(loss["executions"])
     assert loss["led"]
     assert loss["without_leader_ms"] > 0
-    assert all(answers == told for answers in before.told.values())
+    assert all(answers == result for answers in before.told.values())
 
     for node in NODES:
-        assert await decided(shared, before.there[0], node) == told
+        assert await decided(shared, before.there[0], node) == result
         again = [one for one in await postmortems(shared, node) if one["id"] == loss["id"]]
         assert again == [loss]
 
@@ -171,26 +171,28 @@ async def test_why_and_post_mortem_are_the_same_everywhere_and_after_a_restart(
 async def test_what_holds_executions_up_is_told_with_its_decision_and_the_same_after_a_restart(
     shared: Cluster, remembered: Remembered
 ) -> None:
-    told = remembered.told[NODES[0]]
+    result = remembered.told[NODES[0]]
     index_of = {
-        each["facts"].get("reason"): each["index"] for answers in told.values() for each in answers
+        each["facts"].get("reason"): each["index"]
+        for answers in result.values()
+        for each in answers
     }
-    breaker = [each for each in told["breaker"] if each["question"] == "waiting"]
+    breaker = [each for each in result["breaker"] if each["question"] == "waiting"]
     assert [each["facts"]["reason"] for each in breaker] == ["breaker", "breaker"]
     assert breaker[1]["index"] <= breaker[0]["index"]
     assert "its circuit breaker opened" in breaker[1]["text"]
-    (paused,) = [each for each in told["paused"] if each["question"] == "pending"]
+    (paused,) = [each for each in result["paused"] if each["question"] == "pending"]
     assert paused["index"] == index_of["paused"]
     assert paused["text"].endswith(": a look")
-    (signal,) = [each for each in told["signal"] if each["question"] == "waiting"]
+    (signal,) = [each for each in result["signal"] if each["question"] == "waiting"]
     assert "approved" in signal["text"]
-    doubt = [each for each in told["doubt"] if each["question"] == "parked"]
+    doubt = [each for each in result["doubt"] if each["question"] == "parked"]
     assert len(doubt) == len({each["index"] for each in doubt}) == 2
-    assert all(each["index"] > 0 for answers in told.values() for each in answers)
-    assert all(answers == told for answers in remembered.told.values())
+    assert all(each["index"] > 0 for answers in result.values() for each in answers)
+    assert all(answers == result for answers in remembered.told.values())
 
     for node in NODES:
-        assert await all_decided(shared, remembered.held_up, node) == told
+        assert await all_decided(shared, remembered.held_up, node) == result
 
 
 async def test_a_voter_without_a_majority_says_so(cluster: Cluster) -> None:
@@ -204,14 +206,14 @@ async def test_a_voter_without_a_majority_says_so(cluster: Cluster) -> None:
         asked = [each for each in answer.json()["answers"] if each["question"] == "no_leader"]
         return str(asked[0]["text"]) if asked else None
 
-    said = await poll_until(look, what="the answer of one left alone", within_s=MOVED_WITHIN_S)
+    result = await poll_until(look, what="the answer of one left alone", within_s=MOVED_WITHIN_S)
     old = await cluster.get(f"/api/v1/executions/{execution}", at=left)
     assert int(old.headers["molecule-age-ms"]) > 0
-    assert "Without a majority, nothing can be accepted" in said
+    assert "Without a majority, nothing can be accepted" in result
 
     async def unready() -> list[str] | None:
-        told = (await cluster.get("/readyz", at=left)).json()
-        return None if told["ready"] else told["reasons"]
+        body = (await cluster.get("/readyz", at=left)).json()
+        return None if body["ready"] else body["reasons"]
 
     reasons = await poll_until(
         unready, what="a probe that sends no callers", within_s=MOVED_WITHIN_S

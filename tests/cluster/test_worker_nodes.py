@@ -122,11 +122,11 @@ async def test_an_execution_is_followed_from_its_call_to_the_logs_of_its_worker(
         ]
         return next((line for line in lines if line["msg"] == "step_ran"), None)
 
-    told = await wait_for(look, "a line of a step", 120, lambda: lines)
-    assert (told["level"], told["process"], told["step"]) == ("debug", "once", "tell")
+    result = await wait_for(look, "a line of a step", 120, lambda: lines)
+    assert (result["level"], result["process"], result["step"]) == ("debug", "once", "tell")
 
     def spans() -> dict[str, Taken]:
-        return {span.name: span for span in collector.spans if span.trace == told["trace_id"]}
+        return {span.name: span for span in collector.spans if span.trace == result["trace_id"]}
 
     async def all_are_there() -> dict[str, Taken] | None:
         names = {"POST /api/v1/executions", "once", "tell", "http.request"}
@@ -135,8 +135,8 @@ async def test_an_execution_is_followed_from_its_call_to_the_logs_of_its_worker(
     found = await wait_for(all_are_there, "the spans of its trace", 120, spans)
     assert found["once"].parent == found["POST /api/v1/executions"].span
     assert found["once"].span == found["tell"].parent == found["http.request"].parent
-    assert found["once"].told["molecule.execution"] == told["execution"]
-    assert found["tell"].told["molecule.node"] == told["node"]
+    assert found["once"].told["molecule.execution"] == result["execution"]
+    assert found["tell"].told["molecule.node"] == result["node"]
 
 
 async def test_an_execution_that_no_worker_had_is_in_the_traces_too(

@@ -109,8 +109,8 @@ async def has_executions(cluster: Cluster) -> bool | None:
 
 
 def publish(key: str, **fields: Any) -> str:
-    told = "".join(f", {name}: {value}" for name, value in fields.items())
-    return f"{{type: amqp.publish, connection: broker, routing_key: {key}{told}}}"
+    result = "".join(f", {name}: {value}" for name, value in fields.items())
+    return f"{{type: amqp.publish, connection: broker, routing_key: {key}{result}}}"
 
 
 async def refusal(client: Amqp, config: str, **call: Any) -> StepError:
@@ -133,8 +133,8 @@ async def test_a_message_arrives_with_its_properties(client: Amqp, server: Serve
     assert message.body == b'{"id":1}'
     assert message.message_id == "e1/tell/0"
     assert message.headers == {"source": 1, "urgent": True}
-    told = (message.type, message.priority, message.expiration, message.content_type)
-    assert told == ("order", 3, 3600, "application/json")
+    result = (message.type, message.priority, message.expiration, message.content_type)
+    assert result == ("order", 3, 3600, "application/json")
     assert message.delivery_mode == aio_pika.DeliveryMode.PERSISTENT
 
 
@@ -288,9 +288,9 @@ async def test_a_message_that_is_delivered_again_runs_once(
     async with running_trigger(trigger, client, cluster) as life:
         assert await life.taken(4, letters=1) == [0, 1, 2, 3]
     assert await emptied(server, queue) == []
-    told = next(iter(cluster.executions.values())).documents[0].properties["trigger"]
-    assert told["message"]["id"] == "first"
-    assert (told["message"]["queue"], told["message"]["headers"]) == (queue, {"n": 5})
+    result = next(iter(cluster.executions.values())).documents[0].properties["trigger"]
+    assert result["message"]["id"] == "first"
+    assert (result["message"]["queue"], result["message"]["headers"]) == (queue, {"n": 5})
 
 
 async def test_what_is_accepted_as_it_is_told_to_end_does_not_come_again(

@@ -50,9 +50,9 @@ async def test_what_was_published_is_taken_and_tells_where_it_comes_from(
         assert await life.taken(2) == ["UA1", "UA2"]
     (submission, _) = accepted.executions.values()
     assert submission.came_at_ms > A_DATE_MS, "since then it is in the stream"
-    told = submission.documents[0].properties["trigger"]["message"]
-    assert (told["topic"], told["key"]) == ("late", "UA")
-    assert told["headers"] == {"message-id": "e/UA1"}
+    result = submission.documents[0].properties["trigger"]["message"]
+    assert (result["topic"], result["key"]) == ("late", "UA")
+    assert result["headers"] == {"message-id": "e/UA1"}
     assert submission.stamp.concurrency_key == ""
     assert life.context.lags[-1] == 0
 

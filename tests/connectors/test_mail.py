@@ -193,8 +193,8 @@ async def test_a_mail_runs_once_wherever_a_life_ends(boxes: ImapServer, move_to:
     if move_to:
         assert left(boxes, move_to, "ALL") == 2
     (first, _) = cluster.executions.values()
-    told = first.documents[0].properties["trigger"]
-    assert (told["name"], told["message"]["folder"]) == ("mail", folder)
+    result = first.documents[0].properties["trigger"]
+    assert (result["name"], result["message"]["folder"]) == ("mail", folder)
 
 
 async def test_what_nobody_can_read_is_kept_and_does_not_hold_up_the_rest(

@@ -51,8 +51,8 @@ async def an_mqtt(server: Server, word: str = PASSWORD, **settings: Any) -> Asyn
 
 
 def publish(topic: str, **fields: Any) -> str:
-    told = "".join(f", {name}: {value}" for name, value in fields.items())
-    return f"{{type: mqtt.publish, connection: broker, topic: {topic}{told}}}"
+    result = "".join(f", {name}: {value}" for name, value in fields.items())
+    return f"{{type: mqtt.publish, connection: broker, topic: {topic}{result}}}"
 
 
 async def refusal(client: Mqtt, config: str, **call: Any) -> StepError:
@@ -94,10 +94,10 @@ async def test_a_message_arrives_with_what_is_known_of_it(
         async with running_trigger(listening(topic), client, cluster) as life:
             assert await life.taken(1) == [{"id": 1}]
     (submission,) = cluster.executions.values()
-    told = submission.documents[0].properties["trigger"]["message"]
-    assert (told["topic"], told["redelivered"]) == (topic, False)
+    result = submission.documents[0].properties["trigger"]["message"]
+    assert (result["topic"], result["redelivered"]) == (topic, False)
     if version == "5":
-        assert (told["id"], told["content_type"]) == ("e1/tell/0", "application/json")
+        assert (result["id"], result["content_type"]) == ("e1/tell/0", "application/json")
 
 
 async def test_a_connection_is_tried_by_logging_in(client: Mqtt, server: Server) -> None:

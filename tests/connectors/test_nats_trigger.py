@@ -65,9 +65,9 @@ async def test_what_was_published_is_taken_and_tells_where_it_comes_from(
         assert await life.taken(2) == ["UA1", "UA2"]
     (submission, _) = cluster.executions.values()
     assert submission.came_at_ms > A_DATE_MS, "since then it is in the stream"
-    told = submission.documents[0].properties["trigger"]["message"]
-    assert told["subject"] == "late.UA1"
-    assert told["headers"] == {"Seats": "7", "Nats-Msg-Id": "e/UA1"}
+    result = submission.documents[0].properties["trigger"]["message"]
+    assert result["subject"] == "late.UA1"
+    assert result["headers"] == {"Seats": "7", "Nats-Msg-Id": "e/UA1"}
     assert submission.stamp.concurrency_key == "late.UA1"
     assert life.context.lags[-1] == 0
 
@@ -84,11 +84,11 @@ async def test_whenever_the_worker_dies_each_message_is_one_execution_in_order(
     await publish(client, "UA3")
     async with running_trigger(a_trigger("nats", **TAKE), client, cluster) as life:
         assert await life.taken(3) == ["UA1", "UA2", "UA3"]
-    told = [
+    result = [
         submission.documents[0].properties["trigger"]["message"]["headers"]
         for submission in cluster.executions.values()
     ]
-    assert told == [{"Seats": "7", "Nats-Msg-Id": f"e/UA{number}"} for number in (1, 2, 3)]
+    assert result == [{"Seats": "7", "Nats-Msg-Id": f"e/UA{number}"} for number in (1, 2, 3)]
 
 
 async def test_what_a_predecessor_was_given_after_its_successor_began_comes_first(
@@ -103,8 +103,8 @@ async def test_what_a_predecessor_was_given_after_its_successor_began_comes_firs
 
         async def waiting(readers: int) -> None:
             async def look() -> bool | None:
-                told = await others.consumer_info("LATE", GROUP)
-                return told.num_waiting == readers or None
+                result = await others.consumer_info("LATE", GROUP)
+                return result.num_waiting == readers or None
 
             await poll_until(look, what=f"{readers} readers to wait", within_s=60, pause_s=0.02)
 
@@ -172,8 +172,8 @@ async def test_a_message_with_a_header_of_the_protocols_own_is_taken_as_any_othe
         assert await life.taken(2) == ["UA1", "UA2"]
         await publish(client, "UA3")
         assert await life.taken(3) == ["UA1", "UA2", "UA3"]
-    told = [
+    result = [
         submission.documents[0].properties["trigger"]["message"]["headers"].get("Status")
         for submission in life.context.cluster.executions.values()
     ]
-    assert told == ["late", "late", None]
+    assert result == ["late", "late", None]

@@ -121,14 +121,14 @@ async def deliver(
     assert not built.findings, built.findings
     packages = ProcessCache(REGISTRY, Limits())
     packages.put("environment:dev", built.environment_settings)
-    said = w.Delivery(
+    result = w.Delivery(
         route=route,
         key="k1",
         part=f"dev/{route}/NoLeader",
         notices=[notification_codec.encode_notification(one) for one in notices or [a_notice()]],
         at_ms=1_700_000_000_000,
     )
-    order = w.TestConnection(environment="dev", delivery=said)
+    order = w.TestConnection(environment="dev", delivery=result)
     reply = await node_requests.handle_request(
         w.WorkerRequest(number=1, test_connection=order), packages, REGISTRY, Limits()
     )
@@ -147,8 +147,8 @@ async def test_pagerduty_gets_an_incident_and_its_end_as_documented(receiver: Re
     assert (await deliver(receiver.url, "pager", over)).delivered
     (path, _, event), (_, _, end) = receiver.asked
     assert path == "/v2/enqueue"
-    for told in (event, end):
-        assert Schema(EVENTS_V2).validation_errors(told) == []
+    for result in (event, end):
+        assert Schema(EVENTS_V2).validation_errors(result) == []
     assert (event["event_action"], end["event_action"]) == ("trigger", "resolve")
     assert event["dedup_key"] == end["dedup_key"] == "dev/pager/NoLeader"
     assert (event["routing_key"], event["payload"]["severity"]) == (SECRET, "critical")
@@ -183,10 +183,10 @@ async def test_a_refusal_is_told_without_the_secret(
     receiver.status = 404
     for value in (SECRET, f"{receiver.url}/services/{SECRET}"):
         monkeypatch.setenv("ROUTE_KEY", value)
-        told = await deliver(receiver.url, "chat")
-        assert (told.delivered, told.code) == (False, "http_404")
-        assert "responded with 404" in told.error
-        assert SECRET not in told.error
+        result = await deliver(receiver.url, "chat")
+        assert (result.delivered, result.code) == (False, "http_404")
+        assert "responded with 404" in result.error
+        assert SECRET not in result.error
     receiver.status = 503
     assert (await deliver(receiver.url, "hook")).code == "http_503"
     gone = await deliver("http://127.0.0.1:9", "hook")
@@ -197,8 +197,8 @@ async def test_an_address_elsewhere_is_refused_before_anything_is_sent(
     receiver: Receiver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("ROUTE_KEY", "https://elsewhere.example.com/x")
-    told = await deliver(receiver.url, "chat")
-    assert (told.code, receiver.asked) == ("credential", [])
+    result = await deliver(receiver.url, "chat")
+    assert (result.code, receiver.asked) == ("credential", [])
 
 
 async def test_a_mail_says_what_is_wrong_and_what_to_do(
@@ -206,8 +206,8 @@ async def test_a_mail_says_what_is_wrong_and_what_to_do(
 ) -> None:
     monkeypatch.setenv("WORD", mail_servers.PASSWORD)
     with mail_servers.an_smtp_server(tmp_path) as post:
-        told = await deliver("http://127.0.0.1:9", "post", post=post.settings())
-    assert told.delivered, told.error
+        result = await deliver("http://127.0.0.1:9", "post", post=post.settings())
+    assert result.delivered, result.error
     (mail,) = post.mails
     assert mail["Subject"] == "[page] No <node> leads & nothing runs"
     assert (mail["To"], mail["Message-ID"]) == ("ann@example.com", "<k1@example.com>")

@@ -228,12 +228,12 @@ async def test_what_is_not_there_or_not_allowed_is_permanent(
 ) -> None:
     stranger = await a_lake(server, credential="env:WRONG")
     reader = await a_lake(server, access_key=READER)
-    for asked, config, told in (
+    for asked, config, result in (
         (client, GET % "", "no such object"),
         (stranger, GET % "", "access denied: SignatureDoesNotMatch"),
         (reader, PUT % "", "access denied: AccessDenied"),
     ):
-        with pytest.raises(StepError, match=told) as raised:
+        with pytest.raises(StepError, match=result) as raised:
             await performed(asked, config, {"path": "none", "name": "none"})
         assert raised.value.error_class is ErrorClass.PERMANENT
         assert not any(secret in raised.value.message for secret in SECRETS.values())

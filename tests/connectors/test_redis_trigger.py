@@ -66,10 +66,10 @@ async def test_what_was_published_is_taken_and_tells_where_it_comes_from(
         assert await life.taken(2) == ["UA1", "UA2"]
     (submission, _) = cluster.executions.values()
     assert submission.came_at_ms > A_DATE_MS, "since then it is in the stream"
-    told = submission.documents[0].properties["trigger"]
-    assert told["name"] == "redis"
-    assert told["message"]["stream"] == "late"
-    assert told["message"]["headers"] == {"carrier": "UA", "message-id": "e/UA1"}
+    result = submission.documents[0].properties["trigger"]
+    assert result["name"] == "redis"
+    assert result["message"]["stream"] == "late"
+    assert result["message"]["headers"] == {"carrier": "UA", "message-id": "e/UA1"}
     assert await pending(server) == 0
     assert life.context.lags[-1] == 0
 

@@ -140,9 +140,9 @@ async def test_a_file_is_moved_once_and_over_no_other(
     server: FileServer, client: RemoteFiles
 ) -> None:
     server.put("in/a", "1")
-    for told in ("moved", "already moved"):
+    for result in ("moved", "already moved"):
         reply = await do(client, "move", "path: in/a, to: done/now/")
-        assert (reply.values, reply.detail) == (({"path": "done/now/a"},), f"in/a: {told}")
+        assert (reply.values, reply.detail) == (({"path": "done/now/a"},), f"in/a: {result}")
     server.put("in/a", "2")
     assert (await error_of(client, "move", "path: in/a, to: done/now/")).error_code == "exists"
     assert (server.root / "done/now/a").read_text() == "1"

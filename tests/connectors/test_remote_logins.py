@@ -50,9 +50,9 @@ async def test_a_server_with_another_key_is_refused(ssh: FileServer) -> None:
     other = " ".join((ssh.program.folder / "other.pub").read_text().split()[:2])
     host = ssh.fields["known_hosts"].removeprefix("127.0.0.1 ")
     for lines in (f"127.0.0.1 {other}", f"elsewhere {host}", "# nobody"):
-        error_class, code, told = await refusal(ssh.client(known_hosts=lines))
+        error_class, code, result = await refusal(ssh.client(known_hosts=lines))
         assert (error_class, code) == (ErrorClass.PERMANENT, "host_key"), lines
-        assert "known_hosts" in told
+        assert "known_hosts" in result
     port = ssh.program.port
     kept = ssh.program.folder / "known_hosts"
     kept.write_text(f"elsewhere {other}\n[127.0.0.1]:{port} {host}\n")
@@ -82,9 +82,9 @@ async def test_a_credential_that_is_rejected_is_said_to_be(
     ssh: FileServer, ftp: FileServer
 ) -> None:
     for client in (ssh.client(key=None, password="env:WORD"), ftp.client(password="env:OTHER")):
-        error_class, code, told = await refusal(client)
+        error_class, code, result = await refusal(client)
         assert (error_class, code) == (ErrorClass.PERMANENT, "credential")
-        assert "rejected the credentials of" in told
+        assert "rejected the credentials of" in result
 
 
 async def test_a_server_that_allows_one_try_has_refused_the_credential() -> None:
@@ -119,9 +119,9 @@ async def test_one_may_log_in_by_password(tmp_path: Path) -> None:
 
 
 async def test_a_certificate_of_a_stranger_is_refused(ftp: FileServer) -> None:
-    error_class, code, told = await refusal(ftp.client(ca=ftp.program.folder / "other.pem"))
+    error_class, code, result = await refusal(ftp.client(ca=ftp.program.folder / "other.pem"))
     assert (error_class, code) == (ErrorClass.PERMANENT, "certificate")
-    assert "certificate" in told
+    assert "certificate" in result
 
 
 async def test_without_tls_only_when_it_is_said(ftp: FileServer) -> None:
@@ -138,8 +138,8 @@ async def test_a_server_that_tells_all_of_its_files_at_once(tmp_path: Path) -> N
     settings = f"host: 127.0.0.1, port: {port}, user: flights, password: 'env:WORD', root: /in"
     try:
         secrets = {"env:WORD": WORD}
-        _, code, told = await refusal(a_client("ftp", f"{{{settings}}}", secrets))
-        assert (code, "does not support TLS" in told) == ("certificate", True)
+        _, code, result = await refusal(a_client("ftp", f"{{{settings}}}", secrets))
+        assert (code, "does not support TLS" in result) == ("certificate", True)
         client = a_client("ftp", f"{{{settings}, tls: off}}", secrets)
         await client.open()
         (listed,) = (await performed(client, "{type: ftp.list, connection: i}", {})).values

@@ -37,8 +37,8 @@ async def test_a_row_is_inserted_then_updated_then_deleted(client: Sql, server: 
     await performed(client, UPSERT, {"flight": "UA2", "minutes": 1}, key="e4")
     assert await rows(server) == [("UA1", 50), ("UA2", 1)]
     delete = "{type: sql.delete, connection: w, table: late, match: flight}"
-    (told,) = (await performed(client, delete, ROW)).values
-    assert told == {"rows": 1, "repeated": False}
+    (result,) = (await performed(client, delete, ROW)).values
+    assert result == {"rows": 1, "repeated": False}
     assert await rows(server) == [("UA2", 1)]
 
 
@@ -237,13 +237,13 @@ async def test_functions_and_procedures_are_called_by_the_names_of_their_paramet
         assert noted == ({"minutes": 43, "told": "noted"},)
     assert await rows(server) == [("UA1", 42)]
     assert await call("shop.late_ones", {}, "{least: 0}", key="e3") == ({"flight": "UA1"},)
-    for routine, parameters, told in (
+    for routine, parameters, result in (
         ("doubled", "", "n: doubled requires a value"),
         ("doubled", "{m: 1}", "m: doubled has no such parameter"),
         ("nothing", "", "nothing does not exist, or it names both"),
         ("hasty", "", "hasty committed the transaction"),
     ):
-        with pytest.raises(StepError, match=told):
+        with pytest.raises(StepError, match=result):
             await call(routine, {}, parameters, key=f"of {routine} {parameters}")
 
 

@@ -124,8 +124,8 @@ async def test_changes_are_taken_in_their_order_and_deleted(
     assert context.lags == [1, 0, 0]
     assert await database.run("SELECT * FROM changes") == []
     (first, *_) = cluster.executions.values()
-    told = first.documents[0].properties["trigger"]
-    assert told == {"name": "sql.watch", "table": "changes", "key": 1}
+    result = first.documents[0].properties["trigger"]
+    assert result == {"name": "sql.watch", "table": "changes", "key": 1}
 
 
 @pytest.mark.parametrize("per", ["row", "batch"])
@@ -340,8 +340,8 @@ async def test_what_a_synchronisation_wrote_itself_does_not_come_back(server: Se
     cluster = Cluster()
     await looks(a_trigger("sql.watch", **CHANGES), client, cluster, 1)
     await client.close()
-    told = [(value["what"], value["tail"], value["seats"]) for value in cluster.values()]
-    assert told == [("update", "N1", 20), ("delete", "N1", None)]
+    result = [(value["what"], value["tail"], value["seats"]) for value in cluster.values()]
+    assert result == [("update", "N1", 20), ("delete", "N1", None)]
 
 
 async def test_a_column_that_only_the_synchronisation_sets_keeps_sqlite_from_answering_it(

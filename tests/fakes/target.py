@@ -69,8 +69,8 @@ class Target:
             call.before_send()
             if happened:
                 self.received.append((call.effect_key, payload.encode_value(request.body)))
-            told = f"told to fail with {error_class}"
-            raise StepError(told, error_class=error_class, retry_after_ms=self.after_ms)
+            text = f"told to fail with {error_class}"
+            raise StepError(text, error_class=error_class, retry_after_ms=self.after_ms)
         call.before_send()
         self.received.append((call.effect_key, payload.encode_value(request.body)))
 

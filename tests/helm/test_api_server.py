@@ -43,10 +43,10 @@ def helm(server: Kubernetes, *words: str) -> "subprocess.Popen[str]":
 
 def finished(command: "subprocess.Popen[str]") -> str:
     """What it said; a violation of the profile would be a warning there."""
-    said, warned = command.communicate(timeout=kubernetes.WITHIN_S)
+    result, warned = command.communicate(timeout=kubernetes.WITHIN_S)
     assert command.returncode == 0, warned
     assert "PodSecurity" not in warned
-    return said
+    return result
 
 
 def run_job(server: Kubernetes, folder: Path) -> str:
@@ -108,9 +108,9 @@ def secrets(server: Kubernetes) -> dict[str, dict[str, bytes]]:
 def follow(server: Kubernetes, section: str) -> None:
     """Say to `kubectl` what docs/operations/kubernetes.md says there."""
     page = (ROOT / "docs" / "operations" / "kubernetes.md").read_text("utf-8")
-    told = re.search(rf"^## {section}\n(.*?)^## ", page, re.MULTILINE | re.DOTALL)
-    assert told is not None
-    for command in re.findall(r"^kubectl (?:[^\n']|'[^']*')+", told[1], re.MULTILINE):
+    result = re.search(rf"^## {section}\n(.*?)^## ", page, re.MULTILINE | re.DOTALL)
+    assert result is not None
+    for command in re.findall(r"^kubectl (?:[^\n']|'[^']*')+", result[1], re.MULTILINE):
         words = shlex.split(command, comments=True)
         if words[1] in ("exec", "get") or "pvc" in words:
             continue  # no pod runs anything, and no controller of volumes is there

@@ -239,9 +239,9 @@ def test_who_installs_it_is_led_to_every_voter(tmp_path: Path) -> None:
     done = helm("install", "molecule", str(CHART), "--dry-run=client", values=values)
     forwarded = re.findall(r"port-forward pod/(\S+) (\d+):7443 &", done.stdout)
     assert [pod for pod, _ in forwarded] == [f"molecule-{ordinal}" for ordinal in range(5)]
-    told = re.search(r"echo '(.*)' > context\.json", done.stdout)
-    assert told is not None, done.stderr
-    (tmp_path / "context.json").write_text(told[1])
+    result = re.search(r"echo '(.*)' > context\.json", done.stdout)
+    assert result is not None, done.stderr
+    (tmp_path / "context.json").write_text(result[1])
     known = context_file.load(tmp_path / "context.json")
     assert known.urls == tuple(f"https://localhost:{port}" for _, port in forwarded)
 

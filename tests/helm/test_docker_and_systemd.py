@@ -79,9 +79,9 @@ def test_compose_starts_three_nodes_from_files_that_it_makes(tmp_path: Path) -> 
         assert main.main(local(services["files"]["command"])) == 0
     voters = set()
     for name in sorted(set(services) - {"files"}):
-        told = local(services[name]["command"])
-        assert told[:2] == ["serve", "--config"]
-        config = serve.load_config(Path(told[2]), {})
+        result = local(services[name]["command"])
+        assert result[:2] == ["serve", "--config"]
+        config = serve.load_config(Path(result[2]), {})
         assert config.id == name
         assert config.rpc.startswith(f"{name}:")
         assert node_certificate.load(config).current.identity.name == name

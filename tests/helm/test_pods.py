@@ -128,9 +128,9 @@ async def renews(pod: Pod, signer: str, workers: set[str]) -> None:
 
     async def look() -> bool | None:
         async with pod.client() as client:
-            told = (await client.get("/api/v1/certificates")).json()
-        shown = {one["signed_by"] for one in told["items"] if one["kind"] != "authority"}
-        seen = {one["node"]: one["signed_by"] for one in told["seen"]}
+            body = (await client.get("/api/v1/certificates")).json()
+        shown = {one["signed_by"] for one in body["items"] if one["kind"] != "authority"}
+        seen = {one["node"]: one["signed_by"] for one in body["seen"]}
         return shown | {seen.get(worker, signer) for worker in workers} == {signer} or None
 
     await poll_until(look, what=f"{pod.name} to renew its certificates", within_s=WITHIN_S)
@@ -171,9 +171,9 @@ async def test_a_stopped_pod_is_empty_before_it_ends_and_nothing_is_lost(folder:
             executions = await submitted(client)
             await holds_work(victim.name, client)
 
-            said = await asyncio.to_thread(victim.pre_stop)
+            result = await asyncio.to_thread(victim.pre_stop)
 
-            assert f"{victim.name} is drained" in said
+            assert f"{victim.name} is drained" in result
             assert not await victim.probe("readinessProbe", client)
             # Until a service has taken it out, callers still come.
             answer = await client.get("/api/v1/cluster")

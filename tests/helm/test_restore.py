@@ -20,8 +20,8 @@ PAGE = ROOT / "docs" / "operations" / "kubernetes.md"
 
 
 async def test_the_first_voter_goes_on_with_the_backup_and_waits_for_nobody(tmp_path: Path) -> None:
-    told = re.search(r"kubectl exec molecule-0 -- (molecule cluster restore .*)", PAGE.read_text())
-    assert told is not None
+    text = re.search(r"kubectl exec molecule-0 -- (molecule cluster restore .*)", PAGE.read_text())
+    assert text is not None
     replica = Replica()
     replica.start("runs")
     file = await write_backup(replica, tmp_path / "backups")
@@ -29,7 +29,7 @@ async def test_the_first_voter_goes_on_with_the_backup_and_waits_for_nobody(tmp_
     pods.secrets["molecule-master-key"] = {"master.key": KEY_TEXT.encode()}
     pod = pods.pod("molecule-0", "StatefulSet")
     pod.prepare()
-    pod.execute(told[1].replace("BACKUP", str(file)))
+    pod.execute(text[1].replace("BACKUP", str(file)))
     place = tmp_path / "pods" / pod.name
     config = serve.load_config(place / "etc" / "molecule" / "molecule-0.yaml", {})
     assert (

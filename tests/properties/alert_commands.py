@@ -10,13 +10,13 @@ def record(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any
     """Record alerts as a leader that may be stale."""
     began = wire.RecordAlerts.Began(id=f"a{a % 4}", name="NoLeader", labels={"x": f"{b % 2}"})
     known = state.alerts.fired.get(f"a{c % 4}")
-    told = wire.RecordAlerts.Told(
+    result = wire.RecordAlerts.Told(
         id=f"a{c % 4}", since_ms=known.since_ms if known else 0, state=("firing", "resolved")[d % 2]
     )
-    said = wire.RecordAlerts(
-        epoch=state.epoch - (d % 8 == 7), began=[began], over=[f"a{b % 4}"], told=[told]
+    actual = wire.RecordAlerts(
+        epoch=state.epoch - (d % 8 == 7), began=[began], over=[f"a{b % 4}"], told=[result]
     )
-    return {"record_alerts": said}
+    return {"record_alerts": actual}
 
 
 def handle(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]:
@@ -25,8 +25,8 @@ def handle(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, An
         case 0:
             return {"acknowledge_alert": wire.AcknowledgeAlert(id=f"a{b % 4}")}
         case 1:
-            said = wire.SilenceAlerts(id=f"s{b % 3}", name="*", for_ms=1_000 * c)
-            return {"silence_alerts": said}
+            result = wire.SilenceAlerts(id=f"s{b % 3}", name="*", for_ms=1_000 * c)
+            return {"silence_alerts": result}
         case 2:
             return {"end_silence": wire.EndSilence(id=f"s{b % 3}")}
         case _:

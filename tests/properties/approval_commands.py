@@ -47,7 +47,7 @@ def dispatch(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, A
         concurrency_key=("", "k")[d % 2],
         input=wire.Payload(stored=wire.DocumentRef(digest=f"d{c % 4}", size_bytes=10)),
     )
-    said = wire.DispatchExecution(
+    result = wire.DispatchExecution(
         execution=execution.id if execution else "x",
         token=(execution.token if execution else 0) - (d % 7 == 6),
         sequence=execution.sequence if execution else 0,
@@ -55,7 +55,7 @@ def dispatch(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, A
         submission=submission,
         wait=c % 3 > 0,
     )
-    return {"dispatch_execution": said}
+    return {"dispatch_execution": result}
 
 
 WRITERS = (

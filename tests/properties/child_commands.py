@@ -13,7 +13,7 @@ def begin(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any]
     """An execution that runs begins a part of itself."""
     running = [one for one in state.executions.values() if one.state is ExecutionState.ASSIGNED]
     execution = running[a % len(running)] if running else None
-    said = wire.BeginPart(
+    result = wire.BeginPart(
         execution=execution.id if execution else "x",
         token=(execution.token if execution else 0) - (d % 7 == 6),
         sequence=execution.sequence if execution else 0,
@@ -21,7 +21,7 @@ def begin(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any]
         step="store",
         input=wire.Payload(stored=wire.DocumentRef(digest=f"d{c % 4}", size_bytes=10)),
     )
-    return {"begin_part": said}
+    return {"begin_part": result}
 
 
 def wait(state: ClusterState, a: int, _b: int, _c: int, _d: int) -> dict[str, Any]:
@@ -33,13 +33,13 @@ def wait(state: ClusterState, a: int, _b: int, _c: int, _d: int) -> dict[str, An
     ]
     execution = whole[a % len(whole)] if whole else None
     ends = child_executions.unfinished(state, execution) if execution else []
-    said = wire.EndAttempt(
+    result = wire.EndAttempt(
         execution=execution.id if execution else "x",
         token=execution.token if execution else 0,
         state="WAITING",
         awaited=[wire.Awaited(name=completion_signals.completion_signal(one.id)) for one in ends],
     )
-    return {"end_attempt": said}
+    return {"end_attempt": result}
 
 
 WRITERS = (begin, wait)

@@ -32,12 +32,12 @@ def writers(submit: Writer) -> tuple[Writer, Writer]:
         return {"discard_letter": wire.DiscardLetter(letter=ref(state, a, b, c))}
 
     def redrive(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any]:
-        said = submit(state, a, b, c, d)["submit_execution"]
-        said.redrive.letter.CopyFrom(ref(state, a, b, c))
-        said.begins_at = "tell"
+        result = submit(state, a, b, c, d)["submit_execution"]
+        result.redrive.letter.CopyFrom(ref(state, a, b, c))
+        result.begins_at = "tell"
         if b % 4:
-            said.process = KEEPS
-            said.concurrency_key = said.redrive.letter.concurrency_key
-        return {"submit_execution": said}
+            result.process = KEEPS
+            result.concurrency_key = result.redrive.letter.concurrency_key
+        return {"submit_execution": result}
 
     return discard, redrive

@@ -203,10 +203,10 @@ def _intend(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, An
 def _confirm(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any]:
     how = ("sent", "verified_done", "verified_not_done", "failed_definitely")[c % 4]
     name = _in(state, a, "ASSIGNED")
-    told = [wire.Confirmation(effect_key=key, how=how) for key in KEYS[b % 3 :]]
+    result = [wire.Confirmation(effect_key=key, how=how) for key in KEYS[b % 3 :]]
     return {
         "confirm_effects": wire.ConfirmEffects(
-            execution=name, token=_token(state, name, d), confirmations=told[: 1 + c % 2]
+            execution=name, token=_token(state, name, d), confirmations=result[: 1 + c % 2]
         )
     }
 

@@ -286,8 +286,8 @@ class Model(TableModel):
             known = run.effects.get(item.effect_key)
             if known is None:
                 continue
-            told = "done" if item.how in happened else "not_done"
-            if not known.open and known.known != told:
+            result = "done" if item.how in happened else "not_done"
+            if not known.open and known.known != result:
                 return False
         for item in said.confirmations:
             if item.effect_key in run.answers:

@@ -15,8 +15,8 @@ def begin(state: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str, An
     """Start a bulk action on some executions, of which some have finished."""
     live = sorted(state.executions)[a % 4 :][: 1 + b]
     action = ("cancel", "release", "fail")[a % 3]
-    said = wire.BeginBulk(bulk=f"b{state.index}", action=action, items=["e0", *live])
-    return {"begin_bulk": said}
+    result = wire.BeginBulk(bulk=f"b{state.index}", action=action, items=["e0", *live])
+    return {"begin_bulk": result}
 
 
 def work(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]:
@@ -50,8 +50,8 @@ def trigger(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, A
     """Pause, fire or rewind a trigger."""
     if a % 3:
         paused = not state.controls.triggers
-        said = wire.PauseTrigger(environment=ENVIRONMENT, process=_TRIGGERED, paused=paused)
-        return {"pause_trigger": said}
+        result = wire.PauseTrigger(environment=ENVIRONMENT, process=_TRIGGERED, paused=paused)
+        return {"pause_trigger": result}
     order = wire.OrderTrigger(
         environment=ENVIRONMENT, process=_TRIGGERED, group=f"g{b % 2}", fire=c % 2 == 0, through=b
     )
@@ -64,8 +64,8 @@ def queue(state: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str, An
         paused = not state.controls.queues
         return {"pause_queue": wire.PauseQueue(environment=ENVIRONMENT, queue="p", paused=paused)}
     through = state.serial_last - b
-    said = wire.PurgeQueue(environment=ENVIRONMENT, queue="p", through=through, items_max=1 + b)
-    return {"purge_queue": said}
+    result = wire.PurgeQueue(environment=ENVIRONMENT, queue="p", through=through, items_max=1 + b)
+    return {"purge_queue": result}
 
 
 def maintain(state: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str, Any]:
@@ -84,16 +84,16 @@ def override_process(state: ClusterState, a: int, b: int, c: int, _d: int) -> di
     """Freeze, stop or resume a process, sometimes cancelling its executions."""
     process = PROCESSES[a % len(PROCESSES)]
     known = state.deployments.get((ENVIRONMENT, ProcessName(process)))
-    said = wire.PauseProcess(environment=ENVIRONMENT, process=process)
+    result = wire.PauseProcess(environment=ENVIRONMENT, process=process)
     if known is not None and known.pause is None:
-        said = wire.PauseProcess(
+        result = wire.PauseProcess(
             environment=ENVIRONMENT,
             process=process,
             paused=True,
             mode=("freeze", "stop", "")[b % 3],
             cancel=c % 2 == 0,
         )
-    return {"pause_process": said}
+    return {"pause_process": result}
 
 
 def restore(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]:
@@ -102,13 +102,13 @@ def restore(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, A
     if not held:
         number = state.time_ms if a == b else state.generation.number
         return {"begin_generation": wire.BeginGeneration(generation=number, cause="restore")}
-    said = wire.ReleaseProcess(
+    result = wire.ReleaseProcess(
         environment=ENVIRONMENT,
         process=held[a % len(held)][1],
         assume=("done", "verify", "repeat")[b % 3],
         triggers=c % 3 > 0,
     )
-    return {"release_process": said}
+    return {"release_process": result}
 
 
 def notification(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, Any]:
@@ -116,18 +116,18 @@ def notification(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[s
     epoch, kept = state.epoch - (c % 8 == 7), sorted(state.controls.notices)
     if a % 2 or not kept:
         severity, ended = ("page", "ticket", "info")[b % 3], c % 3 == 0
-        said = wire.Notice(
+        actual = wire.Notice(
             id=f"n{b}",
             kind="alert",
             severity=severity,
             state="resolved" if ended else "firing",
             at_ms=state.time_ms,
         )
-        return {"tell_notices": wire.TellNotices(epoch=epoch, notices=[said])}
+        return {"tell_notices": wire.TellNotices(epoch=epoch, notices=[actual])}
     one = state.controls.notices[kept[b % len(kept)]].notice
-    told = wire.RecordNotices.Told(id=one.id, route="r", state=one.state, at_ms=one.at_ms)
-    done = [told] if c % 2 else []
-    return {"record_notices": wire.RecordNotices(epoch=epoch, told=[told], done=done)}
+    result = wire.RecordNotices.Told(id=one.id, route="r", state=one.state, at_ms=one.at_ms)
+    done = [result] if c % 2 else []
+    return {"record_notices": wire.RecordNotices(epoch=epoch, told=[result], done=done)}
 
 
 WRITERS = (begin, work, stop, trigger, queue, maintain, override_process, restore, notification)

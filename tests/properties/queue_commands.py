@@ -19,32 +19,32 @@ _TRIGGERED = "files"
 
 def put(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any]:
     """An execution that runs puts something into a queue."""
-    said = wire.PutItem(
+    result = wire.PutItem(
         queue=_QUEUES[0],
         value=str(b),
         key=("", "k", "l")[c % 3],
         delay_ms=(0, 0, 3_000)[d % 3],
         **_holder(_running(state, a), b, d),
     )
-    return {"put_item": said}
+    return {"put_item": result}
 
 
 def take(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any]:
     """An execution that runs takes what is there."""
-    said = wire.TakeItems(
+    result = wire.TakeItems(
         queue=_QUEUES[c % 7 == 6],
         count=1 + c % 3,
         tries=1 + b % 3,
         **_holder(_running(state, a), b, d),
     )
-    return {"take_items": said}
+    return {"take_items": result}
 
 
 def submit(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any]:
     """Submit an item as a trigger, possibly one that is already taken."""
     token, item = _trigger(state, d), _item(state, b, c)
     name = f"item{item.serial}" if a % 4 else f"other{state.index}"
-    said = wire.SubmitExecution(
+    result = wire.SubmitExecution(
         execution=f"q{state.index}",
         idempotency_key=name,
         body_digest="body",
@@ -53,23 +53,23 @@ def submit(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any
         trigger_token=token,
         item=item,
     )
-    return {"submit_execution": said}
+    return {"submit_execution": result}
 
 
 def set_aside(state: ClusterState, _a: int, b: int, c: int, d: int) -> dict[str, Any]:
     """A trigger cannot submit an item."""
-    said = wire.SetItemAside(
+    result = wire.SetItemAside(
         environment=ENVIRONMENT,
         process=_TRIGGERED,
         trigger_token=_trigger(state, d),
         item=_item(state, b, c),
     )
-    return {"set_item_aside": said}
+    return {"set_item_aside": result}
 
 
 def collect(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any]:
     """An execution that runs adds a document to a list."""
-    said = wire.CollectDocument(
+    result = wire.CollectDocument(
         step="s",
         key="kl"[c % 2],
         document=str(b),
@@ -78,30 +78,30 @@ def collect(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, An
         timeout_ms=(3_000, 20_000)[a % 2],
         **_holder(_running(state, a), b, d),
     )
-    return {"collect_document": said}
+    return {"collect_document": result}
 
 
 def end_collection(state: ClusterState, _a: int, b: int, c: int, _d: int) -> dict[str, Any]:
     """End a collection as a leader, possibly before its timeout."""
     ends = state.collection_ends
     until_ms, name = ends[b % len(ends)] if ends else (0, QueueName(ENVIRONMENT, "x"))
-    said = wire.EndCollection(
+    result = wire.EndCollection(
         epoch=state.epoch - (c % 8 == 7),
         environment=name.environment,
         name=name.queue,
         until_ms=until_ms,
     )
-    return {"end_collection": said}
+    return {"end_collection": result}
 
 
 def compare(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, Any]:
     """Compare a set with the baseline."""
-    said = wire.CompareSet(
+    result = wire.CompareSet(
         step="st"[c % 2],
         set=wire.DocumentRef(digest=f"d{c % 4}", size_bytes=10),
         **_holder(_running(state, a), b, d),
     )
-    return {"compare_set": said}
+    return {"compare_set": result}
 
 
 def _running(state: ClusterState, number: int) -> Execution | None:

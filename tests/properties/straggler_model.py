@@ -66,5 +66,5 @@ def release_key(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[st
     """Release a straggler's key as the leader, possibly too early."""
     name, token = _one_of(state, a)
     epoch = state.epoch - (c % 8 == 7)
-    said = wire.ReleaseKey(epoch=epoch, execution=name, token=token - (b > 10))
-    return {"release_key": said}
+    result = wire.ReleaseKey(epoch=epoch, execution=name, token=token - (b > 10))
+    return {"release_key": result}

@@ -33,8 +33,8 @@ def change(number: int, other: int) -> wire.TableChange:
 def use(state: ClusterState, name: str, token: int, numbers: tuple[int, int]) -> dict[str, Any]:
     """A holder changes or reads a row."""
     a, b = numbers
-    said = wire.UseTable(token=token, change=change(a, b), **owner_fields(state, name, a + b))
-    return {"use_table": said}
+    result = wire.UseTable(token=token, change=change(a, b), **owner_fields(state, name, a + b))
+    return {"use_table": result}
 
 
 def edit(_: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str, Any]:
@@ -45,7 +45,7 @@ def edit(_: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str, Any]:
 def claim(state: ClusterState, name: str, token: int, numbers: tuple[int, int]) -> dict[str, Any]:
     """A holder claims a key."""
     a, b = numbers
-    said = wire.ClaimKey(
+    result = wire.ClaimKey(
         token=token,
         scope="s",
         key="kl"[b % 2],
@@ -53,7 +53,7 @@ def claim(state: ClusterState, name: str, token: int, numbers: tuple[int, int]) 
         wait=b % 3 == 0,
         **owner_fields(state, name, a),
     )
-    return {"claim_key": said}
+    return {"claim_key": result}
 
 
 def rows_and_claims(

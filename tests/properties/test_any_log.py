@@ -123,7 +123,7 @@ def test_one_log_gives_one_state_under_every_hash_seed() -> None:
     log += [logs.entry(0, garbage.command(random.Random(seed))) for seed in range(200)]
     given_log = json.dumps([data.hex() for data in log])
     root = Path(__file__).parents[2]
-    told = {
+    result = {
         subprocess.run(
             [sys.executable, "-c", _CHILD],
             input=given_log,
@@ -134,7 +134,7 @@ def test_one_log_gives_one_state_under_every_hash_seed() -> None:
         ).stdout
         for seed in ("0", "1", "4242")
     }
-    assert len(told) == 1
+    assert len(result) == 1
 
 
 @pytest.mark.parametrize(

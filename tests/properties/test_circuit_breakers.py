@@ -74,20 +74,20 @@ class Story:
 
     def set_override(self, lever: str) -> None:
         """A person holds all calls back, or lets them go."""
-        said = wire.SteerConnection(environment=ENVIRONMENT, connection="crm", lever=lever)
-        assert isinstance(self.replica.say(steer_connection=said), Applied)
+        result = wire.SteerConnection(environment=ENVIRONMENT, connection="crm", lever=lever)
+        assert isinstance(self.replica.say(steer_connection=result), Applied)
         if lever in ("pause", "trip"):
             assert self.round() == []
 
     def told(self, *, failures: int = 0, well: str = "", wrong: str = "") -> None:
-        said = wire.RecordCalls(
+        result = wire.RecordCalls(
             environment=ENVIRONMENT,
             connection="crm",
             failures=failures + bool(wrong),
             succeeded=[well] if well else [],
             failed=[wrong] if wrong else [],
         )
-        assert isinstance(self.replica.say(record_calls=said), Applied)
+        assert isinstance(self.replica.say(record_calls=result), Applied)
 
     def come_back(self, name: str) -> None:
         if self.replica.execution(name).state is S.ASSIGNED:

@@ -49,8 +49,8 @@ class Story:
     def discards(self) -> None:
         if self.open:
             letter, execution = self.open.pop(self.rng.randrange(len(self.open)))
-            said = wire.DiscardLetter(letter=self._ref(letter, execution))
-            assert isinstance(self.replica.say(discard_letter=said), Applied)
+            result = wire.DiscardLetter(letter=self._ref(letter, execution))
+            assert isinstance(self.replica.say(discard_letter=result), Applied)
 
     def starts(self) -> None:
         """Nobody starts while a letter is open of one that stands before it.

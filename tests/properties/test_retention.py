@@ -75,7 +75,7 @@ def _refers_to(execution: Execution) -> list[str]:
     progress = execution.progress
     position = progress.position.digests if progress is not None else ()
     requests = [item.request_digest for item in execution.intents.values() if item.request_digest]
-    told = [digest for item in execution.signals.values() for digest in item.payload.digests]
+    result = [digest for item in execution.signals.values() for digest in item.payload.digests]
     sets = progress.compared.values() if progress is not None else ()
     compared = [one.digest for pair in sets for one in pair if one is not None]
-    return [*execution.input.digests, *position, *requests, *told, *compared]
+    return [*execution.input.digests, *position, *requests, *result, *compared]

@@ -38,8 +38,8 @@ class WaitModel(OrderingModel):
         self._wake(run)
 
     def _wake(self, run: Run) -> None:
-        told = [one.name for one in run.told.values() if not one.taken]
-        if run.state != "WAITING" or not any(name in told for name in run.awaited):
+        result = [one.name for one in run.told.values() if not one.taken]
+        if run.state != "WAITING" or not any(name in result for name in run.awaited):
             return
         if self.settled(run) <= self.time:
             self._set(run, "PENDING")

@@ -41,7 +41,7 @@ class ApprovalVerbs(SignalVerbs):
 
     def _say_part(self, name: str, token: int, command: Command) -> dict[str, Any]:
         """say n1 part e1 token=1 effect=f1: start a child execution."""
-        said = wire.BeginPart(
+        result = wire.BeginPart(
             execution=name,
             token=token,
             sequence=command.number("sequence", 0),
@@ -49,7 +49,7 @@ class ApprovalVerbs(SignalVerbs):
             step="each",
             input=input_of(name),
         )
-        return {"begin_part": said}
+        return {"begin_part": result}
 
     def _say_dispatch(self, name: str, token: int, command: Command) -> dict[str, Any]:
         """say n1 dispatch e1 token=1 effect=f1 as=e2 wait=yes: dispatch another execution."""
@@ -62,7 +62,7 @@ class ApprovalVerbs(SignalVerbs):
             process="orders",
             input=input_of(started),
         )
-        said = wire.DispatchExecution(
+        result = wire.DispatchExecution(
             execution=name,
             token=token,
             sequence=command.number("sequence", 0),
@@ -70,4 +70,4 @@ class ApprovalVerbs(SignalVerbs):
             submission=submission,
             wait="wait" in command.options,
         )
-        return {"dispatch_execution": said}
+        return {"dispatch_execution": result}

@@ -17,24 +17,24 @@ class ExplanationVerbs(ProcessVerbs):
         `leader=none`: asked of a voter that knows of none.
         """
         name, *wanted = command.words
-        told = self._explained(name, leader=command.options.get("leader", self.world.leader))
-        for answer in told["answers"]:
+        result = self._explained(name, leader=command.options.get("leader", self.world.leader))
+        for answer in result["answers"]:
             if not wanted or answer["question"] in wanted:
                 source = "log" if answer["decided"] else "now"
                 place = f"{answer['question']} {source} {answer['index']}"
                 self.world.output.append(f"{place}: {answer['text']}")
-        if told["incomplete"]:
-            self.world.output.append(told["incomplete"])
+        if result["incomplete"]:
+            self.world.output.append(result["incomplete"])
 
     def do_postmortem(self, command: Command) -> None:
         """postmortem n2: the newest loss of the node, without instants."""
-        told = next(
+        result = next(
             view
             for view in core_views.list_failover_reports(self.world.state)
             if view["node"] == command.words[0]
         )
-        executions = [f"{one['execution']}->{one['became']}" for one in told.pop("executions")]
-        shown = {name: value for name, value in told.items() if not name.endswith("at_ms")}
+        executions = [f"{one['execution']}->{one['became']}" for one in result.pop("executions")]
+        shown = {name: value for name, value in result.items() if not name.endswith("at_ms")}
         facts = [f"{name}={value}" for name, value in shown.items() if value not in ("", 0, False)]
         self.world.output.append(" ".join([*facts, *executions]))
 

@@ -71,27 +71,27 @@ class GateVerbs(ParkedVerbs):
         """calls crm failures=3 well=e1,e2 wrong=e3: record call results."""
         well, wrong = (command.options.get(name, "") for name in ("well", "wrong"))
         failed = [name for name in wrong.split(",") if name]
-        said = wire.RecordCalls(
+        result = wire.RecordCalls(
             environment=ENVIRONMENT,
             connection=command.words[0],
             failures=command.number("failures", 0) + len(failed),
             succeeded=[name for name in well.split(",") if name],
             failed=failed,
         )
-        self.world.propose(record_calls=said)
+        self.world.propose(record_calls=result)
         self._show(command.words[0])
 
     def do_permits(self, command: Command) -> None:
         """permits crm 5 for=e1,e2: request five permits, admitted executions first."""
         name, count = command.words
         through = command.options.get("for", "")
-        said = wire.TakePermits(
+        result = wire.TakePermits(
             environment=ENVIRONMENT,
             connection=name,
             count=int(count),
             executions=[one for one in through.split(",") if one],
         )
-        outcome = self.world.propose(take_permits=said)
+        outcome = self.world.propose(take_permits=result)
         assert isinstance(outcome, Applied), outcome
         self.world.output.append(f"{outcome.value} permits")
 

@@ -21,7 +21,7 @@ class KeyVerbs(ApprovalVerbs):
 
     def _say_claim(self, name: str, token: int, command: Command) -> dict[str, Any]:
         """say n1 claim e1 token=1 effect=f1 key=a window=1h: claim a key."""
-        said = wire.ClaimKey(
+        result = wire.ClaimKey(
             execution=name,
             token=token,
             sequence=self._sequence(name, command),
@@ -30,13 +30,13 @@ class KeyVerbs(ApprovalVerbs):
             key=command.options["key"],
             window_ms=command.duration_ms("window", "1h"),
         )
-        return {"claim_key": said}
+        return {"claim_key": result}
 
     def _say_answered(self, name: str, token: int, command: Command) -> dict[str, Any]:
         """say n1 answered e1 token=1 effect=f1: confirm the result, then checkpoint."""
-        told = [wire.Confirmation(effect_key=command.options["effect"], how="sent")]
-        said = wire.ConfirmEffects(execution=name, token=token, confirmations=told)
-        return {"confirm_effects": said}
+        result = [wire.Confirmation(effect_key=command.options["effect"], how="sent")]
+        actual = wire.ConfirmEffects(execution=name, token=token, confirmations=result)
+        return {"confirm_effects": actual}
 
     def _use(self, name: str, token: int, command: Command, action: str) -> wire.UseTable:
         options = command.options

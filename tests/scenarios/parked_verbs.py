@@ -67,8 +67,8 @@ class ParkedVerbs:
 
     def do_let_go(self, command: Command) -> None:
         """let_go e1: a person releases a parked execution."""
-        said = wire.ReleaseParked(execution=command.words[0], actor=_ANN, reason="looked at it")
-        self._propose(release_parked=said)
+        result = wire.ReleaseParked(execution=command.words[0], actor=_ANN, reason="looked at it")
+        self._propose(release_parked=result)
 
     def do_give_up(self, command: Command) -> None:
         """give_up e1: a person fails a parked execution."""

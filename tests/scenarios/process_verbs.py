@@ -43,13 +43,13 @@ class ProcessVerbs(ParkedVerbs):
         self._pause(command.words[0], paused=False)
 
     def _pause(self, process: str, *, paused: bool) -> None:
-        said = wire.PauseProcess(
+        result = wire.PauseProcess(
             environment=ENVIRONMENT,
             process=process,
             paused=paused,
             actor=wire.Actor(kind="user", name="ann"),
         )
-        self._propose(pause_process=said)
+        self._propose(pause_process=result)
 
     def do_settle_key(self, command: Command) -> None:
         """settle_key orders plane: release a key that dead letters hold."""

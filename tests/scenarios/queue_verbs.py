@@ -12,7 +12,7 @@ class QueueVerbs(KeyVerbs):
 
     def _say_enqueue(self, name: str, token: int, command: Command) -> dict[str, Any]:
         """say n1 enqueue e1 token=1 effect=f1 value=7 key=a delay=5s: into the queue `parcels`."""
-        said = wire.PutItem(
+        result = wire.PutItem(
             execution=name,
             token=token,
             sequence=self._sequence(name, command),
@@ -22,11 +22,11 @@ class QueueVerbs(KeyVerbs):
             key=command.options.get("key", ""),
             delay_ms=command.duration_ms("delay", "0s"),
         )
-        return {"put_item": said}
+        return {"put_item": result}
 
     def _say_dequeue(self, name: str, token: int, command: Command) -> dict[str, Any]:
         """say n1 dequeue e1 token=1 effect=f1 count=3 tries=2: the next items of it."""
-        said = wire.TakeItems(
+        result = wire.TakeItems(
             execution=name,
             token=token,
             sequence=self._sequence(name, command),
@@ -35,11 +35,11 @@ class QueueVerbs(KeyVerbs):
             count=command.number("count", 1),
             tries=command.number("tries", 2),
         )
-        return {"take_items": said}
+        return {"take_items": result}
 
     def _say_collect(self, name: str, token: int, command: Command) -> dict[str, Any]:
         """say n1 collect e1 token=1 effect=f1 key=a document=7 count=2 within=5s: into its list."""
-        said = wire.CollectDocument(
+        result = wire.CollectDocument(
             execution=name,
             token=token,
             sequence=self._sequence(name, command),
@@ -50,11 +50,11 @@ class QueueVerbs(KeyVerbs):
             count=command.number("count", 0),
             timeout_ms=command.duration_ms("within", "1h"),
         )
-        return {"collect_document": said}
+        return {"collect_document": result}
 
     def _say_compare(self, name: str, token: int, command: Command) -> dict[str, Any]:
         """say n1 compare e1 token=1 effect=f1 set=s1: compare a stored set with the baseline."""
-        said = wire.CompareSet(
+        result = wire.CompareSet(
             execution=name,
             token=token,
             sequence=self._sequence(name, command),
@@ -62,4 +62,4 @@ class QueueVerbs(KeyVerbs):
             step="find",
             set=wire.DocumentRef(digest=command.options["set"], size_bytes=100),
         )
-        return {"compare_set": said}
+        return {"compare_set": result}

@@ -164,7 +164,7 @@ class Runner(ExplanationVerbs, RetentionVerbs, GateVerbs, ProcessVerbs, QueueVer
     def do_resolve(self, command: Command) -> None:
         """resolve e1 a=done b=not_done."""
         answers = [
-            wire.Answer(effect_key=key, answer=said) for key, said in command.options.items()
+            wire.Answer(effect_key=key, answer=result) for key, result in command.options.items()
         ]
         self._propose(
             resolve_effects=wire.ResolveEffects(

@@ -106,6 +106,6 @@ def test_every_kind_is_played_and_told_with_its_facts() -> None:
 def test_every_kind_that_the_code_tells_is_on_the_page() -> None:
     cluster = HERE.parents[1] / "molecule" / "cluster"
     source = "\n".join(file.read_text() for file in sorted(cluster.rglob("*.py")))
-    told = set(re.findall(r'\.add_event\w*\(\s*state,\s+\w+,\s+"(\w+)"', source))
-    assert len(told) > 15
-    assert told <= set(told_on_the_page())
+    result = set(re.findall(r'\.add_event\w*\(\s*state,\s+\w+,\s+"(\w+)"', source))
+    assert len(result) > 15
+    assert result <= set(told_on_the_page())

@@ -50,10 +50,10 @@ def _told(arguments: str, *, hash_seed: int) -> list[str]:
 def test_order_of_sets_does_not_matter(seeds: random.Random, what: str) -> None:
     arguments = f"{what} --faults 30 --voters 5 --seed {seeds.getrandbits(32)}"
 
-    told = [_told(arguments, hash_seed=hash_seed)[0] for hash_seed in (1, 2)]
+    result = [_told(arguments, hash_seed=hash_seed)[0] for hash_seed in (1, 2)]
 
-    assert told[0] == told[1]
-    assert "trace" in told[0]
+    assert result[0] == result[1]
+    assert "trace" in result[0]
 
 
 @pytest.mark.slow
@@ -62,10 +62,10 @@ def test_a_failure_of_whole_nodes_replays_ten_of_ten_times(seeds: random.Random)
     reports = (setup.run(seeds.getrandbits(32)) for _ in range(limits.runs_max(setup.guard_off)))
     failed = next(report for report in reports if report.violation is not None)
 
-    told = _told(setup.command(failed.seed).removeprefix("./dev simulate"), hash_seed=1)
+    result = _told(setup.command(failed.seed).removeprefix("./dev simulate"), hash_seed=1)
 
-    assert f"trace {failed.trace_hash:08x}" in told[0]
-    assert told[1] == str(failed.violation)
+    assert f"trace {failed.trace_hash:08x}" in result[0]
+    assert result[1] == str(failed.violation)
     assert [setup.run(failed.seed) for _ in range(9)] == [failed] * 9
 
 

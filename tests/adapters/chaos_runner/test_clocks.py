@@ -116,9 +116,9 @@ async def test_a_moved_clock_that_was_read_is_confirmed_and_put_right(victim: Vi
     await fault.begin(cast("ClusterUnderTest", victim))
     victim.passed_ns()
 
-    told = await fault.confirm(cast("ClusterUnderTest", victim))
+    result = await fault.confirm(cast("ClusterUnderTest", victim))
 
-    assert told == {"reads": 1, "told_off_by_ms": HOUR_NS // 10**6}
+    assert result == {"reads": 1, "told_off_by_ms": HOUR_NS // 10**6}
     await fault.end(cast("ClusterUnderTest", victim))
     assert abs(victim.passed_ns()[0]) < FAR_NS
 

@@ -227,8 +227,8 @@ async def test_an_older_copy_counts_when_the_node_was_told_of_its_age(folder: Pa
     assert contents(node.data) == before
     with pytest.raises(NotConfirmed):
         await fault.confirm(cast("ClusterUnderTest", node))
-    told = {"msg": "disk_is_older", "peer": "n2", "acknowledged": 9, "here": 7}
-    node.told = told
+    fields = {"msg": "disk_is_older", "peer": "n2", "acknowledged": 9, "here": 7}
+    node.told = fields
 
     evidence = await fault.confirm(cast("ClusterUnderTest", node))
 

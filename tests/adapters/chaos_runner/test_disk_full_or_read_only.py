@@ -70,9 +70,9 @@ async def test_a_full_disk_is_confirmed_and_emptied(node: Node, is_greedy: bool)
     fault = DiskFull(("n1",), 0.0, is_greedy)
     await fault.begin(node.cluster())
 
-    told = await fault.confirm(node.cluster())
+    result = await fault.confirm(node.cluster())
 
-    assert told["free_bytes"] == {"n1": 0}
+    assert result["free_bytes"] == {"n1": 0}
     await fault.end(node.cluster())
     assert node.volumes["n1"].free_bytes() == before
     assert node.deeds == ["back"]
@@ -96,9 +96,9 @@ async def test_a_broken_disk_is_confirmed_and_mended(node: Node, tmp_path: Path)
     with node.log.open("a") as log:
         log.write("cannot run: Read-only file system\n")
 
-    told = await fault.confirm(node.cluster())
+    result = await fault.confirm(node.cluster())
 
-    assert told == {"errno": "EROFS", "told": "cannot run: Read-only file system"}
+    assert result == {"errno": "EROFS", "told": "cannot run: Read-only file system"}
     assert node.down == {"n1"}
     await fault.end(node.cluster())
     (data / "probe").touch()

@@ -105,13 +105,13 @@ async def test_one_sync_fails_and_the_next_one_does_not(victim: Victim) -> None:
     assert victim.sync() == "ok"
     fault = a_fault()
     site = await attached(fault, victim)
-    told = ["ok"]
-    while told[-1] == "ok":  # until strace has attached
-        told.append(victim.sync())
+    result = ["ok"]
+    while result[-1] == "ok":  # until strace has attached
+        result.append(victim.sync())
 
     assert (await fault.confirm(site))["syncs_changed"] == 1
 
-    assert told[-1] == "5"
+    assert result[-1] == "5"
     assert victim.sync() == "ok"
     await fault.end(site)
     assert victim.sync() == "ok"

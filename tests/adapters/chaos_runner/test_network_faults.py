@@ -155,15 +155,15 @@ async def test_one_way_that_is_silent_both_ways_is_not_confirmed(site: ClusterUn
 async def test_a_narrow_link_passes_everything_in_order_and_late(site: ClusterUnderTest) -> None:
     (address,) = site.down
     reader, writer = await asyncio.open_connection(*address.split(":"))
-    said = bytes(range(256)) * 8
+    result = bytes(range(256)) * 8
     fault = SlowLinks("narrow_link", ("n1",), 0.0, 20_000.0, 0.0)
     await fault.begin(site)
-    writer.write(said)
+    writer.write(result)
 
     evidence = await fault.confirm(site)
 
     assert evidence["late_s_in_sum"] > 0
-    assert await reader.readexactly(len(said)) == said
+    assert await reader.readexactly(len(result)) == result
     await fault.end(site)
     writer.write(b"z")
     assert await reader.readexactly(1) == b"z"
@@ -175,15 +175,15 @@ async def test_what_waited_at_a_narrow_link_goes_on_at_once_when_it_is_healed(
 ) -> None:
     (address,) = site.down
     reader, writer = await asyncio.open_connection(*address.split(":"))
-    said = bytes(100_000)
+    result = bytes(100_000)
     # At this rate it would take longer than anybody waits for a test.
     fault = SlowLinks("narrow_link", ("n1",), 0.0, 10.0, 0.0)
     await fault.begin(site)
-    writer.write(said)
+    writer.write(result)
     await fault.confirm(site)
     await fault.end(site)
 
-    assert await reader.readexactly(len(said)) == said
+    assert await reader.readexactly(len(result)) == result
     writer.close()
 
 
@@ -284,10 +284,10 @@ async def test_a_mood_counts_those_whom_it_harmed_and_passes(site: ClusterUnderT
 async def test_a_run_does_not_end_because_no_node_tells_who_follows() -> None:
     """As for a moment between two leaders."""
     nodes = [{"id": "n1", "leader": True, "held": 9}, {"id": "n2", "leader": False, "held": 0}]
-    told: list[dict[str, Any]] = [{}, {"nodes": nodes}]
+    result: list[dict[str, Any]] = [{}, {"nodes": nodes}]
 
     async def status() -> dict[str, Any]:
-        return told.pop(0)
+        return result.pop(0)
 
     assert await ClusterUnderTest.followers_by_load(
         cast("ClusterUnderTest", SimpleNamespace(status=status))

@@ -121,10 +121,10 @@ async def test_a_process_that_would_use_all_gets_a_part(victim: Victim) -> None:
     fault = CpuStarvation(("n1",), seconds=3.0)
     await fault.begin(site(victim))
 
-    told = await fault.confirm(site(victim))
+    result = await fault.confirm(site(victim))
 
-    assert told["share_of_a_processor"] > 0
-    assert told["seen_stopped"] * 2 >= told["cycles"] > 1
+    assert result["share_of_a_processor"] > 0
+    assert result["seen_stopped"] * 2 >= result["cycles"] > 1
     await fault.end(site(victim))
     assert [one.state for one in victim.processes("n1")] != ["T"]
 
@@ -147,10 +147,10 @@ async def test_a_door_without_descriptors_takes_nobody_until_it_has_some(victim:
     fault = OutOfDescriptors(("n1",), "gateway", seconds=0.0, connect_timeout_s=SOON_S)
     await fault.begin(site(victim))
 
-    told = await fault.confirm(site(victim))
+    result = await fault.confirm(site(victim))
 
-    assert "no response" in told["refused"]
-    assert told["limits"][str(pid)] < before[0]
+    assert "no response" in result["refused"]
+    assert result["limits"][str(pid)] < before[0]
     await fault.end(site(victim))
     assert resource.prlimit(pid, resource.RLIMIT_NOFILE) == before
     assert victim.is_back
@@ -176,10 +176,10 @@ async def test_workers_start_in_vain_until_there_is_memory(victim: Victim) -> No
     fault = OutOfMemory(("n1",))
     await fault.begin(site(victim))
 
-    told = await fault.confirm(site(victim))
+    result = await fault.confirm(site(victim))
 
-    assert len(told["started_in_vain"]) >= 2
-    assert not set(told["killed"]) & set(told["started_in_vain"])
+    assert len(result["started_in_vain"]) >= 2
+    assert not set(result["killed"]) & set(result["started_in_vain"])
     await fault.end(site(victim))
     await _a_worker(victim)
     unlimited = (resource.RLIM_INFINITY, resource.RLIM_INFINITY)

@@ -44,9 +44,9 @@ async def test_a_process_is_compared_with_itself_and_one_that_ended_with_nobody(
             process.kill()
             process.wait()
 
-    told = [one for one in recording.records if isinstance(one, r.Measured)]
-    assert [one.moment for one in told] == ["base", "base", "end"]
-    (life,) = {one.life for one in told}
+    result = [one for one in recording.records if isinstance(one, r.Measured)]
+    assert [one.moment for one in result] == ["base", "base", "end"]
+    (life,) = {one.life for one in result}
     assert life.startswith(f"process {stays.pid} of ")
 
 

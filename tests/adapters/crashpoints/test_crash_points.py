@@ -61,9 +61,9 @@ def test_what_was_told_to_be_durable_outlives_a_loss_of_power(script: str) -> No
     cases = after_power_losses(script, folder, list(made))
 
     assert [text for case in cases if (text := campaign.check_state(case))] == []
-    told = {case.done for case in cases}
-    assert {0, 1} <= told
-    assert len(told) >= TOLD_MIN
+    result = {case.done for case in cases}
+    assert {0, 1} <= result
+    assert len(result) >= TOLD_MIN
 
 
 @pytest.mark.parametrize(

@@ -89,9 +89,9 @@ def test_an_expired_certificate_is_told_with_what_to_do_until_there_is_a_new_one
     times = iter([now - timedelta(days=2), now, now])
     certificate, _ = live(files, lambda: next(times).timestamp())
     assert certificate.expiry_message() == ""
-    told = certificate.expiry_message()
-    assert told.startswith(f"certificates_expired: {files.certificate} expired at 20")
-    assert "molecule ca issue --offline --config" in told
+    result = certificate.expiry_message()
+    assert result.startswith(f"certificates_expired: {files.certificate} expired at 20")
+    assert "molecule ca issue --offline --config" in result
     certificates.write(issued(now=now), Path(files.certificate), Path(files.key))
     assert certificate.reload()
     assert certificate.expiry_message() == ""

@@ -23,12 +23,12 @@ def _ask(folder: Path) -> object:
 
 def _context(folder: Path, *ports: int, ca: str) -> None:
     (folder / "token").write_text(TOKEN)
-    told = {
+    fields = {
         "urls": [f"https://127.0.0.1:{port}" for port in ports],
         "ca": ca,
         "token_file": "token",
     }
-    (folder / "context.json").write_text(json.dumps(told))
+    (folder / "context.json").write_text(json.dumps(fields))
 
 
 async def test_cli_trusts_the_authority_and_passes_over_a_silent_node(

@@ -211,9 +211,9 @@ async def test_gateway_that_stops_tells_a_held_caller_the_key_to_ask_again_with(
         answer = await asked
     await gateway.wait()
 
-    told = answer.json()
-    assert (answer.status_code, told["code"], told["definite"]) == (504, "outcome_unknown", False)
-    assert told["idempotency_key"] in node.node_client.keys
+    body = answer.json()
+    assert (answer.status_code, body["code"], body["definite"]) == (504, "outcome_unknown", False)
+    assert body["idempotency_key"] in node.node_client.keys
 
 
 async def test_gateway_that_stops_in_the_middle_of_a_call_says_that_nobody_knows(
@@ -272,19 +272,19 @@ async def test_gateway_started_by_nobody_says_how_to_start_a_node(node: Node) ->
     process = await asyncio.create_subprocess_exec(
         sys.executable, "-m", "molecule.gateway", env=environ, stderr=asyncio.subprocess.PIPE
     )
-    _, told = await process.communicate()
+    _, result = await process.communicate()
 
     assert process.returncode == 78
-    assert "MOLECULE_NODE_CONFIG is not set: start a node with `molecule serve`" in told.decode()
+    assert "MOLECULE_NODE_CONFIG is not set: start a node with `molecule serve`" in result.decode()
 
 
 async def test_gateway_whose_port_is_taken_says_so_and_ends_for_good(node: Node) -> None:
     await node.start_gateway()
     second = await node.start("-m", "molecule.gateway", MOLECULE_SUPERVISOR_PID=str(os.getpid()))
-    _, told = await second.communicate()
+    _, result = await second.communicate()
 
     assert second.returncode == 78
-    line = orjson.loads(told)
+    line = orjson.loads(result)
     assert (line["level"], line["msg"]) == ("error", "gateway_not_started")
     assert line["reason"] == (
         f"http: cannot listen on 127.0.0.1:{node.port}: Address already in use; "

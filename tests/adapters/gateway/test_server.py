@@ -144,8 +144,8 @@ class TestBounds:
         )
 
         assert answer.startswith(b"HTTP/1.1 408 ")
-        told = orjson.loads(answer.partition(b"\r\n\r\n")[2])
-        assert (told["code"], told["limit"], told["received_bytes"]) == (
+        result = orjson.loads(answer.partition(b"\r\n\r\n")[2])
+        assert (result["code"], result["limit"], result["received_bytes"]) == (
             "body_too_slow",
             "http_body_ms_max",
             10,

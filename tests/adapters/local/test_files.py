@@ -149,7 +149,7 @@ def test_nodes_that_go_on_behind_a_logout_keep_their_sockets(
 def a_newcomer(folder: Path, host: str) -> NodeConfig:
     made = cluster_folder.create(folder / "cluster", Layout(nodes=1))
     certificate = made.ca.read_text()
-    told = {
+    fields = {
         "cluster": "local",
         "role": "voter",
         "timing_profile": "normal",
@@ -158,7 +158,7 @@ def a_newcomer(folder: Path, host: str) -> NodeConfig:
         **dict.fromkeys(("ca", "node_certificate", "gateway_certificate"), certificate),
     }
     node = cluster_folder.next_node(folder / "own", node="n2", host=host, first_port=7000)
-    cluster_folder.write_joined(folder / "own", node, told, keys={"node": b"", "gateway": b""})
+    cluster_folder.write_joined(folder / "own", node, fields, keys={"node": b"", "gateway": b""})
     return config_of(folder / "own", "n2")
 
 
@@ -214,13 +214,13 @@ def test_what_went_wrong_is_told_from_the_log_once_and_without_what_went_well(
         {"level": "error", "msg": "storage_failed", "reason": "the disk is full"},
         {"level": "error", "msg": "node_failed", "exception": "Traceback\n  ...\nValueError: 7"},
     ]
-    said = "molecule: node n1 cannot run: a flipped byte"
-    log.write_text("\n".join([*map(json.dumps, lines), said]))
+    result = "molecule: node n1 cannot run: a flipped byte"
+    log.write_text("\n".join([*map(json.dumps, lines), result]))
 
     assert node_log.excerpt(log) == (
         "storage_failed: the disk is full\n"
         "node_failed: ValueError: 7\n"
-        f"{said}\n"
+        f"{result}\n"
         f"For details, see {log}"
     )
 

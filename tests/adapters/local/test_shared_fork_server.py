@@ -111,11 +111,11 @@ async def test_a_supervisor_has_what_libraries_were_told_when_they_were_imported
 
     async def environ() -> bytes | None:
         # What the first one forked has its name for a moment, and what the nursery was told.
-        told = [read(Path(f"/proc/{pid}/environ")) for pid in servers()]
-        return next((one for one in told if b"MOLECULE_SUPERVISOR_PID" in one), None)
+        result = [read(Path(f"/proc/{pid}/environ")) for pid in servers()]
+        return next((one for one in result if b"MOLECULE_SUPERVISOR_PID" in one), None)
 
-    told = await poll_until(environ, what="the second fork server", within_s=PATIENCE_S)
-    assert b"PYDANTIC_DISABLE_PLUGINS=__all__" in told.split(b"\0")
+    result = await poll_until(environ, what="the second fork server", within_s=PATIENCE_S)
+    assert b"PYDANTIC_DISABLE_PLUGINS=__all__" in result.split(b"\0")
 
 
 def test_a_large_environment_needs_no_other_way(

@@ -64,8 +64,13 @@ async def test_the_voter_that_leads_is_told_by_the_node_itself(tmp_path: Path) -
     for server in servers:
         await server.stop()
     assert is_told
-    ((caller, said),) = leader.told
-    assert (caller, said.node, said.life, said.evidence) == ("n3", "n3", "life-1", "exit code 1")
+    ((caller, result),) = leader.told
+    assert (caller, result.node, result.life, result.evidence) == (
+        "n3",
+        "n3",
+        "life-1",
+        "exit code 1",
+    )
 
 
 async def test_a_report_that_nobody_takes_ends_after_its_time(tmp_path: Path) -> None:

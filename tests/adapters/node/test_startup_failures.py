@@ -46,7 +46,7 @@ for error in errors:
 def started(script: str, data: Path) -> subprocess.CompletedProcess[str]:
     nothing = TlsFiles(ca="", certificate="", key="")
     config = NodeConfig(id="n1", data=str(data), tls=nothing, admin_token_file="")
-    told = {
+    fields = {
         "MOLECULE_NODE_CONFIG": config.model_dump_json(),
         "MOLECULE_SUPERVISOR_PID": str(os.getpid()),
         **{f"MOLECULE_{name}": "1" for name in ("LIFE", "LOCAL_SOCKET", "LOCAL_SECRET")},
@@ -54,7 +54,7 @@ def started(script: str, data: Path) -> subprocess.CompletedProcess[str]:
     }
     return subprocess.run(
         [sys.executable, "-c", script],
-        env={**os.environ, **told},
+        env={**os.environ, **fields},
         stdout=subprocess.PIPE,
         text=True,
         timeout=60,

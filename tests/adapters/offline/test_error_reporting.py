@@ -14,5 +14,5 @@ async def test_a_full_disk_is_told_without_the_name_of_a_file(
         raise OSError(errno.ENOSPC, "No space left on device")
 
     monkeypatch.setattr(offline, "_OPERATIONS", {"verify": full})
-    told = await offline._dispatch({"do": "verify"})
-    assert told == {"error": "No space left on device", "code": "file"}
+    result = await offline._dispatch({"do": "verify"})
+    assert result == {"error": "No space left on device", "code": "file"}

@@ -56,12 +56,12 @@ async def test_an_hour_old_backup_comes_back_with_what_was_done_since(tmp_path: 
     story = Story(tmp_path / "backups")
     file = await story.tell()
     data = tmp_path / "n1"
-    told = await restore.restore(
+    result = await restore.restore(
         file, [KEY], config(data), sandbox=False, now_ms=NOW_MS, target=LATEST
     )
-    assert told["executions"] == {"ASSIGNED": 1}
-    assert (told["last_entry_at_ms"], told["log_ends_because"]) == (NOW_MS + HOUR_MS, "")
-    assert told["documents"] == 1
+    assert result["executions"] == {"ASSIGNED": 1}
+    assert (result["last_entry_at_ms"], result["log_ends_because"]) == (NOW_MS + HOUR_MS, "")
+    assert result["documents"] == 1
     copy = await replica_reader.read(data)
     assert replica_reader.count_by_state(copy.machine) == {"HELD": 1}
     # What ended in that hour is not asked about, and its timeline and history are here.
@@ -80,23 +80,23 @@ async def test_a_clock_that_is_behind_does_not_make_what_came_back_new(
         "molecule.offline.generation_bootstrap.time.time_ns", lambda: NOW_MS * 1_000_000
     )
     given = config(tmp_path / "n1")
-    told = await restore.restore(file, [KEY], given, sandbox=False, now_ms=NOW_MS, target=LATEST)
-    assert told["generation"] == told["last_entry_at_ms"] + 1 == NOW_MS + HOUR_MS + 1
+    result = await restore.restore(file, [KEY], given, sandbox=False, now_ms=NOW_MS, target=LATEST)
+    assert result["generation"] == result["last_entry_at_ms"] + 1 == NOW_MS + HOUR_MS + 1
 
 
 async def test_without_a_goal_it_is_the_backup(tmp_path: Path) -> None:
     file = await Story(tmp_path / "backups").tell()
     given = config(tmp_path / "n1")
-    told = await restore.restore(file, [KEY], given, sandbox=False, now_ms=NOW_MS)
-    assert told["executions"] == {"ASSIGNED": 2}
-    assert told["last_entry_at_ms"] == NOW_MS
+    result = await restore.restore(file, [KEY], given, sandbox=False, now_ms=NOW_MS)
+    assert result["executions"] == {"ASSIGNED": 2}
+    assert result["last_entry_at_ms"] == NOW_MS
 
 
 async def test_a_proof_follows_the_log_to_the_state_that_the_cluster_has(tmp_path: Path) -> None:
     story = Story(tmp_path / "backups")
     file = await story.tell()
-    told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
-    assert (told["index"], told["executions"]) == (story.replica.applied_index, {"ASSIGNED": 1})
+    result = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
+    assert (result["index"], result["executions"]) == (story.replica.applied_index, {"ASSIGNED": 1})
 
 
 @pytest.mark.parametrize(
@@ -112,10 +112,10 @@ async def test_any_instant_between_can_be_chosen(
     file = await Story(tmp_path / "backups").tell()
     data = tmp_path / "n1"
     goal = ReplayTarget(NOW_MS + after_ms)
-    told = await restore.restore(
+    result = await restore.restore(
         file, [KEY], config(data), sandbox=False, now_ms=NOW_MS, target=goal
     )
-    assert told["executions"] == executions
+    assert result["executions"] == executions
     assert "new" not in (await replica_reader.read(data)).machine.state.executions
 
 
@@ -139,17 +139,17 @@ async def test_it_ends_before_a_piece_that_is_missing_or_damaged(tmp_path: Path)
     first, second = sorted(story.folder.glob("*.log"))
     content = second.read_bytes()
     second.write_bytes(content[:-9] + bytes([content[-9] ^ 1]) + content[-8:])
-    told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
-    assert (told["index"], told["last_entry_at_ms"]) == (story.half_past, NOW_MS + HOUR_MS // 2)
-    assert f"{second.name} cannot be used" in told["log_ends_because"]
+    result = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
+    assert (result["index"], result["last_entry_at_ms"]) == (story.half_past, NOW_MS + HOUR_MS // 2)
+    assert f"{second.name} cannot be used" in result["log_ends_because"]
     first.unlink()
-    told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
-    assert (told["index"], told["last_entry_at_ms"]) == (story.backed_up, NOW_MS)
-    assert f"after entry {story.backed_up} has a gap" in told["log_ends_because"]
+    result = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
+    assert (result["index"], result["last_entry_at_ms"]) == (story.backed_up, NOW_MS)
+    assert f"after entry {story.backed_up} has a gap" in result["log_ends_because"]
     # Another voter has archived the same: one good piece is enough.
     await archive(story.replica, story.folder, story.backed_up - 1, [LARGE])
-    told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
-    assert (told["index"], told["log_ends_because"]) == (story.replica.applied_index, "")
+    result = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
+    assert (result["index"], result["log_ends_because"]) == (story.replica.applied_index, "")
 
 
 async def test_the_log_of_others_is_not_followed(tmp_path: Path) -> None:
@@ -159,15 +159,15 @@ async def test_the_log_of_others_is_not_followed(tmp_path: Path) -> None:
     replica.submit("new")
     for other in ({"generation": 7}, {"cluster": "test-two"}):
         await archive(replica, file.parent, index, **other)
-    told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
-    assert (told["index"], told["log_ends_because"]) == (index, "")
+    result = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
+    assert (result["index"], result["log_ends_because"]) == (index, "")
     piece = await archive(replica, file.parent, index, members=(("n1", "another"),))
-    told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
-    assert (told["index"], "earlier cluster" in told["log_ends_because"]) == (index, True)
+    result = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
+    assert (result["index"], "earlier cluster" in result["log_ends_because"]) == (index, True)
     piece.unlink()
     await archive(replica, file.parent, index - 1, index=index + 9)  # renamed by somebody
-    told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
-    assert (told["index"], "name does not match its content" in told["log_ends_because"]) == (
+    result = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
+    assert (result["index"], "name does not match its content" in result["log_ends_because"]) == (
         index,
         True,
     )
@@ -195,10 +195,10 @@ async def test_a_person_names_the_backup_and_the_instant(
     place.write_text(given.model_dump_json(exclude_defaults=True))  # JSON is YAML
     words = ["cluster", "restore", file.name, "--config", str(place), "--until"]
     assert await asyncio.to_thread(main, [*words, "2023-11-14T22:50:00Z"]) == 0
-    told = capsys.readouterr()
+    output = capsys.readouterr()
     assert (
         "changes made after 2023-11-14 22:43:20.000Z are not in the restored data"
-        in told.out + told.err
+        in output.out + output.err
     )
     assert replica_reader.count_by_state((await replica_reader.read(tmp_path / "n1")).machine) == {
         "HELD": 1

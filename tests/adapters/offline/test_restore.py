@@ -31,9 +31,13 @@ def a_replica() -> Replica:
 
 async def test_a_backup_is_proved_and_told(tmp_path: Path) -> None:
     file = await write_backup(a_replica(), tmp_path / "made", [LARGE])
-    told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS + HOUR_MS)
-    assert told["executions"] == {"ASSIGNED": 1}
-    assert (told["documents"], told["documents_bytes"], told["age_ms"]) == (1, len(LARGE), HOUR_MS)
+    result = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS + HOUR_MS)
+    assert result["executions"] == {"ASSIGNED": 1}
+    assert (result["documents"], result["documents_bytes"], result["age_ms"]) == (
+        1,
+        len(LARGE),
+        HOUR_MS,
+    )
 
 
 async def test_a_backup_of_a_later_version_may_tell_more_of_itself(
@@ -44,8 +48,8 @@ async def test_a_backup_of_a_later_version_may_tell_more_of_itself(
 
     monkeypatch.setattr(file_format, "asdict", with_more)
     file = await write_backup(a_replica(), tmp_path / "made", [LARGE])
-    told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
-    assert told["cluster"] == "test"
+    result = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
+    assert result["cluster"] == "test"
 
 
 async def test_nothing_in_it_can_be_read_without_the_key(tmp_path: Path) -> None:
@@ -79,9 +83,9 @@ async def test_damage_is_found(tmp_path: Path, change: object) -> None:
 async def test_a_restored_folder_begins_a_generation_with_all_held(tmp_path: Path) -> None:
     file = await write_backup(a_replica(), tmp_path / "made", [LARGE])
     data = tmp_path / "n1"
-    told = await restore.restore(file, [KEY], config(data), sandbox=False, now_ms=NOW_MS)
+    result = await restore.restore(file, [KEY], config(data), sandbox=False, now_ms=NOW_MS)
     copy = await replica_reader.read(data)
-    assert copy.machine.state.generation.number == told["generation"] > NOW_MS
+    assert copy.machine.state.generation.number == result["generation"] > NOW_MS
     assert replica_reader.count_by_state(copy.machine) == {ExecutionState.HELD.value: 1}
     # The execution's time stood still: it is not too late for anything because of the gap.
     assert copy.machine.state.time_ms == NOW_MS
@@ -89,7 +93,7 @@ async def test_a_restored_folder_begins_a_generation_with_all_held(tmp_path: Pat
     assert copy.configuration.is_removed("n1", "birth1")
     # The node starts with it as with any folder of its own.
     held = open_data_directory(data, cluster="test", node="n1", voters=("n1", "n2"), new_birth="x")
-    assert held.identity.formation.generation == told["generation"]
+    assert held.identity.formation.generation == result["generation"]
     held.close()
 
 

@@ -64,10 +64,10 @@ def survivor(folder: Path) -> Path:
 async def test_the_loss_is_listed_and_what_was_active_is_held(tmp_path: Path) -> None:
     data = survivor(tmp_path / "n1")
     before = await replica_reader.read(data)
-    told = await survivor_recovery.recover(config(data), ["n2", "n3"], now_ms=NOW_MS + 1_000)
-    assert told["executions"] == {"ASSIGNED": 1}
-    assert told["may_lack_after_index"] == before.journal.last_index
-    assert (told["missing_documents"], told["executions_without_documents"]) == (1, ["runs"])
+    result = await survivor_recovery.recover(config(data), ["n2", "n3"], now_ms=NOW_MS + 1_000)
+    assert result["executions"] == {"ASSIGNED": 1}
+    assert result["may_lack_after_index"] == before.journal.last_index
+    assert (result["missing_documents"], result["executions_without_documents"]) == (1, ["runs"])
     after = await replica_reader.read(data)
     assert replica_reader.count_by_state(after.machine) == {"HELD": 1}
     assert after.configuration.voter_ids == ("n1",)
@@ -92,8 +92,8 @@ async def test_looking_changes_no_file(tmp_path: Path) -> None:
         return {str(path): path.read_bytes() for path in data.rglob("*") if path.is_file()}
 
     before = content()
-    told = (await replica_reader.read(data)).summary(now_ms=NOW_MS)
-    assert (told["node"], told["voters"]) == ("n1", ["n1", "n2", "n3"])
+    result = (await replica_reader.read(data)).summary(now_ms=NOW_MS)
+    assert (result["node"], result["voters"]) == ("n1", ["n1", "n2", "n3"])
     assert content() == before
 
 
@@ -144,9 +144,9 @@ def test_a_newcomer_belongs_to_the_generation_that_lets_it_in() -> None:
     known = Configuration.initial(["n1", "n4"], births={"n1": "new", "n4": "birth4"})
     member = Formation("test", "n1", ("n1",), "new", {"n1": "new"}, is_formed=True, generation=7)
     newcomer = Formation("test", "n4", ("n1",), "birth4")
-    told = member.frame(replace(known, index=9), nobody).formation
-    newcomer.handle_message("n1", told, nobody)
+    result = member.frame(replace(known, index=9), nobody).formation
+    newcomer.handle_message("n1", result, nobody)
     newcomer.saved()
     assert newcomer.record() == FormationRecord({}, is_formed=True, generation=7)
-    newcomer.handle_message("n1", told, nobody)
+    newcomer.handle_message("n1", result, nobody)
     assert newcomer.stop_reason is None

@@ -29,9 +29,9 @@ def load(files: Files, **changed: object) -> Credentials:
 
 
 def refusal(files: Files, **changed: object) -> str:
-    with pytest.raises(InvalidConfig) as told:
+    with pytest.raises(InvalidConfig) as result:
         load(files, **changed)
-    return told.value.message
+    return result.value.message
 
 
 def test_authority_is_a_p256_certificate_of_ten_years() -> None:

@@ -223,5 +223,5 @@ async def test_document_of_another_size_than_announced_is_refused(contents: list
 
 async def test_documents_that_are_missing_are_named() -> None:
     async with documents() as (_, client, _):
-        told = await client.missing(7)
-    assert (told.count, told.digests, told.index) == (2, frozenset({"d1", "d2"}), 8)
+        result = await client.missing(7)
+    assert (result.count, result.digests, result.index) == (2, frozenset({"d1", "d2"}), 8)

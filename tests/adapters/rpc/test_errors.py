@@ -172,9 +172,9 @@ def test_what_the_library_says_of_a_killed_process_leaves_the_outcome_unknown(
 
 def test_an_error_of_ours_stays_what_it_is_whatever_its_status() -> None:
     sent = MoleculeError("a fault of the node")
-    told = grpc.aio.Metadata(*errors.metadata(sent))
+    result = grpc.aio.Metadata(*errors.metadata(sent))
     status = errors.status(sent)
-    error = errors.from_rpc(grpc.aio.AioRpcError(status, grpc.aio.Metadata(), told))
+    error = errors.from_rpc(grpc.aio.AioRpcError(status, grpc.aio.Metadata(), result))
     assert (error.code, error.message) == ("internal", "a fault of the node")
 
 

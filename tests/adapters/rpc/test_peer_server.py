@@ -45,9 +45,9 @@ async def said_by(
 async def refused(
     shown: Credentials, server: PeerServer, *, expected: str = "n1"
 ) -> grpc.aio.AioRpcError:
-    with pytest.raises(grpc.aio.AioRpcError) as told:
+    with pytest.raises(grpc.aio.AioRpcError) as result:
         await said_by(shown, server, expected=expected)
-    error: grpc.aio.AioRpcError = told.value
+    error: grpc.aio.AioRpcError = result.value
     return error
 
 
@@ -67,9 +67,9 @@ async def test_client_without_certificate_is_refused() -> None:
             options=[("grpc.ssl_target_name_override", "n1.flights.molecule")],
         ) as channel,
     ):
-        with pytest.raises(grpc.aio.AioRpcError) as told:
+        with pytest.raises(grpc.aio.AioRpcError) as result:
             await call_echo(channel)
-    assert (told.value.code(), echo.calls) == (grpc.StatusCode.UNAVAILABLE, 0)
+    assert (result.value.code(), echo.calls) == (grpc.StatusCode.UNAVAILABLE, 0)
 
 
 def self_signed() -> Credentials:
@@ -171,9 +171,9 @@ async def test_clear_text_is_refused() -> None:
         serving(echo) as server,
         grpc.aio.insecure_channel(f"127.0.0.1:{server.port}") as channel,
     ):
-        with pytest.raises(grpc.aio.AioRpcError) as told:
+        with pytest.raises(grpc.aio.AioRpcError) as result:
             await call_echo(channel)
-    assert (told.value.code(), echo.calls) == (grpc.StatusCode.UNAVAILABLE, 0)
+    assert (result.value.code(), echo.calls) == (grpc.StatusCode.UNAVAILABLE, 0)
 
 
 async def test_probe_notices_a_server_that_speaks_no_tls() -> None:

@@ -148,12 +148,12 @@ async def test_calls_that_are_given_up_before_they_began_leave_room_for_others(n
             yield SubmitCallBatch(calls=[asked, SubmitCall(number=number, given_up=True)])
             await asyncio.sleep(0)
         yield SubmitCallBatch(calls=[SubmitCall(number=9, request=d.SubmitRequest(process="echo"))])
-        told.extend(await answers.get())
+        recorded.extend(await answers.get())
 
-    told: list[Any] = []
+    recorded: list[Any] = []
     limits = Limits(rpc_calls_max=2)
     await submission_stream.serve(calls(), answers.put, node.answer, limits=limits)
-    assert [(one.number, one.error) for one in told] == [(9, b"")]
+    assert [(one.number, one.error) for one in recorded] == [(9, b"")]
 
 
 async def test_nobody_knows_what_became_of_a_call_whose_stream_broke(

@@ -30,11 +30,11 @@ async def a_filled_store(path: Path) -> Path:
 
 async def refusal(path: Path) -> str:
     before = path.read_bytes() if path.is_file() else None
-    with pytest.raises(DamagedData) as told:
+    with pytest.raises(DamagedData) as result:
         await StateStore.open(path, limits=LIMITS)
     assert (path.read_bytes() if path.is_file() else None) == before
-    assert str(path.name) in told.value.message or str(path.parent) in told.value.message
-    return told.value.message
+    assert str(path.name) in result.value.message or str(path.parent) in result.value.message
+    return result.value.message
 
 
 async def test_missing_file_is_refused(tmp_path: Path) -> None:

@@ -246,9 +246,9 @@ async def test_failed_sync_is_reported_again_and_for_good(
 
 
 async def refusal(folder: Path) -> str:
-    with pytest.raises(DamagedData) as told:
+    with pytest.raises(DamagedData) as result:
         await DocumentStore.open(folder, limits=LIMITS, clock_ms=Clock())
-    return told.value.message
+    return result.value.message
 
 
 async def test_table_that_is_gone_while_files_are_there_is_refused(tmp_path: Path) -> None:

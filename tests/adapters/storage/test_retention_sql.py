@@ -45,11 +45,11 @@ async def _fill(store: StateStore, count: int = 6) -> None:
 
 
 async def _swept(store: StateStore, limit: int = 2, **horizons: int) -> list[dict[str, int]]:
-    told = []
+    recorded = []
     asked = {**NONE, **{RetentionClass(name): at_ms for name, at_ms in horizons.items()}}
     while slice_ := await store.sweep(asked, limit=limit):
-        told.append(slice_)
-    return told
+        recorded.append(slice_)
+    return recorded
 
 
 async def _with_payload(store: StateStore) -> list[str]:
@@ -139,7 +139,7 @@ async def test_what_was_cancelled_is_kept_and_goes_like_what_failed(store: State
     assert await store.ended_count(failed, from_ms=0, before_ms=10**9) == 2
     assert await _swept(store, completed_documents=10**9) == []
     slices = await _swept(store, failed_documents=2_001)
-    assert sum(told["failed_documents"] for told in slices) == 2
+    assert sum(result["failed_documents"] for result in slices) == 2
     assert await _with_payload(store) == []
 
 
@@ -199,10 +199,10 @@ async def test_a_process_is_swept_alone_but_for_what_left_dead_letters(store: St
     store.stage(marked(1, history=rows, payloads=payloads))
     await store.flush()
     own = {("dev", "orders"): 6_000}
-    told = []
+    recorded = []
     while slice_ := await store.sweep(NONE, own, limit=2):
-        told.append(slice_)
-    assert told == [{"history": 1}, {"history": 1}]
+        recorded.append(slice_)
+    assert recorded == [{"history": 1}, {"history": 1}]
     assert await _with_payload(store) == ["e2", "e3", "e4", "e6"]
     assert await store.history_one("e5") is None
     history = RetentionClass.HISTORY

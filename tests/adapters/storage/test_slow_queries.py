@@ -39,8 +39,8 @@ async def test_work_does_not_wait_for_them(
     monkeypatch.setattr(sql_queries, "history", lambda *_: ("SELECT 1 WHERE slowly()", ()))
 
     def ask() -> asyncio.Future[object]:
-        told = store.usage() if question == "usage" else store.history(HistoryQuery(), limit=1)
-        return asyncio.ensure_future(told)
+        result = store.usage() if question == "usage" else store.history(HistoryQuery(), limit=1)
+        return asyncio.ensure_future(result)
 
     asking = [ask() for _ in range(2)]
     try:

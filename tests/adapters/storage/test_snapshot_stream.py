@@ -232,7 +232,7 @@ async def test_a_transfer_that_breaks_off_waits_for_the_chunk_that_is_being_writ
     """SQLite ends the process when a connection is closed below a thread that writes."""
     began, go_on = threading.Event(), threading.Event()
     insert = SnapshotSink._insert
-    told: list[Exception | None] = []
+    recorded: list[Exception | None] = []
 
     def slowly(sink: SnapshotSink, rows: snapshot_pb2.SnapshotRows) -> None:
         began.set()
@@ -240,9 +240,9 @@ async def test_a_transfer_that_breaks_off_waits_for_the_chunk_that_is_being_writ
         try:
             insert(sink, rows)
         except Exception as error:
-            told.append(error)
+            recorded.append(error)
             raise
-        told.append(None)
+        recorded.append(None)
 
     monkeypatch.setattr(SnapshotSink, "_insert", slowly)
     path = tmp_path / "state.db"
@@ -256,5 +256,5 @@ async def test_a_transfer_that_breaks_off_waits_for_the_chunk_that_is_being_writ
     await asyncio.wait([aborting], timeout=0.1)  # it would be over by now if it did not wait
     go_on.set()
     await aborting
-    assert told == [None]
+    assert recorded == [None]
     assert [file.name for file in tmp_path.iterdir() if file.is_file()] == []

@@ -131,8 +131,8 @@ def test_what_is_asked_for_one_execution_is_found_by_an_index(
     schema.create(tmp_path / "state.db")
     with closing(sqlite3.connect(tmp_path / "state.db")) as connection:
         values = ["x"] * question.count("?")
-        told = connection.execute(f"EXPLAIN QUERY PLAN {question}", values).fetchall()
-    scanned = [line.split()[1] for *_, line in told if line.startswith("SCAN")]
+        result = connection.execute(f"EXPLAIN QUERY PLAN {question}", values).fetchall()
+    scanned = [line.split()[1] for *_, line in result if line.startswith("SCAN")]
     assert {"h", "p", *schema.TABLES}.isdisjoint(scanned)
 
 

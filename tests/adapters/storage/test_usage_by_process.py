@@ -47,8 +47,8 @@ async def test_the_greatest_part_comes_first_and_only_the_latest_count(tmp_path:
 
 def test_extras_are_those_of_the_package() -> None:
     project = (Path(__file__).parents[3] / "pyproject.toml").read_text(encoding="utf-8")
-    told = project.split("[project.optional-dependencies]")[1].split("\n[")[0]
-    names = {line.partition(" = ")[0] for line in told.splitlines() if " = [" in line}
+    result = project.split("[project.optional-dependencies]")[1].split("\n[")[0]
+    names = {line.partition(" = ")[0] for line in result.splitlines() if " = [" in line}
     assert set(optional_extras.EXTRAS) == names - {"all"}
     assert optional_extras.missing_extras(lambda name: name != "lxml") == ["xml"]
     assert optional_extras.required_extras(["kafka.publish", "map", "sql.insert"]) == {"kafka"}

@@ -86,8 +86,8 @@ async def test_a_forked_child_is_what_its_command_would_be(starter: ChildStarter
             )
         assert isinstance(child, ForkedChild)
         assert await code_of(child) == 7
-        told = json.loads(ours.recv(65536))
-    assert told == {
+        result = json.loads(ours.recv(65536))
+    assert result == {
         "words": ["n1", "/data/of/n1"],
         "parent": os.getpid(),
         "color": "red",

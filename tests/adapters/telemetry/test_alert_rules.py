@@ -22,11 +22,11 @@ def promtool(*arguments: str, folder: Path) -> str:
     program = shutil.which("promtool")
     if program is None:
         pytest.skip("promtool is not installed (Debian: prometheus)")
-    said = subprocess.run(
+    result = subprocess.run(
         [program, *arguments], cwd=folder, capture_output=True, text=True, check=False
     )
-    assert said.returncode == 0, said.stdout + said.stderr
-    return said.stdout
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout
 
 
 def series(lines: tuple[Line, ...]) -> Iterator[dict[str, str]]:
@@ -34,8 +34,8 @@ def series(lines: tuple[Line, ...]) -> Iterator[dict[str, str]]:
         yield {"series": f'up{{job="molecule", instance="{node}"}}', "values": "1x2000"}
     for line in lines:
         labels = {**_JOB, "instance": line.node, **line.labels}
-        told = ", ".join(f"{name}={json.dumps(value)}" for name, value in labels.items())
-        yield {"series": f"molecule_{line.metric}{{{told}}}", "values": line.values}
+        result = ", ".join(f"{name}={json.dumps(value)}" for name, value in labels.items())
+        yield {"series": f"molecule_{line.metric}{{{result}}}", "values": line.values}
 
 
 def rule(name: str) -> dict[str, Any]:
@@ -48,14 +48,14 @@ def expected(case: Case) -> dict[str, Any]:
     labels = dict(case.labels)
     if getattr(ALERTS[case.alert].condition, "by_node", True) and "node" in labels:
         labels["instance"] = labels.pop("node")
-    told = rule(case.alert)
-    annotations = dict(told["annotations"])
+    result = rule(case.alert)
+    annotations = dict(result["annotations"])
     for name, value in case.labels.items():
         annotations = {
             key: text.replace(f"{{{{ $labels.{name} }}}}", value)
             for key, text in annotations.items()
         }
-    return {"exp_labels": {**told["labels"], **_JOB, **labels}, "exp_annotations": annotations}
+    return {"exp_labels": {**result["labels"], **_JOB, **labels}, "exp_annotations": annotations}
 
 
 def tried(case: Case, *, fires: bool) -> dict[str, Any]:
@@ -74,8 +74,8 @@ def tried(case: Case, *, fires: bool) -> dict[str, Any]:
 
 def without_metrics(name: str) -> dict[str, Any]:
     """It fires when nobody tells anything."""
-    told = rule(name)
-    alert = {"exp_labels": told["labels"], "exp_annotations": told["annotations"]}
+    result = rule(name)
+    alert = {"exp_labels": result["labels"], "exp_annotations": result["annotations"]}
     judged = {"eval_time": "5m", "alertname": name, "exp_alerts": [alert]}
     return {"interval": "1m", "alert_rule_test": [judged]}
 
@@ -92,7 +92,7 @@ def written(folder: Path, name: str, tests: Sequence[dict[str, Any]]) -> str:
 
 @pytest.mark.server
 def test_a_cluster_that_is_gone_is_missed_though_another_one_is_well(tmp_path: Path) -> None:
-    told = rule("NoLeader")
+    result = rule("NoLeader")
     series = [
         {"series": 'up{job="dead", instance="n1"}', "values": "1x20 0x40"},
         {"series": 'molecule_raft_has_leader{job="dead", instance="n1"}', "values": "1x20 _x40"},
@@ -102,13 +102,13 @@ def test_a_cluster_that_is_gone_is_missed_though_another_one_is_well(tmp_path: P
         {"series": 'molecule_raft_has_leader{job="well", instance="n1"}', "values": "1x60"},
     ]
     alert = {
-        "exp_labels": {**told["labels"], "job": "dead"},
-        "exp_annotations": told["annotations"],
+        "exp_labels": {**result["labels"], "job": "dead"},
+        "exp_annotations": result["annotations"],
     }
     judged = {"eval_time": "40m", "alertname": "NoLeader", "exp_alerts": [alert]}
     cases = [
-        {"interval": "1m", "input_series": told, "alert_rule_test": [judged]}
-        for told in (series, series[:2])  # alone it is told once, too
+        {"interval": "1m", "input_series": result, "alert_rule_test": [judged]}
+        for result in (series, series[:2])  # alone it is told once, too
     ]
     promtool("test", "rules", written(tmp_path, "NoLeader", cases), folder=tmp_path)
 

@@ -110,7 +110,7 @@ async def test_every_expression_of_the_dashboards_gives_data(
                     expression = expression.replace(name, value)
                 if not await _gives_data(client, expression):
                     silent.append(f"{path}: {written}")
-        told = await client.get(
+        result = await client.get(
             "/query_exemplars",
             params={
                 "query": "molecule_execution_duration_seconds_bucket",
@@ -119,7 +119,7 @@ async def test_every_expression_of_the_dashboards_gives_data(
             },
         )
     assert silent == []
-    (series,) = told.json()["data"]
+    (series,) = result.json()["data"]
     assert series["exemplars"][0]["labels"]["trace_id"].startswith("4bf92f")
 
 

@@ -200,13 +200,13 @@ async def test_a_trigger_that_fails_is_told_with_the_status() -> None:
         # Its package never came, so it cannot even begin.
         order = w.RunTrigger(environment="test", process="story", version="none", token=4)
         node.order(run_trigger=order)
-        said = await node.heard(
+        actual = await node.heard(
             lambda message: any(one.health.failures for one in message.status.triggers)
         )
-        (told,) = said.status.triggers
-        assert (told.environment, told.process, told.token) == ("test", "story", 4)
-        assert "has not received" in told.health.error
-        assert told.health.failed_at_ms >= 1_000
+        (result,) = actual.status.triggers
+        assert (result.environment, result.process, result.token) == ("test", "story", 4)
+        assert "has not received" in result.health.error
+        assert result.health.failed_at_ms >= 1_000
 
 
 async def test_a_higher_token_replaces_the_attempt() -> None:
@@ -215,15 +215,15 @@ async def test_a_higher_token_replaces_the_attempt() -> None:
         node.order(lease=w.LeaseRenewal(until_boottime_us=10**15))
         node.order(run=run_order(version, token=1))
         node.order(run=run_order(version, token=2))
-        said = await node.heard(
+        result = await node.heard(
             lambda message: is_word(message) and message.word.commands[0].end_attempt.token == 2
         )
-        assert said.word.commands[0].end_attempt.state == "COMPLETED"
+        assert result.word.commands[0].end_attempt.state == "COMPLETED"
 
 
 async def test_a_trigger_runs_under_its_newest_token_until_that_is_stopped() -> None:
     story = FILES["processes/story.yaml"].replace(b"target.never", b"target.waits")
-    told = Waits.told = asyncio.Queue()
+    result = Waits.told = asyncio.Queue()
 
     def order(kind: type[w.RunTrigger] | type[w.StopTrigger], token: int) -> Any:
         return kind(environment="test", process="story", token=token)
@@ -238,16 +238,16 @@ async def test_a_trigger_runs_under_its_newest_token_until_that_is_stopped() -> 
 
         node.order(lease=w.LeaseRenewal(until_boottime_us=10**15))
         run(2)
-        assert await told.get() == "begun"
+        assert await result.get() == "begun"
         run(1)
         node.order(stop_trigger=order(w.StopTrigger, 1))
         node.order(request=w.WorkerRequest(number=9, door=w.EvaluateDoor(version="none")))
         await node.heard(lambda message: message.reply.number == 9)
-        assert told.empty(), "older orders change nothing"
+        assert result.empty(), "older orders change nothing"
         run(3)
-        assert [await told.get() for _ in range(2)] == ["ended", "begun"]
+        assert [await result.get() for _ in range(2)] == ["ended", "begun"]
         node.order(stop_trigger=order(w.StopTrigger, 3))
-        assert await told.get() == "ended"
+        assert await result.get() == "ended"
 
 
 async def test_a_package_that_is_missing_fails_the_execution_with_its_name() -> None:
@@ -311,11 +311,11 @@ async def test_a_careful_attempt_begins_a_step_only_when_the_node_has_heard_of_i
         order.careful = True
         node.order(run=order)
         for step, behind in (("reading", is_of("shape")), ("shape", is_word)):
-            told = await node.heard(is_of(step))
+            result = await node.heard(is_of(step))
             # The next report of all that runs: time enough for a step that does not wait.
-            await node.heard(is_report_after(told.number))
+            await node.heard(is_report_after(result.number))
             assert not any(behind(message) for message in node.said)
-            node.order(answer=w.CallAnswer(number=told.number, done=True))
+            node.order(answer=w.CallAnswer(number=result.number, done=True))
         assert (await node.kind("word")).word.commands[0].end_attempt.state == "COMPLETED"
 
 

@@ -30,8 +30,8 @@ async def test_a_worker_names_the_extension_that_it_cannot_load(tmp_path: Path) 
         },
         stderr=asyncio.subprocess.PIPE,
     )
-    _, said = await worker.communicate()
-    told = orjson.loads(said.splitlines()[0])
-    assert (told["msg"], told["level"]) == ("components_refused", "error")
-    assert "cannot load the extension crm (crm_of_ours)" in told["reason"]
-    assert "a_library_that_nobody_has" in told["reason"]
+    _, actual = await worker.communicate()
+    result = orjson.loads(actual.splitlines()[0])
+    assert (result["msg"], result["level"]) == ("components_refused", "error")
+    assert "cannot load the extension crm (crm_of_ours)" in result["reason"]
+    assert "a_library_that_nobody_has" in result["reason"]

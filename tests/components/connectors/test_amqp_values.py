@@ -36,10 +36,10 @@ def nested(levels: int) -> bytes:
 
 @pytest.mark.parametrize("unit", [1, 10**3, 10**6, 10**9])
 async def test_times_are_known_by_their_size(unit: int) -> None:
-    told = struct.pack(">Q", SECONDS * unit)
+    result = struct.pack(">Q", SECONDS * unit)
     at = datetime.fromtimestamp(SECONDS, UTC)
-    assert await read(TIME, told) == {"timestamp": at}
-    assert await read(HEADERS, table(b"\x01aT" + told)) == {"headers": {"a": at}}
+    assert await read(TIME, result) == {"timestamp": at}
+    assert await read(HEADERS, table(b"\x01aT" + result)) == {"headers": {"a": at}}
 
 
 async def test_a_text_that_is_not_utf_8_is_read_all_the_same() -> None:

@@ -16,8 +16,8 @@ def delivered(tag: int, **fields: Any) -> Any:
     empty = dict.fromkeys(
         ("content_type", "type", "correlation_id", "reply_to", "app_id", "timestamp", "message_id")
     )
-    told = {"exchange": "", "routing_key": "q", "redelivered": False, "headers": {}, "body": b"1"}
-    return SimpleNamespace(**{**empty, **told, "delivery_tag": tag, **fields})
+    result = {"exchange": "", "routing_key": "q", "redelivered": False, "headers": {}, "body": b"1"}
+    return SimpleNamespace(**{**empty, **result, "delivery_tag": tag, **fields})
 
 
 def test_equal_messages_without_an_id_are_messages_of_their_own() -> None:

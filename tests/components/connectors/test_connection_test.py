@@ -71,29 +71,29 @@ async def test_a_service_says_that_it_is_not_ready_or_does_not_know_the_credenti
     async with a_site() as port:
         base = f'base_url: "http://127.0.0.1:{port}'
         assert (await refusal("http", f'{{{base}/503"}}'))[0] == "not_ready"
-        code, told = await refusal("http", f'{{{base}/401"}}')
-        assert (code, "a credential is required" in told) == ("credential", True)
+        code, result = await refusal("http", f'{{{base}/401"}}')
+        assert (code, "a credential is required" in result) == ("credential", True)
         known = 'auth: {type: bearer}, credential: "env:KEY"'
-        code, told = await refusal("http", f'{{{base}/401", {known}}}')
-        assert (code, "was rejected" in told) == ("credential", True)
+        code, result = await refusal("http", f'{{{base}/401", {known}}}')
+        assert (code, "was rejected" in result) == ("credential", True)
 
 
 async def test_each_reason_not_to_reach_a_service_is_told_apart() -> None:
     (port,) = cluster_folder.free_ports(1, first=None)
     for host in ("127.0.0.1", "localhost"):
-        code, told = await refusal("http", f'{{base_url: "http://{host}:{port}"}}')
-        assert (code, f"{host}:{port}" in told) == ("refused", True)
-    code, told = await refusal("http", '{base_url: "http://nobody.invalid"}')
-    assert (code, "DNS" in told) == ("unknown_host", True)
+        code, result = await refusal("http", f'{{base_url: "http://{host}:{port}"}}')
+        assert (code, f"{host}:{port}" in result) == ("refused", True)
+    code, result = await refusal("http", '{base_url: "http://nobody.invalid"}')
+    assert (code, "DNS" in result) == ("unknown_host", True)
 
 
 async def test_a_certificate_that_nobody_trusts_is_the_reason(tmp_path: Path) -> None:
     async with a_site(_self_signed(tmp_path)) as port:
         settings = f'{{base_url: "https://127.0.0.1:{port}"}}'
-        code, told = await refusal("http", settings)
+        code, result = await refusal("http", settings)
         with pytest.raises(StepError) as raised:
             await _asked(settings)
-    assert (code, "self-signed" in told) == ("certificate", True)
+    assert (code, "self-signed" in result) == ("certificate", True)
     assert raised.value.error_class is ErrorClass.PERMANENT, "no fault of the document"
     async with a_site() as port:
         code, _ = await refusal("http", f'{{base_url: "https://127.0.0.1:{port}"}}')
@@ -117,8 +117,8 @@ async def test_a_folder_tells_its_rights(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     assert (await refusal("file", f"{{root: {tmp_path}/file}}"))[0] == "not_allowed"
     (tmp_path / "sealed").mkdir(mode=0o500)
-    told = await seen("file", f"{{root: {tmp_path}/sealed}}")
-    assert told.endswith("but not writable") == (os.geteuid() != 0), "root may write everywhere"
+    result = await seen("file", f"{{root: {tmp_path}/sealed}}")
+    assert result.endswith("but not writable") == (os.geteuid() != 0), "root may write everywhere"
 
 
 async def test_keys_are_read_as_they_are_written() -> None:

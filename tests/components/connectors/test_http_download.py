@@ -123,8 +123,8 @@ def files(root: Path) -> list[str]:
 
 
 async def test_an_answer_becomes_a_file(shelf: Shelf, tmp_path: Path) -> None:
-    told = await fetch(shelf, tmp_path)
-    assert told == {"path": "in/a.bin", "size_bytes": len(CONTENT), "sha256": SUM}
+    result = await fetch(shelf, tmp_path)
+    assert result == {"path": "in/a.bin", "size_bytes": len(CONTENT), "sha256": SUM}
     assert (tmp_path / "in/a.bin").read_bytes() == CONTENT
     assert files(tmp_path) == ["in/a.bin"]
 

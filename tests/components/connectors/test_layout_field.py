@@ -62,8 +62,8 @@ async def test_a_watched_file_keeps_bad_lines_apart_with_line_and_column(tmp_pat
     ],
 )
 def test_a_fault_in_it_is_found_when_the_process_is_built(step: str) -> None:
-    (told,) = faults_of(f"{{id: it, {step}, format: fixed_width, layout: {{columns: [{{}}]}}}}")
-    assert "steps[0]: layout.columns[0].name: must be a non-empty string, got nothing" in told
+    (result,) = faults_of(f"{{id: it, {step}, format: fixed_width, layout: {{columns: [{{}}]}}}}")
+    assert "steps[0]: layout.columns[0].name: must be a non-empty string, got nothing" in result
     (missing,) = faults_of(f"{{id: it, {step}, format: fixed_width}}")
     assert "layout is missing: format fixed_width requires layout.columns" in missing
 

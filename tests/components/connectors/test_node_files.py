@@ -191,9 +191,9 @@ async def test_sqlite_opens_no_database_of_the_node(place: Path) -> None:
 async def test_no_setting_that_names_a_file_names_one_of_the_node(
     place: Path, connector: str, settings: dict[str, str]
 ) -> None:
-    told = json.dumps(settings).replace("KEY", str(place / "ca.key"))
+    result = json.dumps(settings).replace("KEY", str(place / "ca.key"))
     with pytest.raises(InvalidConfig, match="belongs to the node"):
-        await a_client(connector, told, {"env:P": "word"}).open()
+        await a_client(connector, result, {"env:P": "word"}).open()
 
 
 @pytest.mark.parametrize("name", ["self/environ", "thread-self/environ", "1/maps"])

@@ -161,14 +161,14 @@ async def test_a_store_must_have_a_certificate_that_is_trusted(tmp_path: Path) -
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(files.certificate, files.key)
     async with store(tls) as (url, seen):
-        for ca, told in (
+        for ca, result in (
             (files.other_ca, "TLS: the certificate was rejected: UnknownIssuer"),
             (files.ca, "no such object"),
         ):
             settings = {"url": "s3://lake", "endpoint": url, "anonymous": True, "ca": str(ca)}
             client = a_client("object", json.dumps(settings))
             await client.open()
-            with pytest.raises(StepError, match=told) as raised:
+            with pytest.raises(StepError, match=result) as raised:
                 await performed(client, "{type: object.get, connection: lake, path: a}", {})
             assert raised.value.error_class is ErrorClass.PERMANENT
             await client.close()
@@ -225,12 +225,12 @@ async def test_a_name_that_spoils_a_list_is_told() -> None:
 @asynccontextmanager
 async def lists(*keys: str) -> AsyncIterator[Any]:
     """The client of a store in which these objects are."""
-    told = "".join(
+    result = "".join(
         f"<Contents><Key>{key}</Key><Size>0</Size><ETag>x</ETag>"
         "<LastModified>2026-03-01T10:00:00.000Z</LastModified></Contents>"
         for key in keys
     )
-    body = f"<ListBucketResult><IsTruncated>false</IsTruncated>{told}</ListBucketResult>".encode()
+    body = f"<ListBucketResult><IsTruncated>false</IsTruncated>{result}</ListBucketResult>".encode()
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.readuntil(b"\r\n\r\n")
@@ -249,8 +249,8 @@ async def lists(*keys: str) -> AsyncIterator[Any]:
 def test_what_came_too_slowly_for_a_store_may_be_sent_again() -> None:
     from obstore.exceptions import GenericError
 
-    told = "<Error><Code>RequestTimeout</Code><Message>It was idle.</Message></Error>"
-    error = GenericError(f"Server returned non-2xx status code: 400 Bad Request: {told}")
+    result = "<Error><Code>RequestTimeout</Code><Message>It was idle.</Message></Error>"
+    error = GenericError(f"Server returned non-2xx status code: 400 Bad Request: {result}")
     found = as_step_error(error, "a.csv", sent=True)
     assert found is not None
     assert found.error_class is ErrorClass.TRANSIENT_UNKNOWN

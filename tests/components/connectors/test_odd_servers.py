@@ -104,9 +104,9 @@ async def test_a_message_for_which_a_broker_would_hang_up_on_all_is_not_sent() -
     from molecule.connectors.mqtt._session import Session
 
     session: Any = Session("localhost", 1883, tls_context=None, protocol=ProtocolVersion.V5)
-    told: Any = Properties(PacketTypes.CONNACK)  # type: ignore[no-untyped-call]  # as it is there
-    told.MaximumPacketSize = 200
-    session._on_connect(None, None, None, ReasonCode(PacketTypes.CONNACK), told)
+    result: Any = Properties(PacketTypes.CONNACK)  # type: ignore[no-untyped-call]  # as it is there
+    result.MaximumPacketSize = 200
+    session._on_connect(None, None, None, ReasonCode(PacketTypes.CONNACK), result)
     client: Mqtt = a_client("mqtt", '{url: "mqtt://localhost", tls: off}')
     client._session = session
     fence = Fence()
@@ -119,10 +119,10 @@ async def test_a_message_for_which_a_broker_would_hang_up_on_all_is_not_sent() -
 
 
 def test_what_a_server_says_in_another_charset_is_told() -> None:
-    said = b"550 Nicht gefunden: Z\xfcrich".decode(lenient_utf8.ENCODING)
-    assert said.encode(lenient_utf8.ENCODING) == b"550 Nicht gefunden: Z\xfcrich"
+    result = b"550 Nicht gefunden: Z\xfcrich".decode(lenient_utf8.ENCODING)
+    assert result.encode(lenient_utf8.ENCODING) == b"550 Nicht gefunden: Z\xfcrich"
     with pytest.raises(PermissionError, match=r"Z\\udcfcrich"), sorted_by_ftp():
-        raise StatusCodeError(Code("200"), Code("550"), [said[3:]])
+        raise StatusCodeError(Code("200"), Code("550"), [result[3:]])
 
 
 class Cut(FtpSession):
@@ -187,8 +187,8 @@ async def test_who_leaves_a_mailbox_that_went_silent_holds_up_nobody() -> None:
 def test_plain_words_of_a_dying_file_server_in_an_encrypted_connection_are_its_end() -> None:
     """vsftpd writes `500 OOPS` past the encryption when one of its processes has died."""
     error = ssl.SSLError(1, "[SSL: WRONG_VERSION_NUMBER] wrong version number")
-    told = sorted_by_remote_files(error, "in/a", is_sent=False)
-    assert (told.error_class, told.error_code) == (ErrorClass.TRANSIENT_DEFINITE, "unreachable")
+    result = sorted_by_remote_files(error, "in/a", is_sent=False)
+    assert (result.error_class, result.error_code) == (ErrorClass.TRANSIENT_DEFINITE, "unreachable")
     sent = sorted_by_remote_files(error, "in/a", is_sent=True)
     assert sent.error_class is ErrorClass.TRANSIENT_UNKNOWN
 

@@ -61,9 +61,9 @@ async def test_the_last_word_of_a_server_counts_whatever_becomes_of_the_connecti
 
     async def meet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         tag = ""
-        for told in said:
-            writer.write(f"{told.replace('{tag}', tag)}\r\n".encode())
-            if told != said[-1] or found == BROKEN:
+        for result in said:
+            writer.write(f"{result.replace('{tag}', tag)}\r\n".encode())
+            if result != said[-1] or found == BROKEN:
                 tag = (await reader.readline()).decode().partition(" ")[0]
         if breaks:
             opened: socket.socket = writer.get_extra_info("socket")

@@ -139,8 +139,8 @@ async def test_a_procedure_hands_on_what_it_puts_out(client: Sql, server: Server
 async def test_errors_are_certain_and_leave_nothing_behind(
     client: Sql, server: Server, config: str, value: Any, expected: tuple[ErrorClass, str]
 ) -> None:
-    error_class, told = expected
-    with pytest.raises(StepError, match=told) as raised:
+    error_class, result = expected
+    with pytest.raises(StepError, match=result) as raised:
         await performed(client, config, value)
     assert raised.value.error_class is error_class
     assert await accounts(server) == []

@@ -199,5 +199,5 @@ def test_an_authority_of_its_own_is_refused_openly() -> None:
 
 
 def test_words_are_those_outside_of_texts() -> None:
-    told = "SELECT 'DROP', [delete], \"insert\" /* exec */ FROM t -- commit"
-    assert keyword_checks.keywords(told) == ["SELECT", "FROM", "T"]
+    result = "SELECT 'DROP', [delete], \"insert\" /* exec */ FROM t -- commit"
+    assert keyword_checks.keywords(result) == ["SELECT", "FROM", "T"]

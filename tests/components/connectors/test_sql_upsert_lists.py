@@ -179,8 +179,8 @@ async def test_json_goes_into_its_column_as_it_is(server: Server, client: Sql) -
         {"flight": "UA3", "facts": None},
     ]
     await perform(client, ALL, {"flights": rows})
-    told = await server.run("SELECT facts->'a'->>2, facts->>'b' FROM late ORDER BY flight")
-    assert told == [[("x", None), (None, "2"), (None, None)]]
+    result = await server.run("SELECT facts->'a'->>2, facts->>'b' FROM late ORDER BY flight")
+    assert result == [[("x", None), (None, "2"), (None, None)]]
 
 
 @pytest.mark.parametrize("type_", ["varchar(3)", "char(3)"])

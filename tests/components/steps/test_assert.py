@@ -38,6 +38,6 @@ def test_a_broken_contract_over_the_list_shows_its_beginning() -> None:
 
 def test_it_needs_a_contract() -> None:
     assert any(
-        "assert needs at least one of that and together" in told
-        for told in faults_of("{id: a, type: assert}")
+        "assert needs at least one of that and together" in result
+        for result in faults_of("{id: a, type: assert}")
     )

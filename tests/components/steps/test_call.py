@@ -158,7 +158,7 @@ def test_a_version_holds_what_it_calls_and_changes_with_it() -> None:
 
 def test_a_repository_of_called_processes_alone_has_nothing_to_run() -> None:
     alone = {"environments/test.yaml": ENVIRONMENT, "processes/a.yaml": called("a").encode()}
-    told = [str(finding) for finding in build(alone, "test", REGISTRY).findings]
-    assert told == [
+    result = [str(finding) for finding in build(alone, "test", REGISTRY).findings]
+    assert result == [
         "processes:1:1 nothing to deploy: there are only called processes in this folder",
     ]

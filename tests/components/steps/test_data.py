@@ -109,8 +109,8 @@ def test_a_bomb_is_not_unpacked(form: str) -> None:
     packed = made(f"compress, as: {form}", b"\0" * 1_000_000)
     assert len(packed) < 2_000
     assert len(made(f"decompress, as: {form}, bytes_max: 1000000", packed)) == 1_000_000
-    told = r"more than 999999 bytes \(bytes_max\)"
-    refused(f"decompress, as: {form}, bytes_max: 999999", packed, told, ErrorClass.LIMIT)
+    result = r"more than 999999 bytes \(bytes_max\)"
+    refused(f"decompress, as: {form}, bytes_max: 999999", packed, result, ErrorClass.LIMIT)
 
 
 def test_files_of_several_parts_are_unpacked_whole() -> None:

@@ -78,8 +78,8 @@ def test_what_is_no_record_is_a_data_error(format_: str, content: Any, told: str
 
 @pytest.mark.parametrize("fields", ["", ", path: a, format: csv"])
 def test_it_needs_one_way_to_split(fields: str) -> None:
-    told = faults_of(f"{{id: it, type: split{fields}}}")
-    assert any("split needs exactly one of path and format" in fault for fault in told)
+    result = faults_of(f"{{id: it, type: split{fields}}}")
+    assert any("split needs exactly one of path and format" in fault for fault in result)
 
 
 @pytest.mark.parametrize("declared", ["iso-8859-1", "utf-16", "utf-8"])

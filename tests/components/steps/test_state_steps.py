@@ -161,8 +161,8 @@ def test_a_duplicate_ends_or_tells_whose_it_is() -> None:
     assert found.ends
     assert found.detail == "claim x: duplicate of e1"
     assert not perform(drop, Keys("claimed"), {"id": "x"}).ends
-    told = perform(tell, Keys("duplicate", "e1"), {"id": "x"})
-    assert (told.ends, told.values) == (False, ({"duplicate": True, "execution": "e1"},))
+    result = perform(tell, Keys("duplicate", "e1"), {"id": "x"})
+    assert (result.ends, result.values) == (False, ({"duplicate": True, "execution": "e1"},))
 
 
 def test_dedup_says_scope_window_and_whether_to_wait() -> None:

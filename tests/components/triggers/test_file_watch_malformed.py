@@ -75,8 +75,8 @@ async def test_a_failed_file_that_is_brought_again_is_not_taken_for_done(
     (tmp_path / "failed" / "flights-1.csv").rename(file)
     await live(tmp_path, cluster, a_trigger(per=per))
     assert names(tmp_path) == ["failed/flights-1.csv"]
-    ((place, told),) = cluster.bad
-    assert (place, told.endswith(first)) == ("flights-1.csv", True)
+    ((place, result),) = cluster.bad
+    assert (place, result.endswith(first)) == ("flights-1.csv", True)
 
 
 @pytest.mark.parametrize("per", ["document", "event"])

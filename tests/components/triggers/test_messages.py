@@ -81,21 +81,21 @@ async def test_a_message_is_an_execution_that_knows_where_it_comes_from() -> Non
     (submission,) = cluster.executions.values()
     (document,) = submission.documents
     assert document.value == {"id": 1}
-    told = {"name": "broker", "message": {"headers": {"kind": "new"}, "id": "orders/7"}}
-    assert document.properties["trigger"] == told
+    fields = {"name": "broker", "message": {"headers": {"kind": "new"}, "id": "orders/7"}}
+    assert document.properties["trigger"] == fields
 
 
 async def test_a_message_says_since_when_it_is_there() -> None:
     cluster = Cluster()
     await take(cluster, a_message(came_at_ms=1_700_000_000_123), a_message(id_="orders/8"))
-    told = [one.came_at_ms for one in cluster.executions.values()]
-    assert told == [1_700_000_000_123, 0]
+    result = [one.came_at_ms for one in cluster.executions.values()]
+    assert result == [1_700_000_000_123, 0]
 
 
 async def test_a_message_says_which_trace_it_is_part_of() -> None:
     cluster = Cluster()
-    told = {"headers": {"Traceparent": "00-ab-cd-01"}}
-    await take(cluster, a_message(facts=told), a_message(id_="orders/8"))
+    fields = {"headers": {"Traceparent": "00-ab-cd-01"}}
+    await take(cluster, a_message(facts=fields), a_message(id_="orders/8"))
     assert [one.traceparent for one in cluster.executions.values()] == ["00-ab-cd-01", ""]
 
 

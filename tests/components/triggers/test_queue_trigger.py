@@ -50,8 +50,8 @@ async def test_an_item_is_a_document_that_knows_where_it_comes_from() -> None:
     (submission,) = cluster.executions.values()
     (document,) = submission.documents
     assert document.value == {"id": 1}
-    told = {"name": "queue", "queue": "parcels", "key": "ann", "put": "1970-01-01T00:00:01Z"}
-    assert document.properties["trigger"] == told
+    fields = {"name": "queue", "queue": "parcels", "key": "ann", "put": "1970-01-01T00:00:01Z"}
+    assert document.properties["trigger"] == fields
     assert (submission.queue, submission.item) == ("parcels", 5)
     assert context.waits == [0, 1, 1, 1], "it looks again at once only where there was something"
 

@@ -285,8 +285,8 @@ def test_days_on_which_clocks_change(cron: str, day: str, expected: list[str]) -
     found = times_between(
         Cron(cron, zone), int(begin.timestamp() * 1000) - 1, int(end.timestamp() * 1000)
     )
-    told = [datetime.fromtimestamp(ms / 1000, UTC).isoformat()[:19] for ms in found]
-    assert told == expected
+    result = [datetime.fromtimestamp(ms / 1000, UTC).isoformat()[:19] for ms in found]
+    assert result == expected
 
 
 def test_begun_in_the_hour_that_a_clock_shows_twice_no_time_comes_again() -> None:
@@ -351,8 +351,8 @@ def test_a_date_that_never_comes_is_no_endless_search() -> None:
 )
 def test_a_bad_schedule_says_what_is_wrong(fields: dict[str, str], what: str) -> None:
     found = parsed(**fields)
-    told = " ".join(str(finding) for finding in found.findings)
-    assert what in told
+    result = " ".join(str(finding) for finding in found.findings)
+    assert what in result
 
 
 @pytest.mark.parametrize("dies_at", range(8))

@@ -35,13 +35,13 @@ class Drains:
 
     def _drain(self) -> None:
         node = self._rng.choice(self._nodes)
-        said = c.DrainNode(node=node, timeout_ms=self._rng.choice(_WITHIN_MS))
-        self._say(c.Command(version=1, drain_node=said), self._count)
+        result = c.DrainNode(node=node, timeout_ms=self._rng.choice(_WITHIN_MS))
+        self._say(c.Command(version=1, drain_node=result), self._count)
         self._queue.after(self._rng.choice(_EMPTY_S), self._undrain, node)
 
     def _undrain(self, node: str) -> None:
-        said = c.Command(version=1, undrain_node=c.UndrainNode(node=node))
-        self._say(said, _nothing)
+        result = c.Command(version=1, undrain_node=c.UndrainNode(node=node))
+        self._say(result, _nothing)
         self.next()
 
     def _count(self) -> None:

@@ -132,8 +132,8 @@ class MembershipOperator(Operator):
             self._leaving = self.emptied
 
     def _drain(self, name: str) -> None:
-        said = c.Command(version=1, drain_node=c.DrainNode(node=name, timeout_ms=_DRAIN_MS))
-        self._send(lambda node: node.propose([said], within_s=_WITHIN_S), _nothing)
+        result = c.Command(version=1, drain_node=c.DrainNode(node=name, timeout_ms=_DRAIN_MS))
+        self._send(lambda node: node.propose([result], within_s=_WITHIN_S), _nothing)
 
     def _take_out(self, name: str) -> None:
         def gone() -> None:

@@ -73,10 +73,10 @@ class Pipe:
         raise Unavailable("the node process ended the stream")
 
     async def _send(self, outgoing: AsyncIterator[Sequence[w.FromWorker]]) -> None:
-        async for said in outgoing:
-            messages = said
+        async for result in outgoing:
+            messages = result
             if self.is_stuck:
-                messages = [each for each in said if each.WhichOneof("kind") in _SIGNS_OF_LIFE]
+                messages = [each for each in result if each.WhichOneof("kind") in _SIGNS_OF_LIFE]
             self._carry("node", w.FromWorkerBatch(messages=messages).SerializeToString())
 
     async def _served(self) -> None:

@@ -10,8 +10,8 @@ from tests.simulation.whole.machine import Control, Machine
 
 def test_a_life_hears_nothing_of_the_workers_of_the_one_before() -> None:
     # Names begin anew with each life: it would take its own first worker for dead.
-    queue, told = EventQueue(), list[object]()
-    loop: Any = SimpleNamespace(kill=lambda: None, post=lambda _, died: told.append(died))
+    queue, result = EventQueue(), list[object]()
+    loop: Any = SimpleNamespace(kill=lambda: None, post=lambda _, died: result.append(died))
     worker: Any = SimpleNamespace(name="w1", loop=loop)
     machine = Machine("n1", queue, MemberClock(queue, 0.0), random.Random(1))
     machine.make_worker = lambda *_: worker
@@ -26,4 +26,4 @@ def test_a_life_hears_nothing_of_the_workers_of_the_one_before() -> None:
     while queue.run_next(2.0):
         pass
 
-    assert (machine.workers, told) == ({}, [])
+    assert (machine.workers, result) == ({}, [])

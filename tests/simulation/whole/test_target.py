@@ -36,7 +36,7 @@ def test_what_a_proxy_called_lost_arrives_in_time_and_is_answered_again() -> Non
     for seed in SEEDS:
         heard = _heard(Behaviour(twice=1.0), seed)
 
-        assert [said for _, said in heard] == ["lost", "arrived", "taken"]
+        assert [result for _, result in heard] == ["lost", "arrived", "taken"]
         assert heard[1][0] <= DEADLINE_S
 
 
@@ -52,5 +52,5 @@ def test_late_answers_come_before_and_behind_the_deadline(asks: bool) -> None:
     [(Behaviour(), [0]), (Behaviour(refuses=1.0), ["refused"]), (Behaviour(mute=1.0), [])],
 )
 def test_a_question_meets_the_mood(mood: Behaviour, answers: list[int | str]) -> None:
-    assert [said for _, said in _heard(mood, 1, asks=True)] == answers
+    assert [result for _, result in _heard(mood, 1, asks=True)] == answers
     assert mood.was_felt == (answers != [0])

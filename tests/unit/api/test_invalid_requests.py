@@ -31,9 +31,9 @@ async def test_json_that_breaks_off_is_told_with_its_place(http: httpx2.AsyncCli
     )
 
     assert answer.status_code == 400
-    told = answer.json()
-    assert (told["code"], told["line"], told["column"]) == ("invalid_json", 2, 11)
-    assert told["detail"].startswith("invalid JSON in the body at line 2, column 11: ")
+    body = answer.json()
+    assert (body["code"], body["line"], body["column"]) == ("invalid_json", 2, 11)
+    assert body["detail"].startswith("invalid JSON in the body at line 2, column 11: ")
 
 
 async def test_a_number_that_would_lose_digits_is_refused_with_its_place(
@@ -42,11 +42,11 @@ async def test_a_number_that_would_lose_digits_is_refused_with_its_place(
     body = b'{"process": "echo",\n "input": {"n": 18446744073709551616}}'
     answer = await http.post(EXECUTIONS, content=body, headers={"content-type": "application/json"})
 
-    told = answer.json()
-    assert (answer.status_code, told["code"]) == (400, "invalid_json")
-    assert (told["line"], told["column"]) == (2, 17)
-    assert "18446744073709551616 does not fit in 64 bits" in told["detail"]
-    assert "send it as a string" in told["detail"]
+    result = answer.json()
+    assert (answer.status_code, result["code"]) == (400, "invalid_json")
+    assert (result["line"], result["column"]) == (2, 17)
+    assert "18446744073709551616 does not fit in 64 bits" in result["detail"]
+    assert "send it as a string" in result["detail"]
 
 
 async def test_50000_brackets_are_refused_like_any_bad_json(http: httpx2.AsyncClient) -> None:
@@ -84,9 +84,9 @@ async def test_all_faults_of_a_body_are_told_at_once_and_unknown_fields_by_name(
     )
 
     assert answer.status_code == 400
-    told = answer.json()
-    assert told["unknown_fields"] == ["proces"]
-    assert told["faults"] == [
+    body = answer.json()
+    assert body["unknown_fields"] == ["proces"]
+    assert body["faults"] == [
         {"field": "process", "what": "field required"},
         {"field": "version", "what": "input should be a valid string"},
         {"field": "proces", "what": "unknown field"},
@@ -399,9 +399,9 @@ async def test_every_error_of_the_tree_answers_as_the_tree_says(
     node_client.down = error
     answer = await http.post(f"{EXECUTIONS}/e1/cancel", json={})
 
-    told = answer.json()
-    assert answer.status_code == told["status"] == kind.http
-    assert (told["code"], told["retryable"], told["definite"], told["fact"]) == (
+    body = answer.json()
+    assert answer.status_code == body["status"] == kind.http
+    assert (body["code"], body["retryable"], body["definite"], body["fact"]) == (
         kind.code,
         kind.retryable,
         kind.definite,

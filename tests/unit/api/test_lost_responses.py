@@ -32,9 +32,9 @@ async def test_a_refusal_after_a_lost_answer_is_not_called_definite(
         EXECUTIONS, json={"process": "echo"}, headers={"Idempotency-Key": "k1"}
     )
 
-    told = answer.json()
-    assert (told["code"], told["definite"]) == ("outcome_unknown", False)
-    assert (told["idempotency_key"], told["last_code"]) == ("k1", "overloaded")
+    body = answer.json()
+    assert (body["code"], body["definite"]) == ("outcome_unknown", False)
+    assert (body["idempotency_key"], body["last_code"]) == ("k1", "overloaded")
 
 
 async def test_a_batch_of_which_a_part_is_unknown_is_not_refused_for_certain(
@@ -48,9 +48,9 @@ async def test_a_batch_of_which_a_part_is_unknown_is_not_refused_for_certain(
     node_client.refusals["a"] = deque([KeyConflict("used before")])
     node_client.refusals["b"] = Last([OutcomeUnknown("nobody knows")])
     items = [{"input": 1, "idempotency_key": key} for key in ("a", "b")]
-    told = (await http.post(BATCH, json={"process": "echo", "submissions": items})).json()
+    body = (await http.post(BATCH, json={"process": "echo", "submissions": items})).json()
 
-    codes = [result["problem"]["code"] for result in told["results"]]
+    codes = [result["problem"]["code"] for result in body["results"]]
     assert codes == ["key_conflict", "outcome_unknown"]
 
 
@@ -58,11 +58,11 @@ async def test_a_batch_whose_answer_was_lost_is_told_the_keys_that_were_made_for
     http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     node_client.troubles = deque([OutcomeUnknown("the node process went away"), Overloaded("full")])
-    told = (await http.post(BATCH, json={"process": "echo", "submissions": [{}, {}]})).json()
+    body = (await http.post(BATCH, json={"process": "echo", "submissions": [{}, {}]})).json()
 
     keys = [item.idempotency_key for item in node_client.calls[0].submissions]
-    assert [result["idempotency_key"] for result in told["results"]] == keys
-    assert all(not result["problem"]["definite"] for result in told["results"])
+    assert [result["idempotency_key"] for result in body["results"]] == keys
+    assert all(not result["problem"]["definite"] for result in body["results"])
 
 
 async def test_a_fault_of_ours_tells_the_key_that_may_have_been_accepted(
@@ -105,10 +105,10 @@ async def test_who_is_cut_off_by_a_stopping_gateway_is_told_the_key_that_it_made
     asked = asyncio.create_task(http.post(path, json=body))
     await node_client.called(1)
     asked.cancel()  # as the server does when it has waited long enough
-    told = (await asked).json()
+    result = (await asked).json()
 
-    assert told["definite"] is False
-    assert told["idempotency_key"] == node_client.calls[0].submissions[0].idempotency_key
+    assert result["definite"] is False
+    assert result["idempotency_key"] == node_client.calls[0].submissions[0].idempotency_key
 
 
 async def test_a_repository_that_a_worker_reads_for_a_while_can_be_applied(
@@ -148,5 +148,5 @@ async def test_that_no_node_led_all_the_time_is_heard_and_not_taken_for_silence(
         raise NoLeader("no node led in time")
 
     monkeypatch.setattr(node_client, "act", act)
-    told = (await http.post(f"{EXECUTIONS}/e1/cancel", json={})).json()
-    assert (told["code"], told["definite"]) == ("no_leader", True)
+    body = (await http.post(f"{EXECUTIONS}/e1/cancel", json={})).json()
+    assert (body["code"], body["definite"]) == ("no_leader", True)

@@ -162,15 +162,15 @@ async def test_batch_answers_each_submission_by_itself(http: httpx2.AsyncClient)
     )
 
     assert answer.status_code == 207
-    told = answer.json()
-    assert (told["accepted"], told["refused"]) == (1, 1)
-    assert told["results"][0] == {
+    body = answer.json()
+    assert (body["accepted"], body["refused"]) == (1, 1)
+    assert body["results"][0] == {
         "idempotency_key": "a",
         "execution": "e2",
         "state": "ASSIGNED",
         "repeated_key": False,
     }
-    assert told["results"][1]["problem"]["code"] == "key_conflict"
+    assert body["results"][1]["problem"]["code"] == "key_conflict"
 
 
 async def test_batch_with_one_key_names_its_submissions_after_it(

@@ -67,8 +67,8 @@ async def test_without_a_majority_it_is_asked_again_and_then_refused_for_certain
 ) -> None:
     node_client.refuse(NoLeader("no lease"))
     answer = await submit(http)
-    told = answer.json()
-    assert (answer.status_code, told["code"], told["definite"]) == (503, "no_leader", True)
+    body = answer.json()
+    assert (answer.status_code, body["code"], body["definite"]) == (503, "no_leader", True)
     assert answer.headers["retry-after"] == "1"
     assert node_client.asked > 1
 

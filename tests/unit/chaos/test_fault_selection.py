@@ -116,9 +116,9 @@ def test_hooks_reach_every_node_and_processes_go_first() -> None:
 
 def test_a_node_that_is_down_already_is_no_victim() -> None:
     rows = [{"id": "n1", "up": True}, {"id": "n2", "up": False}]
-    told = {"nodes": rows, "voters": ["n1", "n2"], "leader": "n1", "may_lose_voters": 0}
+    fields = {"nodes": rows, "voters": ["n1", "n2"], "leader": "n1", "may_lose_voters": 0}
 
-    assert Membership.from_status(told) == Membership(("n1",), ("n1", "n2"), "n1", 0)
+    assert Membership.from_status(fields) == Membership(("n1",), ("n1", "n2"), "n1", 0)
 
 
 def test_a_seed_gives_the_same_victims() -> None:

@@ -34,8 +34,8 @@ def mark(local: LocalCluster) -> Iterator[ProcessIdentity]:
     idle = shutil.which("sleep") or "/bin/sleep"
     node = local.node("n1")
     mark = process_sessions.start([idle, "600"], log=node.log, environ=os.environ)
-    told = {"pid": mark.pid, "started_ticks": mark.started_ticks}
-    (node.folder / "supervisor.json").write_text(json.dumps(told))
+    fields = {"pid": mark.pid, "started_ticks": mark.started_ticks}
+    (node.folder / "supervisor.json").write_text(json.dumps(fields))
     yield mark
     process_sessions.signal_all(mark, signal.SIGKILL)
     with contextlib.suppress(ChildProcessError):

@@ -26,14 +26,14 @@ def report_of(history: History) -> dict[str, Any]:
 
 
 def test_the_figures_tell_what_happened() -> None:
-    told = report_of(changed(lambda record: record))
+    result = report_of(changed(lambda record: record))
 
-    assert told["verdict"] == "kept"
-    assert told["acknowledged"] == 11
-    assert told["answers"] == {"ok": 11, "refused": 0, "unknown": 1}
-    assert told["ended"] == {"COMPLETED": 11}
-    assert sum(told["accepted_per_s"]) == 11
-    assert told["faults"] == [
+    assert result["verdict"] == "kept"
+    assert result["acknowledged"] == 11
+    assert result["answers"] == {"ok": 11, "refused": 0, "unknown": 1}
+    assert result["ended"] == {"COMPLETED": 11}
+    assert sum(result["accepted_per_s"]) == 11
+    assert result["faults"] == [
         {
             "fault": 1,
             "kind": "kill",
@@ -49,7 +49,7 @@ def test_the_figures_tell_what_happened() -> None:
             "outage_ms": 800,
         }
     ]
-    assert json.loads(json.dumps(told)) == told
+    assert json.loads(json.dumps(result)) == result
 
 
 def test_a_bin_begins_with_its_number_and_the_last_has_no_end() -> None:
@@ -63,11 +63,13 @@ def test_a_bin_begins_with_its_number_and_the_last_has_no_end() -> None:
 
 
 def test_recovery_is_told_and_drawn_by_kind_and_victim() -> None:
-    told = report_of(changed(lambda record: record))
+    result = report_of(changed(lambda record: record))
 
-    assert told["recovery"] == [{"kind": "kill", "aim": "leader", "outage_ms": distribution([800])}]
-    assert "<figcaption>kill: leader" in render_page(told)
-    assert 'aria-label="1 from 500 ms"' in render_page(told)
+    assert result["recovery"] == [
+        {"kind": "kill", "aim": "leader", "outage_ms": distribution([800])}
+    ]
+    assert "<figcaption>kill: leader" in render_page(result)
+    assert 'aria-label="1 from 500 ms"' in render_page(result)
 
 
 def test_the_page_names_verdict_seed_version_and_faults() -> None:
@@ -102,12 +104,12 @@ def test_a_history_of_a_killed_run_is_drawn() -> None:
     begin(story)
     story.add(r.FaultBegan, fault=1, fault_kind="kill", aim="x", nodes=("n1",), means="hook")
     story.add(r.Invoked, operation=99, client="c", url="u", ask=submission("late"))
-    told = report_of(History.from_records(story.records))
+    result = report_of(History.from_records(story.records))
 
-    assert told["verdict"] == "proves nothing"
-    assert told["faults"][0]["ended_ms"] is None
-    assert told["answers"]["unknown"] == 1
-    assert "proves nothing" in render_page(told)
+    assert result["verdict"] == "proves nothing"
+    assert result["faults"][0]["ended_ms"] is None
+    assert result["answers"]["unknown"] == 1
+    assert "proves nothing" in render_page(result)
 
 
 def test_unknown_answers_are_drawn_where_they_came() -> None:

@@ -27,9 +27,9 @@ def of_a_dead_run(path: Path) -> None:
     """As if whoever wrote it had been killed."""
     ended = subprocess.Popen([sys.executable, "-c", ""])
     ended.wait()
-    told = json.loads(path.read_text())
-    told["run"] = {"pid": ended.pid, "started_ticks": 1}
-    path.write_text(json.dumps(told))
+    text = json.loads(path.read_text())
+    text["run"] = {"pid": ended.pid, "started_ticks": 1}
+    path.write_text(json.dumps(text))
 
 
 def test_it_lies_beside_the_context_and_is_ours_alone(path: Path) -> None:

@@ -124,10 +124,10 @@ def cluster(*answers: dict[str, Any] | bytes) -> ClusterClient:
     left = list(answers)
 
     def answer(_: httpx2.Request) -> httpx2.Response:
-        said = left.pop(0) if len(left) > 1 else left[0]
-        if isinstance(said, bytes):
-            return httpx2.Response(200, content=said)
-        return httpx2.Response(200, json=said)
+        result = left.pop(0) if len(left) > 1 else left[0]
+        if isinstance(result, bytes):
+            return httpx2.Response(200, content=result)
+        return httpx2.Response(200, json=result)
 
     http = httpx2.AsyncClient(transport=httpx2.MockTransport(answer))
     return ClusterClient(("https://a",), http)

@@ -68,13 +68,13 @@ def later_message_came_first_and_nobody_was_told_of_either(edit: Edit) -> str:
 @MUTANTS.of("I1", "an execution does not match its request")
 def message_lost_its_concurrency_key(edit: Edit) -> str:
     """Then nobody would judge its place in the order of that key."""
-    told = _relayed(edit)
+    result = _relayed(edit)
     edit.change_each(
         Ending,
-        lambda one: one.execution == told.execution,
+        lambda one: one.execution == result.execution,
         lambda one: one.model_copy(update={"order_key": ""}),
     )
-    return told.execution
+    return result.execution
 
 
 @MUTANTS.of("I1", "a key has more than one execution")
@@ -99,4 +99,6 @@ def messages_were_submitted_in_another_order(edit: Edit) -> str:
 def _relayed(edit: Edit) -> Ending:
     """The execution of the first message."""
     key = edit.good.each(Held)[0].idempotency_key
-    return first(told[0] for told in edit.good.endings.values() if told[0].idempotency_key == key)
+    return first(
+        result[0] for result in edit.good.endings.values() if result[0].idempotency_key == key
+    )

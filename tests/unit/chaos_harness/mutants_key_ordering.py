@@ -130,7 +130,7 @@ def _one_by_one(edit: Edit, one: str, two: str) -> bool:
     """The first was acknowledged before the second was asked for."""
     keys = [edit.good.endings[each][0].idempotency_key for each in (one, two)]
     asked = edit.good.submissions
-    told = [op.answered.at_us for ask, op in asked if op.is_ok and ask.idempotency_key == keys[0]]
+    result = [op.answered.at_us for ask, op in asked if op.is_ok and ask.idempotency_key == keys[0]]
     sent = [op.invoked.at_us for ask, op in asked if ask.idempotency_key == keys[1]]
     entries = [edit.good.timelines[each].rows[0].index for each in (one, two)]
-    return bool(told) and min(told) < min(sent) and entries[0] < entries[1]
+    return bool(result) and min(result) < min(sent) and entries[0] < entries[1]

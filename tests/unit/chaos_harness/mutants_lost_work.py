@@ -58,9 +58,9 @@ def another_process_is_told(edit: Edit) -> str:
 def two_keys_are_exchanged(edit: Edit) -> str:
     ending = edit.ending("orders")
     other = first(
-        told[0]
-        for told in edit.good.endings.values()
-        if told[0].process == "orders" and told[0].execution != ending.execution
+        result[0]
+        for result in edit.good.endings.values()
+        if result[0].process == "orders" and result[0].execution != ending.execution
     )
     keys = {
         ending.execution: other.idempotency_key,
@@ -267,7 +267,7 @@ def other_body_accepted_under_a_key(edit: Edit) -> str:
 
 def firing(edit: Edit) -> r.Ending:
     """The first execution of the schedule."""
-    return first(told[0] for told in edit.good.endings.values() if told[0].schedule)
+    return first(result[0] for result in edit.good.endings.values() if result[0].schedule)
 
 
 @MUTANTS.of("I1", "a scheduled time never fired")

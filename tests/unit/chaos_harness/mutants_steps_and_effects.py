@@ -139,7 +139,7 @@ def effect_of_an_unknown_step(edit: Edit) -> str:
 
 @MUTANTS.of("I3", "`once` happened twice")
 def retry_does_a_once_effect_twice(edit: Edit) -> str:
-    origins = Counter(told[0].origin for told in edit.good.endings.values())
+    origins = Counter(result[0].origin for result in edit.good.endings.values())
     effect = first(
         one for one in edit.good.each(r.EffectSeen) if one.step == "pay" and origins[one.origin] > 1
     )
@@ -218,9 +218,9 @@ def effect_of_a_stranger(edit: Edit) -> str:
 def late_word_accepted(edit: Edit) -> str:
     """One that stands in an entry of its own behind the end of its token."""
     ends = {
-        (told.execution, row.token): row.index
-        for told in edit.good.timelines.values()
-        for row in told.rows
+        (result.execution, row.token): row.index
+        for result in edit.good.timelines.values()
+        for row in result.rows
         if row.kind in {"pending", "ended"}
     }
     word = first(

@@ -56,11 +56,11 @@ def test_good_histories_hold_answers_that_are_unknown_both_ways() -> None:
     there, not_there = 0, 0
     for seed in SEEDS:
         history = good(seed)
-        told = {ending[0].idempotency_key for ending in history.endings.values()}
+        result = {ending[0].idempotency_key for ending in history.endings.values()}
         known = {ask.idempotency_key for ask, one in history.submissions if one.is_ok}
         unknown = {ask.idempotency_key for ask, _ in history.submissions} - known
-        there += len(unknown & told)
-        not_there += len(unknown - told)
+        there += len(unknown & result)
+        not_there += len(unknown - result)
     assert min(there, not_there) > 0
 
 

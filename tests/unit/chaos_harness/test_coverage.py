@@ -236,12 +236,12 @@ def test_what_lacks_is_named(change: Callable[[Edit], None], rule: str) -> None:
 
 def test_who_worked_on_unheard_and_lost_it_has_something_late_to_say() -> None:
     """As long as there were some of them, and unless it is told."""
-    said = changed(take_work_from_the_unheard)
+    result = changed(take_work_from_the_unheard)
     silent = changed(say_nothing_late)
     too_few = changed(forget_late_words)
 
     rule = "no stale worker command arrived"
-    assert rule not in rules(said)
+    assert rule not in rules(result)
     assert rule in rules(silent)
     assert rule not in rules(too_few)
 

@@ -25,9 +25,11 @@ def lost_at_20_s(*faults: Struck, reason: str = "lease_expired") -> History:
     """One submission in each second, and n2 is called lost among them."""
     story = RunBuilder(random.Random(1))
     for second in range(40):
-        told = submitted(story, "rows", second * 1_000_000 + 500_000, unknown=0.0)
-        assert told is not None
-        story.add(r.Timeline, 50_000_000, node="n1", execution=told.execution, rows=(*told.rows,))
+        result = submitted(story, "rows", second * 1_000_000 + 500_000, unknown=0.0)
+        assert result is not None
+        story.add(
+            r.Timeline, 50_000_000, node="n1", execution=result.execution, rows=(*result.rows,)
+        )
     for number, (kind, nodes, began_s, ended_s) in enumerate(faults):
         story.add(r.FaultBegan, began_s * 1_000_000, fault=number, fault_kind=kind, nodes=nodes)
         story.add(r.FaultEnded, ended_s * 1_000_000, fault=number)

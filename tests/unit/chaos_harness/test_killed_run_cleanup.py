@@ -62,12 +62,12 @@ def test_the_nodes_of_a_dead_run_are_killed_and_its_folder_goes(
 ) -> None:
     path = entry(f"{ended}-1", tmp_path)
 
-    said = asyncio.run(killed_run_cleanup.sweep())
+    result = asyncio.run(killed_run_cleanup.sweep())
 
     assert not process_sessions.members(node)
     assert not path.exists()
     assert not (tmp_path / "temporary" / "molecule-chaos-1").exists()
-    assert len(said) == 1
+    assert len(result) == 1
 
 
 def test_a_run_that_lives_keeps_its_nodes(

@@ -10,9 +10,9 @@ def test_no_version_is_changed_in_a_run_that_begins_with_todays(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     assert main.run(["--workload", "orders", "--faults", "other_version"]) == main.INCONCLUSIVE
-    told = capsys.readouterr().out
-    assert "skipped: other_version: it needs nodes that begin with the last release" in told
-    assert last_release.OPTION in told
+    output = capsys.readouterr().out
+    assert "skipped: other_version: it needs nodes that begin with the last release" in output
+    assert last_release.OPTION in output
 
 
 def test_what_the_last_release_is_not_known_to_run_is_left_out_by_name(
@@ -23,9 +23,9 @@ def test_what_the_last_release_is_not_known_to_run_is_left_out_by_name(
     asked = [last_release.OPTION, "--workload", "orders,lanes", "--faults", "certificate_renewed"]
 
     assert main.run(asked) == main.INCONCLUSIVE
-    told = capsys.readouterr().out
+    output = capsys.readouterr().out
     for name in ("lanes", "certificate_renewed"):
-        assert f"skipped: {name}: {last_release.LAST} is not known to support it" in told
+        assert f"skipped: {name}: {last_release.LAST} is not known to support it" in output
 
 
 def test_a_release_that_cannot_be_told_from_todays_source_starts_nothing(

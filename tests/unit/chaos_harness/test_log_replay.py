@@ -56,9 +56,9 @@ def test_only_a_word_that_changed_something_counted_whichever_disk_has_it(tmp_pa
     parts = {"n1": story.log[:5], "n2": story.log[5:]}
     saved = {on_disk(tmp_path / node, log): story.machine for node, log in parts.items()}
 
-    told = [(word["word"], word["accepted"]) for word in log_replay.replay_worker_commands(saved)]
+    result = [(word["word"], word["accepted"]) for word in log_replay.replay_worker_commands(saved)]
 
-    assert told == [("checkpoint", False), ("end", True), ("end", False)]
+    assert result == [("checkpoint", False), ("end", True), ("end", False)]
 
 
 def test_nothing_is_told_of_a_log_without_its_beginning(tmp_path: Path) -> None:

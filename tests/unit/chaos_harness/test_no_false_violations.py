@@ -57,9 +57,9 @@ def test_on_a_busy_machine_a_step_may_be_repeated_when_it_timed_out() -> None:
         same = GOOD.each(r.EffectSeen)[0].model_dump(exclude={"kind", "wall_ms", "at_us"})
         fields = {**same, "step": "put", "effect_key": "k", "digest": "x", "applied": False}
         execution = next(
-            told[0].execution
-            for told in GOOD.endings.values()
-            if told[0].process == "rows" and len(edit.assignments(told[0].execution)) == 1
+            result[0].execution
+            for result in GOOD.endings.values()
+            if result[0].process == "rows" and len(edit.assignments(result[0].execution)) == 1
         )
         edit.drop(r.EffectSeen, lambda one: one.origin == execution)
         for at_us in (700_000, 705_000):
@@ -144,7 +144,7 @@ def test_an_owner_that_lost_it_may_be_heard_until_its_request_must_have_ended() 
     def late(edit: Edit, *, by_us: int) -> None:
         execution = edit.ending("orders").execution
         edit.add_final_show(execution, ExecutionState.COMPLETED)
-        told = FINAL_US + 6
+        result = FINAL_US + 6
         same = edit.effect(execution, "note").model_dump(exclude={"kind", "wall_ms", "at_us"})
         allowed_us = GOOD.header.bounds.late_effect_ms * 1000
         # Nobody was told of its end before.
@@ -163,7 +163,7 @@ def test_an_owner_that_lost_it_may_be_heard_until_its_request_must_have_ended() 
             lambda one: one.operation in shows,
             lambda one: one.model_copy(update={"state": ExecutionState.ASSIGNED}),
         )
-        edit.add(r.EffectSeen, at_us=told + allowed_us + by_us, **same)
+        edit.add(r.EffectSeen, at_us=result + allowed_us + by_us, **same)
 
     assert broken(lambda edit: late(edit, by_us=0)) == set()
     assert broken(lambda edit: late(edit, by_us=1)) == {
@@ -220,6 +220,6 @@ def test_what_a_lost_owner_had_sent_may_be_carried_out_beside_the_next() -> None
     def free(ended: r.TimelineRow, reason: str) -> r.TimelineRow:
         return ended.model_copy(update={"kind": "key_free", "facts": {"reason": reason}})
 
-    told = "I5 an execution kept running after the next one started"
-    assert told in broken(lambda edit: beside(edit, reason="stopped"), cancelling)
-    assert told not in broken(lambda edit: beside(edit, reason="lease_expired"), cancelling)
+    result = "I5 an execution kept running after the next one started"
+    assert result in broken(lambda edit: beside(edit, reason="stopped"), cancelling)
+    assert result not in broken(lambda edit: beside(edit, reason="lease_expired"), cancelling)

@@ -194,9 +194,9 @@ def test_a_history_that_is_judged_again_is_told_as_after_its_run(
 
     assert main([str(tmp_path)]) == 0
 
-    told = capsys.readouterr().out.splitlines()
-    assert told[-1] == "passed: seed 3"
-    assert f"submissions {count_events(history)['submissions']}, " in told[-2]
+    result = capsys.readouterr().out.splitlines()
+    assert result[-1] == "passed: seed 3"
+    assert f"submissions {count_events(history)['submissions']}, " in result[-2]
 
 
 @pytest.mark.parametrize(("gone", "code"), [(Searched, 3), (Probed, 1)])
@@ -223,9 +223,9 @@ def test_where_there_is_no_history_it_says_what_to_name(
 ) -> None:
     assert main([str(tmp_path)]) == 2
 
-    told = capsys.readouterr().err
-    assert f"{tmp_path / 'history.jsonl'}: No such file" in told
-    assert "pass the folder that was given to the run with --out" in told
+    output = capsys.readouterr().err
+    assert f"{tmp_path / 'history.jsonl'}: No such file" in output
+    assert "pass the folder that was given to the run with --out" in output
 
 
 @pytest.mark.parametrize("option", ["--html", "--json"])

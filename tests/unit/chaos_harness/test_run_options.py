@@ -68,9 +68,9 @@ def test_help_shows_commands_line_by_line_and_names_what_can_be_chosen(
     with pytest.raises(SystemExit):
         main.run(["--help"])
 
-    told = capsys.readouterr().out
-    assert "\n    ./dev chaos smoke\n" in told
-    assert "comma-separated list of kill, stop, " in " ".join(told.split())
+    output = capsys.readouterr().out
+    assert "\n    ./dev chaos smoke\n" in output
+    assert "comma-separated list of kill, stop, " in " ".join(output.split())
 
 
 def test_a_run_of_which_no_fault_is_left_starts_nothing(
@@ -97,9 +97,9 @@ def test_a_workload_whose_server_is_not_installed_is_left_out_with_its_faults(
     monkeypatch.setattr(servers, "unavailable_reason", lambda name: f"no {name} here")
 
     assert main.run(["--workload", "messages", "--faults", "server_killed"]) == main.INCONCLUSIVE
-    told = capsys.readouterr().out
-    assert "skipped: messages: no broker here" in told
-    assert "skipped: server_killed: " in told
+    output = capsys.readouterr().out
+    assert "skipped: messages: no broker here" in output
+    assert "skipped: server_killed: " in output
 
 
 def test_rare_kinds_strike_both_clusters_and_their_figures_are_added(

@@ -120,8 +120,8 @@ def test_token_file_that_holds_none_is_named(shell: Shell, content: str) -> None
 
 def test_folder_of_a_cluster_may_be_moved(shell: Shell) -> None:
     place = shell.folder / ".molecule" / "context.json"
-    told = json.loads(place.read_text())
-    place.write_text(json.dumps({**told, "token_file": "/where/it/was/token"}))
+    text = json.loads(place.read_text())
+    place.write_text(json.dumps({**text, "token_file": "/where/it/was/token"}))
 
     assert "no node n1" in shell.run("node", "show", "n1").stderr
 

@@ -94,10 +94,10 @@ def test_output_that_does_not_fit_on_the_disk_is_told_as_such() -> None:
 
 def test_letters_that_the_locale_lacks_are_escaped() -> None:
     table = _run_in_shell(_TABLE, "", PYTHONIOENCODING="ascii")
-    told = _run_in_shell(_JSON, "", PYTHONIOENCODING="ascii")
+    result = _run_in_shell(_JSON, "", PYTHONIOENCODING="ascii")
 
     assert (table.returncode, table.stderr) == (0, b"")
-    assert json.loads(told.stdout) == {"name": "Jörg 漢字"}
+    assert json.loads(result.stdout) == {"name": "Jörg 漢字"}
 
 
 def test_option_that_people_try_for_json_leads_to_the_right_one(shell: Shell) -> None:

@@ -66,8 +66,8 @@ def test_installed_extensions_are_found_by_entry_point(monkeypatch: pytest.Monke
 def test_an_extension_that_cannot_be_loaded_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
     point = EntryPoint("crm", "crm_of_ours.gone", registries.ENTRY_POINT_GROUP)
     monkeypatch.setattr(registries, "entry_points", lambda group: [point] if group else [])
-    told = r"cannot load the extension crm \(crm_of_ours.gone\): ModuleNotFoundError"
-    with pytest.raises(InvalidConfig, match=told):
+    result = r"cannot load the extension crm \(crm_of_ours.gone\): ModuleNotFoundError"
+    with pytest.raises(InvalidConfig, match=result):
         discover(())
 
 
@@ -86,8 +86,10 @@ def test_a_class_without_a_part_of_its_kind_is_refused_by_the_name_of_the_part()
 
     registry = Registry()
     registry.add(Find)
-    told = r"crm.find does not implement the operation interface: .*Find is missing default_output"
-    with pytest.raises(InvalidConfig, match=told):
+    result = (
+        r"crm.find does not implement the operation interface: .*Find is missing default_output"
+    )
+    with pytest.raises(InvalidConfig, match=result):
         registry.step("crm.find").make()
 
 

@@ -51,7 +51,7 @@ def test_a_clean_run_has_no_objections() -> None:
 
 
 def test_the_report_file_holds_these_fields() -> None:
-    told = json.loads(a_report().json())
+    result = json.loads(a_report().json())
     names = (
         "executions completed failed lost duplicates_target duplicates_table in_doubt "
         "resolved_by_verify leader_kills node_kills freezes voters_replaced rows_expected "
@@ -60,10 +60,10 @@ def test_the_report_file_holds_these_fields() -> None:
     fault_names = (
         "kind node in_flight moved ms_to_next_accept ms_to_running replaced_by ms_to_replaced"
     )
-    assert list(told) == names.split()
-    assert list(told["faults"][0]) == fault_names.split()
+    assert list(result) == names.split()
+    assert list(result["faults"][0]) == fault_names.split()
     counted = ("leader_kills", "node_kills", "freezes", "voters_replaced")
-    assert [told[name] for name in counted] == [1, 1, 1, 1]
+    assert [result[name] for name in counted] == [1, 1, 1, 1]
 
 
 @pytest.mark.parametrize(
@@ -95,5 +95,5 @@ def test_an_execution_without_an_end_is_lost() -> None:
 
 
 def test_the_sentences_name_each_fault() -> None:
-    told = "\n".join(report.summary_lines(a_report(), seconds=60.0))
-    assert all(kind.value in told for kind in FaultKind)
+    result = "\n".join(report.summary_lines(a_report(), seconds=60.0))
+    assert all(kind.value in result for kind in FaultKind)

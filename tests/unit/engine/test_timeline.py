@@ -119,9 +119,9 @@ def lines(execution: Execution, step: str = "it") -> list[StepNote]:
 
 @pytest.mark.parametrize("name", STORIES)
 def test_a_step_of_each_type_has_one_line(name: str) -> None:
-    steps, told = STORIES[name]
+    steps, result = STORIES[name]
     (note,) = lines(play(steps))
-    assert (note.type, note.documents_in, note.documents_out, note.error_code) == told
+    assert (note.type, note.documents_in, note.documents_out, note.error_code) == result
     assert note.started_at_ms >= NOW_MS
     assert note.duration_us >= 0
     assert bool(note.error) == bool(note.error_code)
@@ -137,8 +137,8 @@ def test_every_type_has_its_story() -> None:
 
 def test_a_block_is_told_behind_what_is_inside_with_all_its_time() -> None:
     execution = play("{id: it, type: foreach, steps: [{id: pause, type: wait, for: 1h}]}")
-    told = [note.step for note in execution.kept.notes]
-    assert told == ["it/pause", "it/pause", "it"]
+    result = [note.step for note in execution.kept.notes]
+    assert result == ["it/pause", "it/pause", "it"]
     (block,) = lines(execution)
     assert block.duration_us >= 2 * 3_600_000_000
     assert block.started_at_ms < NOW_MS + 3_600_000
@@ -174,5 +174,5 @@ def test_a_block_that_fails_says_by_what() -> None:
     no = "[{id: no, type: raise, code: NO_STOCK, message: x}]"
     execution = play(f"{{id: it, type: try, body: {no}, finally: {LOG}}}")
     assert execution.finishes[-1].state is ExecutionState.FAILED
-    told = [(note.step, note.documents_out, note.error_code) for note in execution.kept.notes]
-    assert told == [("it/no", 0, "NO_STOCK"), ("it/x", 2, ""), ("it", 0, "NO_STOCK")]
+    result = [(note.step, note.documents_out, note.error_code) for note in execution.kept.notes]
+    assert result == [("it/no", 0, "NO_STOCK"), ("it/x", 2, ""), ("it", 0, "NO_STOCK")]

@@ -27,8 +27,8 @@ def test_what_is_wrong_at_every_start_is_said_as_it_is(capsys: pytest.CaptureFix
     errors = InvalidConfig("the certificate is of another node"), DamagedData("a flipped byte")
     assert exit_policy.needs_operator("n1", group(*errors))
 
-    told = capsys.readouterr().err
-    assert told == (
+    output = capsys.readouterr().err
+    assert output == (
         "molecule: node n1 cannot run: the certificate is of another node\n"
         "molecule: node n1 cannot run: a flipped byte\n"
     )

@@ -15,8 +15,8 @@ def test_a_case_that_says_what_happens_holds() -> None:
 
 def test_another_document_is_shown_as_a_difference() -> None:
     steps = "- {id: double, type: map, to: {n: n * 2}}"
-    (told,) = problems(steps, "input: [{n: 2}]\nexpect: {documents: [{n: 5}]}")
-    assert told.splitlines() == [
+    (result,) = problems(steps, "input: [{n: 2}]\nexpect: {documents: [{n: 5}]}")
+    assert result.splitlines() == [
         "documents differ (- expected, + actual):",
         '  -{"n":5}',
         '  +{"n":4}',
@@ -32,15 +32,15 @@ def test_true_is_not_one_and_two_is_two_point_zero() -> None:
 
 def test_a_case_without_a_state_expects_that_it_completes() -> None:
     steps = "- {id: no, type: raise, code: too_late, message: no}"
-    (told,) = problems(steps, "input: [{}]\nexpect: {effects: []}")
-    assert told == "state: expected COMPLETED, got FAILED at no: too_late: no"
+    (result,) = problems(steps, "input: [{}]\nexpect: {effects: []}")
+    assert result == "state: expected COMPLETED, got FAILED at no: too_late: no"
     assert problems(steps, "input: [{}]\nexpect: {error: too_late}") == []
     assert problems(steps, "input: [{}]\nexpect: {error: too_early}")
 
 
 def test_an_operation_without_an_answer_says_what_to_write() -> None:
-    (told,) = problems(ASK, "input: [{currency: EUR}]\nexpect: {}")
-    assert told.splitlines() == [
+    (result,) = problems(ASK, "input: [{currency: EUR}]\nexpect: {}")
+    assert result.splitlines() == [
         "ask is called (GET /rates/EUR), and the test case has no answer for it; add",
         "  answers:",
         "    ask: [{status: 200, body: {name: value}}]",
@@ -49,8 +49,8 @@ def test_an_operation_without_an_answer_says_what_to_write() -> None:
 
 def test_one_answer_too_few_is_told_with_their_number() -> None:
     case = "input: [{currency: A}, {currency: B}]\nanswers: {ask: [{status: 200}]}\nexpect: {}"
-    (told,) = problems(ASK, case)
-    assert told.startswith("ask makes call 2 (GET /rates/B), beyond the 1 listed in `answers`")
+    (result,) = problems(ASK, case)
+    assert result.startswith("ask makes call 2 (GET /rates/B), beyond the 1 listed in `answers`")
 
 
 def test_an_answer_goes_through_the_operation_itself() -> None:
@@ -63,8 +63,10 @@ def test_an_answer_goes_through_the_operation_itself() -> None:
     assert problems(ASK, case % (found, "{documents: [{rate: 1.1}]}")) == []
     assert problems(ASK, case % ("[{status: 404}]", "{error: http_404}")) == []
     assert problems(ASK, case % ("{error: permanent, code: gone}", "{error: gone}")) == []
-    (told,) = problems(ASK, case % ("[{code: 200}]", "{}"))
-    assert told == 'an HTTP answer must have the form {status, headers, body}, but got {"code":200}'
+    (result,) = problems(ASK, case % ("[{code: 200}]", "{}"))
+    assert (
+        result == 'an HTTP answer must have the form {status, headers, body}, but got {"code":200}'
+    )
 
 
 @pytest.mark.parametrize(
@@ -104,9 +106,9 @@ def test_what_only_writes_needs_no_answer_and_is_an_effect() -> None:
     case = "input: [{a: 1}]\nexpect: {effects: %s}"
     assert problems(steps, case % "[keep]") == []
     assert problems(steps, case % "[{step: keep, target: upsert t a=1, sent: {a: 1}}]") == []
-    (told,) = problems(steps, case % "[{step: keep, sent: {a: 2}}]")
-    assert '-{"sent":{"a":2},"step":"keep"}' in told
-    assert '+{"sent":{"a":1},"step":"keep"}' in told
+    (result,) = problems(steps, case % "[{step: keep, sent: {a: 2}}]")
+    assert '-{"sent":{"a":2},"step":"keep"}' in result
+    assert '+{"sent":{"a":1},"step":"keep"}' in result
     assert problems(steps, case % "[]")
 
 
@@ -142,8 +144,8 @@ def test_a_time_out_of_the_execution_ends_it() -> None:
 
 def test_signals_are_told_and_without_one_it_waits() -> None:
     steps = "- {id: ok, type: await, signal: approved, output: {into: by}}"
-    told = "input: [{n: 1}]\nsignals: [{name: approved, value: Ada}]\n"
-    assert problems(steps, told + "expect: {documents: [{n: 1, by: Ada}]}") == []
+    result = "input: [{n: 1}]\nsignals: [{name: approved, value: Ada}]\n"
+    assert problems(steps, result + "expect: {documents: [{n: 1, by: Ada}]}") == []
     assert problems(steps, "input: [{n: 1}]\nexpect: {state: WAITING}") == []
 
 
@@ -205,12 +207,12 @@ def test_a_schedule_brings_its_own_document() -> None:
 
 
 def test_an_input_that_no_door_lets_in_is_told() -> None:
-    (told,) = problems(
+    (result,) = problems(
         "- {id: end, type: stop}",
         "input: [{a: 1}]\nexpect: {}",
         head="options: {concurrency: {by: plane}}\n",
     )
-    assert told.startswith("the input was rejected: options.concurrency.by")
+    assert result.startswith("the input was rejected: options.concurrency.by")
 
 
 @pytest.mark.parametrize(
@@ -275,15 +277,15 @@ def test_a_step_is_named_by_its_id_also_where_that_looks_like_a_number() -> None
 def test_signals_that_are_no_list_are_a_fault_and_not_left_out() -> None:
     steps = "- {id: w, type: await, signal: told, timeout: 2d}"
     case = "input: [{}]\nsignals: {name: told}\nexpect: {}"
-    (told,) = [str(finding) for finding in report(steps, case).findings]
-    assert "5:14 cases[0].signals: must be a list (such as" in told
+    (result,) = [str(finding) for finding in report(steps, case).findings]
+    assert "5:14 cases[0].signals: must be a list (such as" in result
 
 
 @pytest.mark.parametrize("answer", ["{status: soon}", "{status: }", "{status: 200, headers: [a]}"])
 def test_an_answer_that_is_none_over_http_is_told_and_no_fault_of_the_step(answer: str) -> None:
     case = f"input: [{{currency: EUR}}]\nanswers: {{ask: {answer}}}\nexpect: {{}}"
-    (told,) = problems(ASK, case)
-    assert told.startswith("an HTTP answer must have the form {status, headers, body}, but got {")
+    (result,) = problems(ASK, case)
+    assert result.startswith("an HTTP answer must have the form {status, headers, body}, but got {")
 
 
 def test_a_body_that_the_listener_refuses_begins_no_execution() -> None:
@@ -292,8 +294,8 @@ def test_a_body_that_the_listener_refuses_begins_no_execution() -> None:
     for request in ("", "trigger: {headers: {id: '7'}}\n"):
         case = f"input: {{n: one}}\n{request}expect: {{}}"
         assert problems(steps, case, head=head % "{properties: {n: {type: string}}}") == []
-        (told,) = problems(steps, case, head=head % "{properties: {n: {type: integer}}}")
-        assert told.startswith("the input was rejected: the body does not match the schema")
+        (result,) = problems(steps, case, head=head % "{properties: {n: {type: integer}}}")
+        assert result.startswith("the input was rejected: the body does not match the schema")
 
 
 def test_a_row_may_have_a_column_that_is_called_done() -> None:

@@ -40,8 +40,12 @@ def test_a_once_effect_with_verify_happens_once_wherever_its_worker_dies(point: 
 
 def test_a_verify_that_takes_done_for_not_done_is_caught() -> None:
     wrong = TELL + VERIFY % (404, 200)
-    (told,) = problems(wrong, f"{CASE}crash: {{after: tell}}\n")
-    assert told.splitlines() == ["effects differ (- expected, + actual):", '   "tell"', '  +"tell"']
+    (result,) = problems(wrong, f"{CASE}crash: {{after: tell}}\n")
+    assert result.splitlines() == [
+        "effects differ (- expected, + actual):",
+        '   "tell"',
+        '  +"tell"',
+    ]
     before = problems(wrong, f"{CASE}crash: {{before: tell}}\n")
     assert before[0].splitlines()[1:] == ['  -"tell"']
 

@@ -27,8 +27,8 @@ def test_the_case_says_what_it_waits_for() -> None:
 
 
 def test_without_an_answer_it_says_what_to_write() -> None:
-    (told,) = problems(START % ", wait: true", "input: [{region: north}]\nexpect: {}")
-    assert told.splitlines() == [
+    (result,) = problems(START % ", wait: true", "input: [{region: north}]\nexpect: {}")
+    assert result.splitlines() == [
         "start starts prices-north and waits for its result; add",
         "  answers:",
         "    start: [[{name: value}]]",

@@ -35,14 +35,16 @@ def test_what_is_put_somewhere_is_compared_as_the_value_that_it_is() -> None:
             - {step: keep, key: %s, sent: {id: p1, country: DE}}
     """
     assert problems(steps, case % "p1") == []
-    (told,) = problems(steps, case % "p2")
-    assert '+{"key":"p1",' in told
+    (result,) = problems(steps, case % "p2")
+    assert '+{"key":"p1",' in result
 
 
 def test_an_empty_queue_gives_nothing_and_answers_take_its_place() -> None:
     assert problems(PASS_ON, "input: [{}]\nexpect: {documents: []}") == []
-    told = "input: [{}]\nanswers: {fetch: [[{country: DE}]]}\nexpect: {documents: [{country: DE}]}"
-    assert problems(PASS_ON, told) == []
+    result = (
+        "input: [{}]\nanswers: {fetch: [[{country: DE}]]}\nexpect: {documents: [{country: DE}]}"
+    )
+    assert problems(PASS_ON, result) == []
 
 
 def test_a_queue_of_a_case_is_a_list_with_a_name() -> None:

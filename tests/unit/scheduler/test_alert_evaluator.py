@@ -40,13 +40,13 @@ class Leader:
 
 
 def seen(lines: tuple[Line, ...], minute: int) -> ReadingsByNode:
-    told: dict[str, list[Reading]] = {line.node: [] for line in lines}
+    result: dict[str, list[Reading]] = {line.node: [] for line in lines}
     for line in lines:
         (value,) = list(islice(values(line.values), minute, minute + 1)) or [None]
         if value is not None:
             labels = tuple(sorted(line.labels.items()))
-            told[line.node].append(Reading(f"molecule_{line.metric}", labels, value))
-    return told
+            result[line.node].append(Reading(f"molecule_{line.metric}", labels, value))
+    return result
 
 
 def after(case: Case, lines: tuple[Line, ...]) -> Leader:
@@ -67,8 +67,10 @@ def test_an_alert_is_quiet_by_the_same_metrics_as_in_prometheus(case: Case) -> N
 
 
 def voters(*, down: int) -> ReadingsByNode:
-    told = {"up": 3 - down, "down": down}
-    readings = [Reading("molecule_raft_voters", (("state", name),), told[name]) for name in told]
+    fields = {"up": 3 - down, "down": down}
+    readings = [
+        Reading("molecule_raft_voters", (("state", name),), fields[name]) for name in fields
+    ]
     return {
         "n1": [
             *readings,
@@ -106,7 +108,7 @@ def test_a_new_leader_tells_nothing_anew_and_ends_what_is_over() -> None:
     assert second.told == []
     for _ in range(3):
         second.look(voters(down=0))
-    assert [told[1:] for told in second.told] == [("QuorumAtRisk", "resolved")]
+    assert [result[1:] for result in second.told] == [("QuorumAtRisk", "resolved")]
 
 
 def test_a_new_leader_ends_an_alert_about_the_past_only_when_it_saw_that_past() -> None:
@@ -148,9 +150,9 @@ def test_a_disk_that_is_measured_late_was_not_empty_before() -> None:
 def test_a_test_goes_on_until_routes_that_gather_have_sent_it() -> None:
     """It was over after ten seconds once, and routes that gather for ten seconds sent nothing."""
     alerting = AlertEvaluator()
-    told = {"1": AlertInstance("1", "Test", "ticket", {}, "hello", 0, notified_state=FIRING)}
+    fields = {"1": AlertInstance("1", "Test", "ticket", {}, "hello", 0, notified_state=FIRING)}
     over = [
-        alerting.evaluate({}, told, now_s=at_s, wall_s=at_s).resolved for at_s in range(0, 70, 10)
+        alerting.evaluate({}, fields, now_s=at_s, wall_s=at_s).resolved for at_s in range(0, 70, 10)
     ]
     assert over == [*[[]] * 6, ["1"]]
 
@@ -163,7 +165,7 @@ def test_a_test_is_over_after_it_was_told() -> None:
     assert leader.told == [], "nobody was told yet"
     leader.state["1"] = AlertInstance("1", "Test", "page", {}, "hello", 0, notified_state=FIRING)
     leader.look(voters(down=0))
-    assert [told[1:] for told in leader.told] == [("Test", "resolved")]
+    assert [result[1:] for result in leader.told] == [("Test", "resolved")]
 
 
 def test_a_test_that_was_acknowledged_or_silenced_does_not_fire_for_ever() -> None:

@@ -17,10 +17,10 @@ def judged(replica: Replica, time_ms: int, *, count_max: int = 9) -> list[wire.J
     bounds = deadline_checks.cutoffs_at(replica.state, time_ms=time_ms)
     late: deadline_checks.LateExecutions = {}
     deadline_checks.collect_late(replica.state.executions.values(), bounds, late)
-    said = deadline_checks.plan_deadline_commands(
+    result = deadline_checks.plan_deadline_commands(
         replica.state, bounds, late, time_ms=time_ms, count_max=count_max
     )
-    found = list(said)
+    found = list(result)
     for command in found:
         replica.at_ms = time_ms
         replica.say(judge_deadline=command)
@@ -122,11 +122,11 @@ def test_nobody_knows_of_a_time_before_a_restore_whether_it_ran() -> None:
     restored_ms = NOW_MS + DAY_MS
     replica.say(begin_generation=wire.BeginGeneration(generation=restored_ms, cause="restore"))
     assert judged(replica, restored_ms) == []
-    said = wire.ReleaseProcess(
+    result = wire.ReleaseProcess(
         environment=ENVIRONMENT, process=PROCESS, assume="verify", triggers=True
     )
     replica.at_ms = restored_ms
-    replica.say(release_process=said)
+    replica.say(release_process=result)
     assert judged(replica, restored_ms + DAY_MS) == []
 
 

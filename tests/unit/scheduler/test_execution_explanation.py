@@ -33,11 +33,11 @@ def test_where_lines_were_purged_or_not_kept_the_answer_says_so(
     replica.submit("e1")
     view = execution_json.execution_view(replica.state, replica.state.executions[ExecutionId("e1")])
     lines = [a_line(kind) for kind in kinds]
-    said = execution_explanation.explain(view, lines, replica.state, blockers={}, leader="n1")[
+    result = execution_explanation.explain(view, lines, replica.state, blockers={}, leader="n1")[
         "incomplete"
     ]
-    assert told in said
-    assert bool(told) == bool(said)
+    assert told in result
+    assert bool(told) == bool(result)
 
 
 def test_a_worker_that_died_in_no_step_died_between_two() -> None:
@@ -46,10 +46,10 @@ def test_a_worker_that_died_in_no_step_died_between_two() -> None:
     view = execution_json.execution_view(replica.state, replica.state.executions[ExecutionId("e1")])
     died = a_line("quarantined", crashes=1, node="n1", step=BETWEEN_STEPS, evidence="SIGSEGV")
     parked = {**view, "state": "QUARANTINED", "last_death": died["facts"]}
-    told = execution_explanation.explain(parked, [died], replica.state, blockers={}, leader="n1")[
+    result = execution_explanation.explain(parked, [died], replica.state, blockers={}, leader="n1")[
         "answers"
     ]
-    (text,) = [one["text"] for one in told if one["question"] == "parked"]
+    (text,) = [one["text"] for one in result if one["question"] == "parked"]
     assert "the last between steps on n1" in text
 
 
@@ -76,10 +76,10 @@ def test_who_rested_at_a_place_repeats_nothing(kind: str, reason: str, repeats: 
         {**a_line("assigned"), "attempt": 2, "token": 2},
         a_line("step", step="tell", duration_us=5),
     ]
-    told = execution_explanation.explain(view, lines, replica.state, blockers={}, leader="n1")[
+    result = execution_explanation.explain(view, lines, replica.state, blockers={}, leader="n1")[
         "answers"
     ]
-    assert [one["question"] for one in told].count("repeated") == repeats
+    assert [one["question"] for one in result].count("repeated") == repeats
 
 
 def test_who_cancelled_it_is_told_also_when_it_undid_something_first() -> None:
@@ -91,15 +91,15 @@ def test_who_cancelled_it_is_told_also_when_it_undid_something_first() -> None:
         a_line("cancel", actor="user:anna"),
         {**a_line("ended", reason="a second order"), "index": 9},
     ]
-    said = execution_explanation.explain(
+    result = execution_explanation.explain(
         {**view, "state": "CANCELLED"}, lines, replica.state, blockers={}, leader="n1"
     )
-    (text,) = [one["text"] for one in said["answers"] if one["question"] == "ended"]
+    (text,) = [one["text"] for one in result["answers"] if one["question"] == "ended"]
     assert text == "cancelled by user:anna: a second order"
 
 
 @pytest.mark.parametrize("reason", WaitReason)
 def test_why_it_waits_is_told_in_words_that_are_true_while_it_does(reason: WaitReason) -> None:
-    told = reason_codes.explain_wait(reason)
-    assert told != reason
-    assert not told.endswith("came")
+    result = reason_codes.explain_wait(reason)
+    assert result != reason
+    assert not result.endswith("came")

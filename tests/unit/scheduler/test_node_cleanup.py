@@ -59,9 +59,9 @@ def test_a_node_that_is_back_is_not_forgotten() -> None:
 
 def test_a_node_that_came_back_meanwhile_stays() -> None:
     replica = lost(labels={SHORT_LIVED_LABEL: "yes"})
-    said = forgotten(replica)
+    result = forgotten(replica)
     replica.register("pod", life="2", slots=1, labels={SHORT_LIVED_LABEL: "yes"})
-    replica.commit(*said)
+    replica.commit(*result)
     assert replica.state.nodes[NodeId("pod")].is_up
 
 
@@ -74,7 +74,7 @@ def test_what_is_forgotten_makes_nobody_welcome_whom_a_person_has_sent_away() ->
         replica.register(f"pod{number}", slots=1, labels={SHORT_LIVED_LABEL: "yes"})
         death = wire.ReportNodeDeath(node=f"pod{number}", life="1")
         replica.say(report_node_death=death)
-    while said := forgotten(replica):
+    while result := forgotten(replica):
         replica.at_ms += 1
-        replica.commit(*said)
+        replica.commit(*result)
     assert reason(replica.register("n2", life="2")) == "removed"

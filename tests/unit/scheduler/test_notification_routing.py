@@ -110,9 +110,9 @@ def test_the_end_is_told_to_who_heard_of_it_and_then_it_is_done() -> None:
 
 
 def test_what_has_happened_is_told_once() -> None:
-    said = {"kind": "step", "route": "ops", "environment": "prod"}
-    assert sent(plan(kept(**said))) == [("ops", ["a"])]
-    planned = plan(kept(told="firing", **said), routes=[a_route(repeat_ms=1)])
+    fields = {"kind": "step", "route": "ops", "environment": "prod"}
+    assert sent(plan(kept(**fields))) == [("ops", ["a"])]
+    planned = plan(kept(told="firing", **fields), routes=[a_route(repeat_ms=1)])
     assert (sent(planned), len(planned.done)) == ([], 1)
 
 

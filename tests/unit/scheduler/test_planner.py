@@ -171,8 +171,8 @@ def test_every_node_not_chosen_has_its_reason() -> None:
     replica.say(report_node_death=wire.ReportNodeDeath(node="n3", life="1"))
     replica.submit("e1", process="picky")
     (item,) = planned(replica)
-    told = {other.node: other.reason for other in item.command.assign_execution.not_chosen}
-    assert told == {"n1": "label disk", "n2": "label disk", "n3": "lost", "other": "more_loaded"}
+    result = {other.node: other.reason for other in item.command.assign_execution.not_chosen}
+    assert result == {"n1": "label disk", "n2": "label disk", "n3": "lost", "other": "more_loaded"}
 
 
 def test_told_reasons_are_bounded() -> None:

@@ -169,10 +169,10 @@ def test_why_tells_what_is_waited_for() -> None:
     state = cluster.replica.state
     waiting = next(name for name, one in state.executions.items() if one.state == "PENDING")
     view = execution_json.execution_view(state, state.executions[ExecutionId(waiting)])
-    told = execution_explanation.explain(
+    result = execution_explanation.explain(
         view, [], state, blockers={}, leader="n1", slow_start=cluster.slow_start
     )
-    (answer,) = [one for one in told["answers"] if one["question"] == "pending"]
+    (answer,) = [one for one in result["answers"] if one["question"] == "pending"]
     assert answer["facts"]["not_chosen"] == [{"node": "n1", "reason": "slow_start"}]
     assert "lost its lease several times in a row" in answer["text"]
 

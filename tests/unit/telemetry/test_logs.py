@@ -137,9 +137,9 @@ def test_each_of_many_floods_is_in_the_counts(written: Callable[[], str]) -> Non
         ("molecule.node", "warning", f"m{at}", ""): at for at in range(1, 41)
     }
     logs._STATE._report_suppressed(many)
-    told = lines(written)
-    assert sum(line["count"] for line in told) == sum(many.values())
-    assert (told[0]["of"], told[-1]["of"]) == ("molecule.node m40", "others")
+    result = lines(written)
+    assert sum(line["count"] for line in result) == sum(many.values())
+    assert (result[0]["of"], result[-1]["of"]) == ("molecule.node m40", "others")
 
 
 def test_what_others_wrote_makes_no_line_of_its_own(written: Callable[[], str]) -> None:

@@ -82,8 +82,8 @@ def test_consensus_and_disk_are_measured() -> None:
     raft.snapshot_written(7, 0.3)
     raft.role_changed(4, "n1")
     raft.role_changed(5, None)
-    told = ("journal_sync_seconds_sum", "raft_commit_seconds_sum", "raft_snapshot_seconds_sum")
-    assert [figure(registry, name) for name in told] == [0.1, 0.2, 0.3]
+    result = ("journal_sync_seconds_sum", "raft_commit_seconds_sum", "raft_snapshot_seconds_sum")
+    assert [figure(registry, name) for name in result] == [0.1, 0.2, 0.3]
     assert figure(registry, "raft_snapshot_index") == 7
     assert figure(registry, "raft_term") == 5
     assert figure(registry, "raft_has_leader") == 0

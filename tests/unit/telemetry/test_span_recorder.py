@@ -100,9 +100,9 @@ def test_traces_are_sent_only_when_somebody_says_where_to() -> None:
     assert (
         otlp.create_recorder(silent, {**there, "OTEL_SDK_DISABLED": "true"}, role="worker") is None
     )
-    told = a_config(collector="http://c:4318")
-    assert otlp.create_recorder(told, {}, role="worker") is not None
-    assert otlp.create_recorder(told, {"OTEL_TRACES_EXPORTER": "none"}, role="worker") is None
+    result = a_config(collector="http://c:4318")
+    assert otlp.create_recorder(result, {}, role="worker") is not None
+    assert otlp.create_recorder(result, {"OTEL_TRACES_EXPORTER": "none"}, role="worker") is None
 
 
 @pytest.mark.parametrize(
@@ -116,15 +116,15 @@ def test_traces_are_sent_only_when_somebody_says_where_to() -> None:
     ],
 )
 def test_the_standard_samplers(sampler: str, share: str, found: tuple[float, bool]) -> None:
-    told = {"OTEL_TRACES_SAMPLER": sampler, "OTEL_TRACES_SAMPLER_ARG": share}
-    assert otlp.sampling(told, default=0.5) == found
+    fields = {"OTEL_TRACES_SAMPLER": sampler, "OTEL_TRACES_SAMPLER_ARG": share}
+    assert otlp.sampling(fields, default=0.5) == found
 
 
 @pytest.mark.parametrize(("sampler", "share"), [("dice", ""), ("traceidratio", "2")])
 def test_a_sampler_that_is_none_is_refused(sampler: str, share: str) -> None:
-    told = {"OTEL_TRACES_SAMPLER": sampler, "OTEL_TRACES_SAMPLER_ARG": share}
+    fields = {"OTEL_TRACES_SAMPLER": sampler, "OTEL_TRACES_SAMPLER_ARG": share}
     with pytest.raises(InvalidConfig, match="OTEL_TRACES_SAMPLER"):
-        otlp.sampling(told, default=1.0)
+        otlp.sampling(fields, default=1.0)
 
 
 def test_metrics_name_the_trace_that_others_record() -> None:

@@ -15,9 +15,9 @@ from tests.fakes.metric_values import figure
 
 def taken(tally: MetricBuffer) -> w.Measured:
     """As it travels."""
-    told = tally.take()
-    assert told is not None
-    return w.Measured.FromString(told.SerializeToString())
+    result = tally.take()
+    assert result is not None
+    return w.Measured.FromString(result.SerializeToString())
 
 
 @pytest.fixture
@@ -74,12 +74,12 @@ def test_names_are_bounded_and_what_nobody_knows_is_passed_over(metrics: NodeMet
     tally = MetricBuffer()
     for connection in ("desk", "files", "mails"):
         tally.count(worker_metric_definitions.REQUESTS, "prod", connection, "done")
-    told = taken(tally)
-    told.series.add(metric="molecule_of_tomorrow_total", value=1)
-    told.series.add(
+    result = taken(tally)
+    result.series.add(metric="molecule_of_tomorrow_total", value=1)
+    result.series.add(
         metric=worker_metric_definitions.REQUESTS.name, labels=["of other software"], value=1
     )
-    metrics.workers.add("w1", told)
+    metrics.workers.add("w1", result)
     kept = {"environment": "prod", "connection": "desk", "outcome": "done"}
     others = {"environment": "other", "connection": "other", "outcome": "done"}
     assert figure(metrics.registry, "connection_requests_total", **kept) == 1
@@ -107,15 +107,15 @@ def test_a_node_without_a_port_gathers_until_its_next_heartbeat(metrics: NodeMet
     for _ in range(2):
         tally.observe(worker_metric_definitions.STEP_DURATION, "orders", "map", value=1.0)
         relay.add("w1", taken(tally))
-    told = relay.take()
-    assert told is not None
-    assert len(told.series) == 2
+    result = relay.take()
+    assert result is not None
+    assert len(result.series) == 2
     assert relay.take() is None
-    relay.restore(told)
+    relay.restore(result)
     again = relay.take()
     assert again is not None
     assert [one.metric for one in again.series] == [worker_metric_definitions.STEP_DURATION.name]
-    metrics.workers.add_from_node("n4", told)
+    metrics.workers.add_from_node("n4", result)
     step = {"process": "orders", "step_type": "map"}
     assert figure(metrics.registry, "step_duration_seconds_count", **step) == 2
     desk = {"environment": "prod", "connection": "desk", "state": "used"}
@@ -148,18 +148,18 @@ def test_whether_a_target_is_reached_is_told_by_who_asked_it_last(metrics: NodeM
     """A worker that met it while it was down, and has nothing for it since, proves nothing."""
     desk = {"environment": "prod", "connection": "desk", "node": "n1"}
     now_s = 1_000.0
-    told: dict[str, list[w.FromWorker]] = {"w1": [], "w2": []}
+    fields: dict[str, list[w.FromWorker]] = {"w1": [], "w2": []}
     workers = {
-        name: WorkerMetrics(said.append, node="n1", now_s=lambda: now_s, wall_s=lambda: now_s)
-        for name, said in told.items()
+        name: WorkerMetrics(result.append, node="n1", now_s=lambda: now_s, wall_s=lambda: now_s)
+        for name, result in fields.items()
     }
 
     def reached(name: str, is_reached: bool) -> float | None:
         workers[name].record_reachability("prod", "desk", is_reached=is_reached)
         workers[name].report()
-        for message in told[name]:
+        for message in fields[name]:
             metrics.workers.add(name, message.measured)
-        told[name].clear()
+        fields[name].clear()
         return figure(metrics.registry, "connection_reachable", **desk)
 
     assert reached("w1", True) == 1
@@ -176,6 +176,6 @@ def test_whether_a_target_is_reached_is_told_by_who_asked_it_last(metrics: NodeM
     now_s += 26 * 3_600 + 1
     workers["w1"].report()
     workers["w2"].report()
-    for name, (message,) in told.items():
+    for name, (message,) in fields.items():
         metrics.workers.add(name, message.measured)
     assert figure(metrics.registry, "connection_reachable", **desk) is None

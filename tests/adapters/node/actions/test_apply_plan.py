@@ -48,15 +48,15 @@ async def test_plans_and_versions_are_documented_field_by_field(node: OneNode) -
     site = Site(node)
     plan = await site.plan()
     version = (await site.apply())["orders"]
-    told = await site.sources.version(f"orders/{version}", {})
+    result = await site.sources.version(f"orders/{version}", {})
     shown: dict[type[BaseModel], Any] = {
         shapes.ApplyPlanShape: plan,
         shapes.PlannedProcess: plan["processes"][1],
         shapes.TargetShape: plan["processes"][1]["connections"][0],
         shapes.TouchShape: plan["processes"][1]["effects"][0],
         shapes.ChangedSetting: plan["settings"][0],
-        shapes.VersionSources: told,
-        shapes.EffectShape: told["effects"][0],
+        shapes.VersionSources: result,
+        shapes.EffectShape: result["effects"][0],
     }
     for shape, value in shown.items():
         assert set(value) == set(shape.model_fields)
@@ -137,10 +137,10 @@ async def test_what_apply_refuses_its_plan_refuses(node: OneNode) -> None:
 async def test_a_version_is_found_by_the_beginning_of_its_hash(node: OneNode) -> None:
     site = Site(node)
     version = (await site.apply())["orders"]
-    told = await site.sources.version(f"orders/{version[:8]}", {})
-    assert (told["version"], told["active_in"]) == (version, ["dev"])
-    assert told["files"]["processes/orders.yaml"] == ORDERS
-    assert [one["step"] for one in told["effects"]] == ["tell"]
+    result = await site.sources.version(f"orders/{version[:8]}", {})
+    assert (result["version"], result["active_in"]) == (version, ["dev"])
+    assert result["files"]["processes/orders.yaml"] == ORDERS
+    assert [one["step"] for one in result["effects"]] == ["tell"]
     with pytest.raises(NotFound, match=f"no version 000000; the newest are: .*{version[:12]}"):
         await site.sources.version("orders/000000", {})
     with pytest.raises(NotFound, match="process order has never been applied"):

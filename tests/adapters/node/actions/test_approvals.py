@@ -72,8 +72,8 @@ async def test_what_waits_is_listed_over_all_executions_page_by_page(node: OneNo
 async def test_a_decision_is_taken_once_and_others_are_told_who_decided(node: OneNode) -> None:
     gateway = GatewayFixture(node)
     await ask(node, "e1", "c1")
-    told = await gateway.act("decide", "e1.c1", choice="approve", comment="fine")
-    assert (told["by"], told["repeated"]) == ("token:admin", False)
+    result = await gateway.act("decide", "e1.c1", choice="approve", comment="fine")
+    assert (result["by"], result["repeated"]) == ("token:admin", False)
     assert node.state.executions[ExecutionId("e1")].state is not ExecutionState.WAITING
     assert (await gateway.act("decide", "e1.c1", choice="approve", comment="fine"))["repeated"]
     with pytest.raises(Decided, match="approve, by token:admin"):
@@ -115,7 +115,7 @@ async def test_nobody_decides_without_the_right_nor_by_a_signal(node: OneNode) -
         await gateway.approvals.decide(ANONYMOUS, "e1.c1", {"choice": "approve"}, within_s=5)
     signals = SignalActions(forwarder=node.forwarder, payloads=node.payloads, limits=node.limits)
     for key, name in (("approval:c1", "go"), ("k1", "approval:ok")):
-        said = {"key": key, "name": name, "correlation": "c1"}
+        fields = {"key": key, "name": name, "correlation": "c1"}
         with pytest.raises(InvalidInput):
-            await signals.send(ADMIN, "e1", said, within_s=5)
+            await signals.send(ADMIN, "e1", fields, within_s=5)
     assert node.state.executions[ExecutionId("e1")].state is ExecutionState.WAITING

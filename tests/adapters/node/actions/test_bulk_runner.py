@@ -54,8 +54,8 @@ def work(node: OneNode, *, cut_off: list[bool] | None = None) -> BulkRunner:
 
 async def begin(gateway: GatewayFixture, action: str, **fields: Any) -> dict[str, Any]:
     asked = {"action": action, "filter": {"process": "orders"}, "reason": "wrong", **fields}
-    told: dict[str, Any] = await gateway.act("begin_bulk", "", **asked)
-    return told
+    result: dict[str, Any] = await gateway.act("begin_bulk", "", **asked)
+    return result
 
 
 async def outcomes(gateway: GatewayFixture, name: str) -> list[tuple[str, str]]:
@@ -81,8 +81,8 @@ async def test_the_next_leader_goes_on_where_the_last_one_was_lost(gateway: Gate
     names = [f"e{number:02}" for number in range(45)]
     for name in names:
         await gateway.node.submit(name)
-    told = await begin(gateway, "cancel", id="b1")
-    assert (told["id"], told["state"], told["open"]) == ("b1", "running", 45)
+    result = await begin(gateway, "cancel", id="b1")
+    assert (result["id"], result["state"], result["open"]) == ("b1", "running", 45)
     first = work(gateway.node, cut_off=[False, True])
     await first.tick()
     with pytest.raises(NoLeader):
@@ -109,10 +109,10 @@ async def test_failed_ones_are_tried_again_once_each(gateway: GatewayFixture) ->
             end_attempt=c.EndAttempt(execution=name, token=token, state="FAILED")
         )
     await node.start("e3")
-    told = await begin(gateway, "retry")
+    result = await begin(gateway, "retry")
     await work(node).tick()
     await work(node).tick()
-    items = (await gateway.read("bulk_items", told["id"]))["items"]
+    items = (await gateway.read("bulk_items", result["id"]))["items"]
     again = [one["execution"] for one in items]
     assert [one["item"] for one in items] == ["e1", "e2"]
     assert [node.state.executions[name].origin for name in again] == ["e1", "e2"]
@@ -122,14 +122,14 @@ async def test_what_submits_waits_for_the_end_of_a_maintenance(gateway: GatewayF
     node = gateway.node
     token = await node.start("e1")
     await node.commit_command(end_attempt=c.EndAttempt(execution="e1", token=token, state="FAILED"))
-    told = await begin(gateway, "retry")
+    result = await begin(gateway, "retry")
     await node.commit_command(set_maintenance=c.SetMaintenance(mode="refuse"))
     working = work(node)
     for _ in range(6):
         assert await working.tick() > 0
     await node.commit_command(set_maintenance=c.SetMaintenance())
     await work(node).tick()
-    assert await outcomes(gateway, told["id"]) == [("e1", "done")]
+    assert await outcomes(gateway, result["id"]) == [("e1", "done")]
 
 
 @pytest.mark.parametrize("full", ["disk", "queue"])
@@ -139,7 +139,7 @@ async def test_what_submits_waits_for_room_however_long(
     node = gateway.node
     token = await node.start("e1")
     await node.commit_command(end_attempt=c.EndAttempt(execution="e1", token=token, state="FAILED"))
-    told = await begin(gateway, "retry")
+    result = await begin(gateway, "retry")
     working = work(node)
     with monkeypatch.context() as patched:
         if full == "disk":
@@ -153,20 +153,20 @@ async def test_what_submits_waits_for_room_however_long(
             working._not_before_s.clear()
             with contextlib.suppress(StorageFull):
                 assert await working.tick() > 0
-        assert await outcomes(gateway, told["id"]) == [("e1", "open")]
+        assert await outcomes(gateway, result["id"]) == [("e1", "open")]
         assert node.state.index == before, "it fills the log while it waits"
     await work(node).tick()
-    assert await outcomes(gateway, told["id"]) == [("e1", "done")]
+    assert await outcomes(gateway, result["id"]) == [("e1", "done")]
 
 
 async def test_what_ends_work_needs_no_room(
     gateway: GatewayFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await gateway.node.submit("e1")
-    told = await begin(gateway, "cancel")
+    result = await begin(gateway, "cancel")
     monkeypatch.setattr(submission_commands, "limit_reached", lambda *_: "pending_executions_max")
     await work(gateway.node).tick()
-    assert await outcomes(gateway, told["id"]) == [("e1", "done")]
+    assert await outcomes(gateway, result["id"]) == [("e1", "done")]
 
 
 def no_room(**_: object) -> None:
@@ -179,14 +179,14 @@ async def test_an_item_that_nobody_can_read_ends_no_leader(
     node = gateway.node
     token = await node.start("e1")
     await node.commit_command(end_attempt=c.EndAttempt(execution="e1", token=token, state="FAILED"))
-    told = await begin(gateway, "retry")
+    result = await begin(gateway, "retry")
 
     async def fail(*_: object) -> None:
         raise KeyError("origin")
 
     monkeypatch.setattr(RetryBuilder, "build_request", fail)
     await work(node).tick()
-    assert await outcomes(gateway, told["id"]) == [("e1", "internal")]
+    assert await outcomes(gateway, result["id"]) == [("e1", "internal")]
 
 
 async def test_an_action_that_must_wait_holds_no_other_up(
@@ -214,22 +214,22 @@ async def test_letters_are_discarded_and_one_that_is_settled_is_told(
     await gateway.node.deploy("ledger", keyed=True, on_dead_letter="hold_key")
     first, second = await left(gateway.node, "e1", {"n": 1}, {"n": 2})
     filters = {"process": "ledger", "error": "value"}
-    told = await begin(gateway, "discard", filter=filters, rate="1000/s")
+    result = await begin(gateway, "discard", filter=filters, rate="1000/s")
     await gateway.act("discard", first)
     await work(gateway.node).tick()
-    assert await outcomes(gateway, told["id"]) == [(first, "done"), (second, "done")]
+    assert await outcomes(gateway, result["id"]) == [(first, "done"), (second, "done")]
     assert (await gateway.read("deadletter", second))["reason"] == "wrong"
 
 
 async def test_a_slow_rate_does_one_and_rests(gateway: GatewayFixture) -> None:
     for name in ("e1", "e2"):
         await gateway.node.submit(name)
-    told = await begin(gateway, "cancel", rate="1/h")
+    result = await begin(gateway, "cancel", rate="1/h")
     working = work(gateway.node)
     for _ in range(3):
         await working.tick()
-    assert (await gateway.read("bulk", told["id"]))["open"] == 1
-    assert (await gateway.act("stop_bulk", told["id"]))["state"] == "stopped"
+    assert (await gateway.read("bulk", result["id"]))["open"] == 1
+    assert (await gateway.act("stop_bulk", result["id"]))["state"] == "stopped"
 
 
 @pytest.mark.parametrize(

@@ -10,14 +10,14 @@ from tests.adapters.node.one_node import ENVIRONMENT
 
 async def test_a_connection_is_paused_and_told_with_who_and_why(gateway: GatewayFixture) -> None:
     await gateway.node.deploy("desk", gates=[c.GatePolicy(connection="crm")])
-    told = await gateway.act("steer", f"{ENVIRONMENT}/crm", lever="pause", reason="it moves")
-    assert (told["steered"], told["breaker_state"]) == ("pause", "none")
-    (lever,) = told["levers"]
+    result = await gateway.act("steer", f"{ENVIRONMENT}/crm", lever="pause", reason="it moves")
+    assert (result["steered"], result["breaker_state"]) == ("pause", "none")
+    (lever,) = result["levers"]
     assert (lever["actor"], lever["reason"]) == ("token:admin", "it moves")
-    told = await gateway.act("steer", f"{ENVIRONMENT}/crm", lever="resume")
-    assert (told["steered"], told["breaker_state"]) == ("", "none")
-    told = await gateway.act("steer", f"{ENVIRONMENT}/crm", lever="trip")
-    assert (told["steered"], told["breaker_state"]) == ("trip", "open")
+    result = await gateway.act("steer", f"{ENVIRONMENT}/crm", lever="resume")
+    assert (result["steered"], result["breaker_state"]) == ("", "none")
+    result = await gateway.act("steer", f"{ENVIRONMENT}/crm", lever="trip")
+    assert (result["steered"], result["breaker_state"]) == ("trip", "open")
 
 
 async def test_what_no_process_uses_has_no_levers(gateway: GatewayFixture) -> None:
@@ -33,8 +33,10 @@ async def test_what_no_process_uses_has_no_levers(gateway: GatewayFixture) -> No
 async def test_every_node_has_a_line_also_one_that_is_away(gateway: GatewayFixture) -> None:
     await gateway.node.deploy("desk", gates=[c.GatePolicy(connection="crm")])
     await gateway.node.commit_command(register_node=c.RegisterNode(node="n7", life="1"))
-    told = await gateway.act("test_connection", f"{ENVIRONMENT}/crm")
-    lines = {one["node"]: (one["result"], one["seen"], one["error_code"]) for one in told["items"]}
+    result = await gateway.act("test_connection", f"{ENVIRONMENT}/crm")
+    lines = {
+        one["node"]: (one["result"], one["seen"], one["error_code"]) for one in result["items"]
+    }
     assert lines["n1"] == ("ok", "answered", "")
     assert lines["n7"] == ("failed", "", "unavailable")
     (order,) = gateway.tested

@@ -89,8 +89,8 @@ async def test_another_master_key_takes_over_for_all(gateway: GatewayFixture) ->
     await put(gateway, "other", "test/db")
     old = gateway.master_key.read_text()
     gateway.master_key.write_text(new_master_key() + old)
-    told = await gateway.act("credential_wrap", "")
-    assert told == {"master_key": gateway.vault.encryption_key_id, "wrapped": 2}
+    result = await gateway.act("credential_wrap", "")
+    assert result == {"master_key": gateway.vault.encryption_key_id, "wrapped": 2}
     assert (await gateway.act("credential_wrap", ""))["wrapped"] == 0
     gateway.master_key.write_text(gateway.master_key.read_text().splitlines()[0])
     assert (opened(gateway), opened(gateway, "db")) == (VALUE, "other")
@@ -135,8 +135,8 @@ async def test_workers_get_them_before_an_order_and_never_older_ones(
     for order in (w.ToWorker(run=run), asked):
         sealed = (await packages.needed_by(order))[-1]
         assert sealed.version == f"credentials:{ENVIRONMENT}"
-        (told,) = w.SealedCredentials.FromString(sealed.content).credentials
-        assert told.version == 1
+        (result,) = w.SealedCredentials.FromString(sealed.content).credentials
+        assert result.version == 1
         assert VALUE.encode() not in sealed.content
 
 
@@ -149,8 +149,8 @@ async def test_a_plan_tells_which_credentials_are_missing(node: OneNode) -> None
         plan = await site.plan(settings=settings, desk=desk)
         return next(one for one in plan["processes"] if one["process"] == "orders")["missing"]
 
-    (told,) = await missing()
-    assert told.startswith("the credential desk-token is not set in dev: molecule credential set")
+    (result,) = await missing()
+    assert result.startswith("the credential desk-token is not set in dev: molecule credential set")
     gateway = GatewayFixture(node)
     await put(gateway, name="dev/desk-token")
     assert CredentialName("dev", "desk-token") in node.state.credentials

@@ -31,7 +31,7 @@ async def left(node: OneNode, name: str, *values: Any, **fields: Any) -> list[st
     token = await node.start(
         name, process="ledger", concurrency_key=KEY, track={"plane": KEY}, **fields
     )
-    said = [
+    result = [
         c.DeadLetter(
             document=f"0.{number}",
             step="each/tell",
@@ -47,7 +47,9 @@ async def left(node: OneNode, name: str, *values: Any, **fields: Any) -> list[st
         for number, value in enumerate(values)
     ]
     await node.commit_command(
-        end_attempt=c.EndAttempt(execution=name, token=token, state="COMPLETED", dead_letters=said)
+        end_attempt=c.EndAttempt(
+            execution=name, token=token, state="COMPLETED", dead_letters=result
+        )
     )
     return [f"{node.state.index}.{number}" for number in range(len(values))]
 
@@ -75,8 +77,8 @@ async def test_a_letter_of_what_came_again_after_a_restore_is_asked_about(
     await node.commit_command(
         register_node=c.RegisterNode(node="n1", life="new", slots=9, voter=True)
     )
-    said = c.ReleaseProcess(environment=ENVIRONMENT, process="ledger", assume="verify")
-    await node.commit_command(release_process=said)
+    result = c.ReleaseProcess(environment=ENVIRONMENT, process="ledger", assume="verify")
+    await node.commit_command(release_process=result)
     found = []
     for name, came_at_ms in (("old", restored_ms), ("new", restored_ms + 1)):
         (letter,) = await left(node, name, {"n": 1}, came_at_ms=came_at_ms)
@@ -168,9 +170,9 @@ async def test_the_worker_judges_where_it_may_begin(gateway: GatewayFixture) -> 
         node.replies = [w.WorkerReply(code=code, message="begin elsewhere")]
         with pytest.raises(kind, match="begin elsewhere"):
             await gateway.act("redrive", letter, **{"from": "/"}, repeat=True)
-    told = node.worker_requests[-1].door.beginning
-    assert (told.begins_at, told.stood_at, told.may_repeat) == ("", "each/tell", True)
-    assert told.ended_as == "", "who names a step knows what was undone before it"
+    result = node.worker_requests[-1].door.beginning
+    assert (result.begins_at, result.stood_at, result.may_repeat) == ("", "each/tell", True)
+    assert result.ended_as == "", "who names a step knows what was undone before it"
     assert (await gateway.read("deadletter", letter))["state"] == "open"
 
 
@@ -207,8 +209,8 @@ async def test_what_cannot_be_re_driven_says_why(gateway: GatewayFixture) -> Non
     with pytest.raises(NotFound, match="no dead letter"):
         await gateway.act("redrive", "7.7")
     token = await node.start("e1", process="ledger")
-    said = c.DeadLetter(document="0", step="tell", payload=c.Payload(inline=b"[]"))
-    checkpoint = c.RecordCheckpoint(execution="e1", token=token, sequence=1, dead_letters=[said])
+    result = c.DeadLetter(document="0", step="tell", payload=c.Payload(inline=b"[]"))
+    checkpoint = c.RecordCheckpoint(execution="e1", token=token, sequence=1, dead_letters=[result])
     await node.commit_command(record_checkpoint=checkpoint)
     letter = f"{node.state.index}.0"
     with pytest.raises(WrongState, match="e1 is ASSIGNED"):

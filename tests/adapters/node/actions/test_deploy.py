@@ -59,8 +59,8 @@ def built(
 
 async def test_apply_activates_what_the_worker_built(node: OneNode) -> None:
     node.replies = [built(priority=3, has_trigger=True)]
-    told = await make_deployer(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
-    assert told["processes"] == [
+    result = await make_deployer(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
+    assert result["processes"] == [
         {"process": "late", "version": "v7", "trigger_on": True, "has_trigger": True}
     ]
     assert node.state.deployments[ENVIRONMENT, LATE].version == "v7"
@@ -87,12 +87,12 @@ async def test_apply_warns_when_another_folder_s_process_loses_its_addresses(
         built(process="late", gates=gates[:1], addressed=["inbox"]),
     ]
     deployer = make_deployer(node)
-    told = [
+    result = [
         (await deployer.apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S))["warnings"]
         for _ in range(3)
     ]
-    assert (told[0], told[2]) == ([], [])
-    (warning,) = told[1]
+    assert (result[0], result[2]) == ([], [])
+    (warning,) = result[1]
     assert warning.startswith("process late is not in this folder and stays active, but ")
     assert f"environments/{ENVIRONMENT}.yaml" in warning
     assert "connection inbox" in warning

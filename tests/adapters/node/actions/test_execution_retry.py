@@ -94,8 +94,8 @@ async def test_what_came_again_after_a_restore_is_asked_about_in_each_try(node: 
     await node.commit_command(
         register_node=c.RegisterNode(node="n1", life="new", slots=9, voter=True)
     )
-    said = c.ReleaseProcess(environment=ENVIRONMENT, process="orders", assume="verify")
-    await node.commit_command(release_process=said)
+    result = c.ReleaseProcess(environment=ENVIRONMENT, process="orders", assume="verify")
+    await node.commit_command(release_process=result)
     await ended(node, "message", "FAILED", came_at_ms=restored_ms - 1)
     await ended(node, "new", "FAILED", came_at_ms=restored_ms + 1)
 
@@ -143,8 +143,8 @@ async def test_what_another_try_took_back_is_not_repeated_either(node: OneNode) 
     third = await retry(node, "e1", "third")
     for name, steps in ((again, [undone]), (third, [])):
         token = node.state.executions[ExecutionId(name)].token
-        said = c.EndAttempt(execution=name, token=token, state="FAILED", steps=steps)
-        await node.commit_command(end_attempt=said)
+        result = c.EndAttempt(execution=name, token=token, state="FAILED", steps=steps)
+        await node.commit_command(end_attempt=result)
     for name in ("e1", again, third):
         with pytest.raises(Conflict, match=r"compensated these steps \(undo\): flight\."):
             await retry(node, name, "once more")
@@ -158,8 +158,8 @@ async def test_who_lost_the_answer_to_a_retry_has_it_also_when_that_took_somethi
     again = await gateway.retry("e1")
     undone = c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight\n204")
     token = gateway.node.state.executions[ExecutionId(again)].token
-    said = c.EndAttempt(execution=again, token=token, state="FAILED", steps=[undone])
-    await gateway.node.commit_command(end_attempt=said)
+    result = c.EndAttempt(execution=again, token=token, state="FAILED", steps=[undone])
+    await gateway.node.commit_command(end_attempt=result)
     assert await gateway.retry("e1") == again
 
 
@@ -167,7 +167,7 @@ async def test_what_was_taken_back_is_known_behind_a_full_timeline(node: OneNode
     token = await node.start("e1", input=c.Payload(inline=b'[{"a":1}]'))
     rows = [c.StepRecord(step="many")] * node.state.bounds.timeline_rows_per_execution_max
     rows.append(c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight"))
-    said = c.EndAttempt(execution="e1", token=token, state="FAILED", steps=rows)
-    await node.commit_command(end_attempt=said)
+    result = c.EndAttempt(execution="e1", token=token, state="FAILED", steps=rows)
+    await node.commit_command(end_attempt=result)
     with pytest.raises(Conflict, match=r"compensated these steps \(undo\): flight\."):
         await retry(node, "e1", "again")

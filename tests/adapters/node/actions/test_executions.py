@@ -60,9 +60,9 @@ async def test_cancel_ends_an_execution_with_who_and_why(node: OneNode) -> None:
     await cancel(node, "e1", reason="a mistake")
     rows = await node.store.timeline("e1", limit=10)
     assert ExecutionId("e1") in node.state.ended
-    told = b"".join(row.body for row in rows)
-    assert b'"reason":"a mistake"' in told
-    assert b'"actor":"token:admin"' in told
+    result = b"".join(row.body for row in rows)
+    assert b'"reason":"a mistake"' in result
+    assert b'"actor":"token:admin"' in result
 
 
 async def test_cancel_of_what_ended_otherwise_names_its_state(node: OneNode) -> None:
@@ -188,10 +188,10 @@ async def test_an_answer_is_never_given_again_for_a_later_doubt(
 async def test_a_key_is_settled_once_for_each_word(
     node: OneNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    said: list[bytes] = []
+    recorded: list[bytes] = []
 
     async def unknown(entry: bytes) -> tuple[int, tuple[Outcome, ...]]:
-        said.append(entry)
+        recorded.append(entry)
         raise OutcomeUnknown("the link to the leader broke")
 
     node.forwarder.leader_changed()
@@ -199,7 +199,7 @@ async def test_a_key_is_settled_once_for_each_word(
     people = ProcessActions(forwarder=node.forwarder, state=lambda: node.state, limits=node.limits)
     with pytest.raises(OutcomeUnknown):
         await people.settle_key(ADMIN, "orders", {"concurrency_key": "7"}, within_s=0.5)
-    assert len(said) == 1
+    assert len(recorded) == 1
 
 
 async def test_answer_for_what_is_not_in_doubt_is_not_found(node: OneNode) -> None:

@@ -23,16 +23,16 @@ from tests.adapters.node.gateway_fixture import GatewayFixture
 async def test_a_token_is_shown_once_and_only_its_digest_is_kept(gateway: GatewayFixture) -> None:
     ca = certificates.create_authority(gateway.node.config.cluster)
     gateway.with_authority(ca)
-    told = await gateway.act("token", "", lifetime_ms=60_000)
-    kind, cluster, fingerprint, secret = told["token"].split("_", 3)
+    result = await gateway.act("token", "", lifetime_ms=60_000)
+    kind, cluster, fingerprint, secret = result["token"].split("_", 3)
     assert (kind, cluster) == ("mjt", gateway.node.config.cluster)
     assert fingerprint == certificates.fingerprint(ca.certificate_pem)
     assert list(gateway.node.state.join_tokens) == [hashlib.sha256(secret.encode()).hexdigest()]
 
 
 async def test_a_node_with_a_certificate_is_let_in_by_a_person(gateway: GatewayFixture) -> None:
-    told = await gateway.act("admit_node", "pods-3")
-    assert told == {"node": "pods-3", "role": "voter", "admitted": True}
+    result = await gateway.act("admit_node", "pods-3")
+    assert result == {"node": "pods-3", "role": "voter", "admitted": True}
     admission = gateway.node.state.admissions[NodeId("pods-3")]
     assert (admission.role, admission.gone) == ("voter", False)
     assert [token.used_by for token in gateway.node.state.join_tokens.values()] == ["pods-3"]

@@ -42,8 +42,8 @@ async def with_trigger(gateway: GatewayFixture, kind: str = "schedule") -> None:
         environment=ENVIRONMENT, process="late", version="v1", trigger_on=True
     )
     await gateway.node.commit_command(activate_version=activated)
-    told = w.WorkerReply(description=orjson.dumps({"trigger": kind}))
-    gateway.node.replies += [told] * 3
+    result = w.WorkerReply(description=orjson.dumps({"trigger": kind}))
+    gateway.node.replies += [result] * 3
 
 
 async def submit(gateway: GatewayFixture, key: str, **fields: Any) -> d.SubmitReply:
@@ -58,8 +58,8 @@ async def submit(gateway: GatewayFixture, key: str, **fields: Any) -> d.SubmitRe
 
 async def test_a_trigger_is_paused_shown_with_who_and_resumed(gateway: GatewayFixture) -> None:
     await with_trigger(gateway)
-    told = await gateway.act("pause_trigger", LATE, reason="the disk is full")
-    assert (told["state"], told["paused_by"], told["pause_reason"]) == (
+    result = await gateway.act("pause_trigger", LATE, reason="the disk is full")
+    assert (result["state"], result["paused_by"], result["pause_reason"]) == (
         *("paused", "token:admin", "the disk is full"),
     )
     (line, *_) = (await gateway.read("changes"))["items"]
@@ -81,8 +81,8 @@ async def test_what_has_no_trigger_any_more_is_resumed_with_an_answer(
     await gateway.node.commit_command(
         activate_version=c.ActivateVersion(environment=ENVIRONMENT, process="late", version="v2")
     )
-    told = await gateway.act("resume_trigger", LATE)
-    assert (told["process"], told["state"], told["paused"]) == ("late", "off", False)
+    result = await gateway.act("resume_trigger", LATE)
+    assert (result["process"], result["state"], result["paused"]) == ("late", "off", False)
     assert not gateway.node.state.controls.triggers
 
 
@@ -155,8 +155,8 @@ async def test_maintenance_refuses_what_is_new_with_a_time_and_keeps_first_answe
     gateway: GatewayFixture,
 ) -> None:
     first = await submit(gateway, "k1")
-    told = await gateway.act("maintenance", "", mode="refuse", for_ms=90_000, reason="switches")
-    assert told["maintenance"]["mode"] == "refuse"
+    result = await gateway.act("maintenance", "", mode="refuse", for_ms=90_000, reason="switches")
+    assert result["maintenance"]["mode"] == "refuse"
     with pytest.raises(InMaintenance, match="accepts no new work: switches") as refused:
         await submit(gateway, "k2")
     assert refused.value.facts["retry_after_ms"] == 90_000
@@ -184,21 +184,21 @@ async def test_what_is_held_back_is_measured_by_who_leads(gateway: GatewayFixtur
     await gateway.act("pause", "orders")
     await gateway.act("begin_bulk", "", action="cancel", filter={"process": "orders"})
     await gateway.act("maintenance", "", mode="accept")
-    for leads, told in ((True, (1, 1, 1, 1, 0)), (False, (0, 0, 0, 0, 0))):
+    for leads, result in ((True, (1, 1, 1, 1, 0)), (False, (0, 0, 0, 0, 0))):
         metrics.overrides.update(*override_views.metric_values(gateway.node.state, is_leader=leads))
         shown = metrics.render().decode()
-        for name, value in zip(METRICS, told, strict=True):
+        for name, value in zip(METRICS, result, strict=True):
             assert f"{name} {value}.0" in shown
 
 
 async def test_a_log_level_is_set_for_a_while_and_shown(gateway: GatewayFixture) -> None:
-    told = await gateway.act("log_level", "orders", level="debug", for_ms=60_000, reason="slow")
-    (deployment,) = told["deployments"]
+    result = await gateway.act("log_level", "orders", level="debug", for_ms=60_000, reason="slow")
+    (deployment,) = result["deployments"]
     assert (deployment["log_level"], deployment["log_level_until_ms"] > 0) == ("debug", True)
     (line, *_) = (await gateway.read("changes"))["items"]
     assert (line["text"], line["reason"]) == ("log level set to debug for 60 s", "slow")
-    told = await gateway.act("log_level", "orders", level="off")
-    assert told["deployments"][0]["log_level"] == ""
+    result = await gateway.act("log_level", "orders", level="off")
+    assert result["deployments"][0]["log_level"] == ""
 
 
 async def test_changes_are_told_from_any_instant_and_by_their_own_cursors_alone(

@@ -23,14 +23,14 @@ from tests.adapters.node.one_node import WITHIN_S, OneNode
 
 async def tell(node: OneNode, execution: str = "e1", **fields: object) -> dict[str, object]:
     signals = SignalActions(forwarder=node.forwarder, payloads=node.payloads, limits=node.limits)
-    said = {"key": "k1", "name": "go", "value": {"by": "ann"}, **fields}
-    return await signals.send(ADMIN, execution, said, within_s=WITHIN_S)
+    result = {"key": "k1", "name": "go", "value": {"by": "ann"}, **fields}
+    return await signals.send(ADMIN, execution, result, within_s=WITHIN_S)
 
 
 async def test_a_signal_is_kept_and_given_to_the_next_owner(node: OneNode) -> None:
     await node.submit("e1")
-    told = await tell(node, correlation="order-7")
-    assert (told["state"], told["repeated_key"]) == ("PENDING", False)
+    result = await tell(node, correlation="order-7")
+    assert (result["state"], result["repeated_key"]) == ("PENDING", False)
     execution = node.state.executions[ExecutionId("e1")]
     run = assignment_messages.run_message(
         node.state,

@@ -33,9 +33,9 @@ async def register(gateway: GatewayFixture, name: str, software: str) -> None:
 
 async def checks(gateway: GatewayFixture) -> dict[str, bool | None]:
     """What each check of `preflight` answered."""
-    told = await gateway.act("upgrade_preflight", "")
-    found = {check["check"]: check["ok"] for check in told["checks"]}
-    assert told["may_upgrade"] is (False not in found.values())
+    result = await gateway.act("upgrade_preflight", "")
+    found = {check["check"]: check["ok"] for check in result["checks"]}
+    assert result["may_upgrade"] is (False not in found.values())
     return found
 
 
@@ -45,12 +45,12 @@ async def test_an_upgrade_is_followed_and_made_final_when_the_last_node_is_new(
     begin_old(gateway)
     await register(gateway, "n1", NEW)
     await register(gateway, "n2", "0.1.0")
-    told = await gateway.act("upgrade_status", "")
-    assert [(node["id"], node["software"], node["rules"]) for node in told["nodes"]] == [
+    result = await gateway.act("upgrade_status", "")
+    assert [(node["id"], node["software"], node["rules"]) for node in result["nodes"]] == [
         ("n1", "0.2.0", RULES_VERSION),
         ("n2", "0.1.0", feature_gates.FIRST_RELEASE),
     ]
-    assert (told["final"], told["can_finalize"], told["waits_for"]) == (False, False, ["n2"])
+    assert (result["final"], result["can_finalize"], result["waits_for"]) == (False, False, ["n2"])
     index = gateway.node.state.index
     with pytest.raises(NeedsFinalize, match="upgrade n2 first"):
         await gateway.act("upgrade_finalize", "")
@@ -59,9 +59,9 @@ async def test_an_upgrade_is_followed_and_made_final_when_the_last_node_is_new(
     assert (await gateway.act("upgrade_status", ""))["can_finalize"]
     done = await gateway.act("upgrade_finalize", "", reason="a quiet week")
     assert done == {"rules": RULES_VERSION, "repeated": False}
-    told = await gateway.act("upgrade_status", "")
-    assert (told["final"], told["switches_on"]) == (True, [])
-    assert told["upgrades"][-1]["reason"] == "a quiet week"
+    result = await gateway.act("upgrade_status", "")
+    assert (result["final"], result["switches_on"]) == (True, [])
+    assert result["upgrades"][-1]["reason"] == "a quiet week"
 
 
 async def test_a_voter_that_never_told_its_software_holds_up_the_end(
@@ -109,13 +109,13 @@ async def test_a_certificate_of_any_node_must_outlast_the_upgrade(gateway: Gatew
     }
     assert (await checks(gateway))["certificate"] is None
     gateway.expiries["w1"] = CertificateExpiry("gateway", "/gateway.pem", now_ms + 3 * DAY_MS)
-    told = await gateway.act("upgrade_preflight", "")
-    found = [(one["ok"], one["told"]) for one in told["checks"] if one["check"] == "certificate"]
+    result = await gateway.act("upgrade_preflight", "")
+    found = [(one["ok"], one["told"]) for one in result["checks"] if one["check"] == "certificate"]
     assert found == [
         (True, "n1: node certificate /n1.pem is valid for 30 more days"),
         (False, "w1: gateway certificate /gateway.pem is valid for 3 more days"),
     ]
-    assert not told["may_upgrade"]
+    assert not result["may_upgrade"]
 
 
 async def test_the_certificate_of_a_node_that_left_holds_up_no_upgrade(

@@ -34,7 +34,7 @@ async def test_deaths_are_told_in_order_also_in_pieces_and_the_line_ends_with_th
     ours.sendall(first[9:] + a_line(gateway_ends={"SIGKILL": 2}))
     ours.sendall(a_line(worker_died="w2", pid=8, exit=1))
     ours.close()
-    told = [died async for died in control.deaths()]
+    result = [died async for died in control.deaths()]
     assert control.gateway_deaths == {"SIGKILL": 2}
     control.close()
-    assert told == [WorkerDied("w1", 7, -9, out_of_memory=True), WorkerDied("w2", 8, 1)]
+    assert result == [WorkerDied("w1", 7, -9, out_of_memory=True), WorkerDied("w2", 8, 1)]

@@ -83,9 +83,9 @@ async def test_what_came_behind_a_backup_comes_back_with_it(tmp_path: Path) -> N
         voter.replica.submit("e2", input=stored(brief.digest))
         purge_something(voter)
         known = await archived(voter)
-    told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
-    assert told["index"] == known.index
-    assert (told["executions"], told["documents"]) == ({"PENDING": 2}, 2)
+    result = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
+    assert result["index"] == known.index
+    assert (result["executions"], result["documents"]) == ({"PENDING": 2}, 2)
 
 
 async def test_a_voter_that_is_down_does_not_hold_up_the_log_for_what_is_purged(

@@ -134,5 +134,5 @@ async def test_a_document_that_the_cluster_has_lost_does_not_end_all_backups(
         await voter.documents.collect_garbage(lambda digest: digest != gone.digest)
         await backups.request_backup(within_s=30)
     (file,) = (tmp_path / "to").glob("*.backup")
-    told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
-    assert (told["documents"], told["documents_lost"]) == (1, 1)
+    result = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
+    assert (result["documents"], result["documents_lost"]) == (1, 1)

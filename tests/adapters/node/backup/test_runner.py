@@ -28,8 +28,8 @@ async def test_a_backup_can_be_restored_and_is_remembered_and_counted(tmp_path: 
         known = voter.replica.state.backup
         assert (known.name, known.size_bytes) == (file.name, file.stat().st_size)
         assert known.verified_at_ms
-        told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
-        assert (told["executions"], told["documents"]) == ({"PENDING": 1}, 1)
+        result = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
+        assert (result["executions"], result["documents"]) == ({"PENDING": 1}, 1)
         await backups.request_backup(within_s=120)
     assert voter.metric("molecule_backup_last_success_timestamp_seconds") == NOW_MS / 1000
     assert voter.metric("molecule_backup_last_verified_timestamp_seconds") > 0
@@ -41,8 +41,8 @@ async def test_what_was_accepted_before_somebody_asked_is_in_the_backup(tmp_path
         voter.replica.submit("e2")
         await backups.request_backup(within_s=120)
     (file,) = (tmp_path / "to").iterdir()
-    told = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
-    assert told["executions"] == {"PENDING": 2}
+    result = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
+    assert result["executions"] == {"PENDING": 2}
 
 
 async def test_what_is_purged_while_it_is_made_is_in_it(

@@ -236,9 +236,9 @@ async def test_expired_certificates_are_told_with_a_command_and_new_files_mend_i
 ) -> None:
     n1 = site.node("n1", OVER)
     await n1.manager.check()
-    told = n1.manager.expiry_message()
-    assert told.startswith("certificates_expired: node n1: node expired at 20")
-    assert "molecule ca issue --offline --config" in told
+    result = n1.manager.expiry_message()
+    assert result.startswith("certificates_expired: node n1: node expired at 20")
+    assert "molecule ca issue --offline --config" in result
     ca_files.issue_in_place(ca_files.load_ca(site.ca, site.key), n1.config)
     await n1.manager.check()
     assert n1.manager.expiry_message() == ""

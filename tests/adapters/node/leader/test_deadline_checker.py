@@ -38,8 +38,8 @@ async def test_the_leader_tells_who_is_late_and_its_process_shows_it(node: OneNo
     node.at_ms += 1_001
     await looks.check()
     await looks.check()
-    told = 'molecule_deadline_breached_total{kind="late",process="nightly"} 1.0'
-    assert told in metrics.render().decode()
+    result = 'molecule_deadline_breached_total{kind="late",process="nightly"} 1.0'
+    assert result in metrics.render().decode()
     (shown,) = (
         one for one in core_views.list_deployments(node.state) if one["process"] == "nightly"
     )

@@ -181,11 +181,11 @@ async def test_a_node_that_is_heard_while_it_is_called_lost_gets_no_other_lease(
     now_us = [1_000_000]
     monkeypatch.setattr(leader_module, "boottime_us", lambda: now_us[0])
     beats: asyncio.Queue[p.FromAgent] = asyncio.Queue()
-    said, may_commit = asyncio.Event(), asyncio.Event()
+    result, may_commit = asyncio.Event(), asyncio.Event()
     commit = node.proposer._commit
 
     async def slowly(entry: bytes) -> tuple[int, tuple[Outcome, ...]]:
-        said.set()
+        result.set()
         await may_commit.wait()
         return await commit(entry)
 
@@ -203,7 +203,7 @@ async def test_a_node_that_is_heard_while_it_is_called_lost_gets_no_other_lease(
         assert (await agent.heard.get()).heartbeat.lease_ms == Timing().lease_ms
         monkeypatch.setattr(node.proposer, "_commit", slowly)
         now_us[0] += 1_000 * (Timing().lease_ms + Timing().lease_margin_ms)
-        await said.wait()
+        await result.wait()
         beats.put_nowait(p.FromAgent(heartbeat=make_heartbeat(2, incarnation=incarnation)))
         assert (await agent.heard.get()).heartbeat.lease_ms == 0
         may_commit.set()
@@ -266,8 +266,8 @@ async def test_first_lease_of_a_session_is_in_a_hurry_and_a_renewal_is_not(node:
         for _ in range(2):
             agent = Agent(*beats)
             session = group.create_task(leader.serve("n1", agent.keywords(), agent.hear))
-            told = [(await agent.heard.get()).heartbeat.lease_ms for _ in beats]
-            assert told == [Timing().lease_ms] * 2
+            result = [(await agent.heard.get()).heartbeat.lease_ms for _ in beats]
+            assert result == [Timing().lease_ms] * 2
             session.cancel()
         leader.role_changed(None)
         running.cancel()

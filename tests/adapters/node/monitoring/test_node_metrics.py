@@ -119,8 +119,8 @@ async def test_a_worker_hears_of_the_end_of_what_no_worker_had(watched: Watched)
     for name, trace in (("e2", came.packed), ("e3", b"")):
         await node.submit(name, trace=trace)
         await node.commit_command(cancel_execution=c.CancelExecution(execution=name, actor=ANNA))
-    (told,) = watched.told
-    ended = told.ended
+    (result,) = watched.told
+    ended = result.ended
     assert (ended.execution, ended.state, ended.trace) == ("e2", "CANCELLED", came.packed)
     assert ended.ended_at_ms == node.state.time_ms
 
@@ -207,7 +207,7 @@ async def test_lists_that_a_step_collects_are_one_queue_however_many_keys_there_
     node = watched.node
     for key in ("ann", "bob", "cid"):
         token = await node.start(key)
-        said = c.CollectDocument(
+        result = c.CollectDocument(
             execution=key,
             token=token,
             effect_key="k",
@@ -216,7 +216,7 @@ async def test_lists_that_a_step_collects_are_one_queue_however_many_keys_there_
             document="1",
             timeout_ms=60 * S,
         )
-        await node.commit_command(collect_document=said)
+        await node.commit_command(collect_document=result)
     node.at_ms += 5 * S
     await watched.cluster.update()
     queue = {"environment": ENVIRONMENT, "queue": "collect:orders/gather"}

@@ -22,8 +22,10 @@ def replica() -> Replica:
 def test_queues_and_lists_are_told_in_numbers(replica: Replica) -> None:
     collected, parcels = queue_views.list_queues(replica.state, ENVIRONMENT)
     assert (collected["collects"], collected["until_ms"]) == ("orders/gather A1", NOW_MS + 5_000)
-    told = {name: parcels[name] for name in ("queue", "items", "taken", "oldest_at_ms", "collects")}
-    assert told == {
+    result = {
+        name: parcels[name] for name in ("queue", "items", "taken", "oldest_at_ms", "collects")
+    }
+    assert result == {
         "queue": "parcels",
         "items": 3,
         "taken": 1,

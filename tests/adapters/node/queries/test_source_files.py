@@ -8,8 +8,8 @@ from tests.adapters.node.one_node import ENVIRONMENT, OneNode
 
 
 async def exported(site: Site, environment: str = "dev") -> dict[str, str]:
-    told = await site.sources.environment(environment, {})
-    files: dict[str, str] = told["files"]
+    result = await site.sources.environment(environment, {})
+    files: dict[str, str] = result["files"]
     return files
 
 

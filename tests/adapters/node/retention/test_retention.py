@@ -119,8 +119,8 @@ async def test_a_purge_that_was_asked_for_removes_rows_of_its_class(
     retention.node.at_ms += 10
     await retention.node.submit("e2")
     asked = {"classes": ["completed_documents"], "older_than_ms": 0}
-    told = await retention.api.purge(ADMIN, asked)
-    assert told["classes"][0]["executions"] == 1
+    result = await retention.api.purge(ADMIN, asked)
+    assert result["classes"][0]["executions"] == 1
     await retention.sweep()
     assert retention.purged == [("completed_documents", 1)]
     assert await retention.node.store.payload("e1", "result") is None
@@ -132,8 +132,8 @@ async def test_a_plan_counts_and_changes_nothing(retention: RetentionFixture) ->
     await retention.complete("e1")
     retention.node.at_ms += 10
     await retention.node.submit("e2")
-    told = await retention.api.purge(ADMIN, {"older_than_ms": 0, "plan": True})
-    assert {item["class"]: item["executions"] for item in told["classes"]} == {
+    result = await retention.api.purge(ADMIN, {"older_than_ms": 0, "plan": True})
+    assert {item["class"]: item["executions"] for item in result["classes"]} == {
         "completed_documents": 1,
         "failed_documents": 0,
         "timelines": 1,
@@ -235,12 +235,12 @@ async def test_a_process_with_retain_goes_whole_and_says_so(retention: Retention
 async def test_show_tells_classes_and_disks(retention: RetentionFixture) -> None:
     await retention.complete("e1")
     await retention.disk_monitor.measure(release_reserve=False)
-    told = await retention.api.status()
-    rows = {item["class"]: item["rows"] for item in told["classes"]}
+    result = await retention.api.status()
+    rows = {item["class"]: item["rows"] for item in result["classes"]}
     assert rows["history"] == 1
     assert rows["completed_documents"] == 2
-    assert told["disks"][0]["node"] == "n1"
-    assert 0 < told["disks"][0]["available_bytes"] <= told["disks"][0]["total_bytes"]
+    assert result["disks"][0]["node"] == "n1"
+    assert 0 < result["disks"][0]["available_bytes"] <= result["disks"][0]["total_bytes"]
 
 
 async def test_show_does_not_list_the_disk_of_a_node_that_left(retention: RetentionFixture) -> None:

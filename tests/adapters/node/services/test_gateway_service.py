@@ -92,8 +92,8 @@ async def test_results_that_are_too_large_together_are_read_one_by_one(tmp_path:
         for name in ("e1", "e2", "e3"):
             token = await node.start(name)
             result = c.Payload(inline=b'["done"]' if name != "e3" else b"[]")
-            said = c.EndAttempt(execution=name, token=token, state="COMPLETED", result=result)
-            await node.commit_command(end_attempt=said)
+            actual = c.EndAttempt(execution=name, token=token, state="COMPLETED", result=result)
+            await node.commit_command(end_attempt=actual)
         asked = d.AwaitRequest(credentials=ADMIN, executions=["e1", "e2", "e3"])
         results = (await gateway.service.Await(asked, CallContext())).results
         assert [one.result for one in results] == [b'["done"]', b"", b"[]"]
@@ -129,8 +129,8 @@ async def test_who_drains_a_node_and_lets_it_work_again_says_why(gateway: Gatewa
     await gateway.node.commit_command(register_node=c.RegisterNode(node="n2", life="1", slots=4))
     await gateway.act("drain", "n1", reason="new disk")
     await gateway.act("undrain", "n1", reason="it is in")
-    told = await gateway.read("changes", kind="drain")
-    assert [(one["actor"], one["reason"]) for one in told["items"]] == [
+    result = await gateway.read("changes", kind="drain")
+    assert [(one["actor"], one["reason"]) for one in result["items"]] == [
         ("token:admin", "it is in"),
         ("token:admin", "new disk"),
     ]
@@ -139,11 +139,11 @@ async def test_who_drains_a_node_and_lets_it_work_again_says_why(gateway: Gatewa
 async def test_draining_a_node_tells_what_it_still_holds(gateway: GatewayFixture) -> None:
     await gateway.node.commit_command(register_node=c.RegisterNode(node="n2", life="1", slots=4))
     await gateway.node.start("e1")
-    told = await gateway.act("drain", "n1", timeout_ms=5_000)
-    assert (told["draining"], told["drained"], told["held"]) == (True, False, 1)
-    assert told["drain_actor"] == "token:admin"
-    told = await gateway.act("undrain", "n1")
-    assert (told["draining"], told["drain_actor"]) == (False, "")
+    result = await gateway.act("drain", "n1", timeout_ms=5_000)
+    assert (result["draining"], result["drained"], result["held"]) == (True, False, 1)
+    assert result["drain_actor"] == "token:admin"
+    result = await gateway.act("undrain", "n1")
+    assert (result["draining"], result["drain_actor"]) == (False, "")
 
 
 async def test_drain_without_another_node_is_refused_and_the_plan_says_so(
@@ -189,8 +189,8 @@ async def test_pausing_and_resuming_answer_with_the_process_as_it_is_now(
     paused = await gateway.service.Act(
         acts("pause", "orders", reason="a fault there"), CallContext()
     )
-    (told,) = orjson.loads(paused.json)["deployments"]
-    assert (told["paused"], told["pause_reason"]) == (True, "a fault there")
+    (result,) = orjson.loads(paused.json)["deployments"]
+    assert (result["paused"], result["pause_reason"]) == (True, "a fault there")
 
     resumed = await gateway.service.Act(acts("resume", "orders"), CallContext())
     assert orjson.loads(resumed.json)["deployments"][0]["paused"] is False
@@ -243,8 +243,8 @@ async def test_what_only_waits_is_told_without_an_error(gateway: GatewayFixture)
         environment=ENVIRONMENT,
         submissions=[d.Submission(idempotency_key="k1", input=b"[1]")],
     )
-    (told,) = (await gateway.service.submit(request, 60.0)).results
-    assert (told.state, told.error, told.error_code) == ("PENDING", "", "")
+    (result,) = (await gateway.service.submit(request, 60.0)).results
+    assert (result.state, result.error, result.error_code) == ("PENDING", "", "")
 
 
 @pytest.mark.parametrize(
@@ -295,8 +295,8 @@ async def test_a_key_is_settled_once_and_only_when_it_is_held(gateway: GatewayFi
             dead_letters=[c.DeadLetter(document="d")],
         )
     )
-    told = await gateway.read("process", "ledger")
-    assert [held["concurrency_key"] for held in told["held_keys"]] == ["N14228"]
+    result = await gateway.read("process", "ledger")
+    assert [held["concurrency_key"] for held in result["held_keys"]] == ["N14228"]
 
     settled = await gateway.service.Act(
         acts("settle_key", "ledger", concurrency_key="N14228"), CallContext()

@@ -44,9 +44,9 @@ async def test_what_is_said_at_the_same_time_breaks_no_session(tmp_path: Path) -
     )
     session = RemoteSession(PeerStub(channel).Session())
     # As when the one worker dies that eight messages to people wait for.
-    said = [p.FromAgent(tested=p.Tested(number=number)) for number in range(TOLD)]
-    await asyncio.gather(*(session.send(message) for message in said))
-    heard = [await leader.heard.get() for _ in said]
+    result = [p.FromAgent(tested=p.Tested(number=number)) for number in range(TOLD)]
+    await asyncio.gather(*(session.send(message) for message in result))
+    heard = [await leader.heard.get() for _ in result]
     session.close()
     await channel.close()
     await server.stop()

@@ -30,13 +30,13 @@ async def test_it_is_submitted_with_keys_like_any_other_and_once(node: OneNode) 
     token = await node.start("e1")
     stamp = w.WorkerReply(stamps=[w.DoorStamp(concurrency_key="plane")])
     node.replies = [stamp, stamp]
-    told = await make_dispatcher(node).start(ask(token))
-    assert told.applied
-    started = node.state.executions[ExecutionId(told.value)]
+    result = await make_dispatcher(node).start(ask(token))
+    assert result.applied
+    started = node.state.executions[ExecutionId(result.value)]
     assert (started.process, started.concurrency_key) == ("prices", "plane")
     assert (started.actor, started.depth) == ("execution:e1", 1)
     again = await make_dispatcher(node).start(ask(token, input=INPUT))
-    assert again.value == told.value
+    assert again.value == result.value
 
 
 async def test_another_document_for_the_same_effect_starts_nothing(node: OneNode) -> None:
@@ -53,15 +53,15 @@ async def test_another_document_for_the_same_effect_starts_nothing(node: OneNode
 async def test_what_cannot_be_started_is_told_with_its_reason(node: OneNode) -> None:
     await node.deploy("reads", durability="volatile")
     token = await node.start("e1")
-    told = await make_dispatcher(node).start(ask(token, "nowhere"))
-    assert (told.applied, told.code) == (False, "unknown_process")
-    told = await make_dispatcher(node).start(ask(token, "reads"))
-    assert (told.applied, told.code) == (False, "invalid_input")
+    result = await make_dispatcher(node).start(ask(token, "nowhere"))
+    assert (result.applied, result.code) == (False, "unknown_process")
+    result = await make_dispatcher(node).start(ask(token, "reads"))
+    assert (result.applied, result.code) == (False, "invalid_input")
     await node.deploy("prices")
-    told = await make_dispatcher(node).start(ask(token + 1))
-    assert told.code == "stale_token"
-    told = await make_dispatcher(node).start(ask(token, sequence=7))
-    assert (told.code, told.current) == ("stale_sequence", 0)
+    result = await make_dispatcher(node).start(ask(token + 1))
+    assert result.code == "stale_token"
+    result = await make_dispatcher(node).start(ask(token, sequence=7))
+    assert (result.code, result.current) == ("stale_sequence", 0)
 
 
 async def test_what_passes_by_itself_is_to_be_asked_again(node: OneNode) -> None:
@@ -86,8 +86,8 @@ async def test_a_full_disk_is_an_error_of_the_step_that_it_may_try_again(node: O
     def full(**_: object) -> None:
         raise StorageFull("the disk of node n1 is full")
 
-    told = await make_dispatcher(node, room=full).start(ask(token))
-    assert (told.applied, told.code) == (False, "storage_full")
+    result = await make_dispatcher(node, room=full).start(ask(token))
+    assert (result.applied, result.code) == (False, "storage_full")
 
     first = await make_dispatcher(node).start(ask(token))
     # Asked again it began long ago: told otherwise, the step would fail, or begin it once more.

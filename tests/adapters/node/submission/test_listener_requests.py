@@ -100,9 +100,9 @@ async def test_request_to_a_listener_that_is_not_the_active_one_is_refused(
 
 
 def admit(listener: str = "POST /o/{id}") -> d.ActRequest:
-    told = {"environment": ENVIRONMENT, "listener": listener, "headers": {"x-signature": "s"}}
+    fields = {"environment": ENVIRONMENT, "listener": listener, "headers": {"x-signature": "s"}}
     return d.ActRequest(
-        action="admit", id="open", json=orjson.dumps(told), files={"body": b'{"a": 1}'}
+        action="admit", id="open", json=orjson.dumps(fields), files={"body": b'{"a": 1}'}
     )
 
 

@@ -96,18 +96,18 @@ async def test_later_part_of_a_large_call_that_fails_is_refused_alone(node: OneN
     )
     propose_with_retry = node.forwarder.propose_with_retry
 
-    said: list[int] = []
+    recorded: list[int] = []
 
     async def once(commands: Sequence[c.Command], *, within_s: float) -> GroupResult:
-        said.append(len(commands))
-        if len(said) > 1:
+        recorded.append(len(commands))
+        if len(recorded) > 1:
             raise OutcomeUnknown("nobody knows")
         return await propose_with_retry(commands, within_s=within_s)
 
     node.forwarder.propose_with_retry = once  # type: ignore[assignment]
     answers, _ = await submitter.submit(ADMIN, a_request("k1", "k2", "k3"), within_s=WITHIN_S)
     assert [type(answer.refusal) for answer in answers] == [NoneType, NoneType, OutcomeUnknown]
-    assert said == [2, 1]
+    assert recorded == [2, 1]
 
 
 async def test_behind_one_that_had_no_room_nothing_of_a_large_call_is_accepted(

@@ -135,32 +135,32 @@ async def node(tmp_path: Path) -> AsyncIterator[Node]:
 
 
 async def test_what_only_reads_is_asked_and_everything_else_is_listed(node: Node) -> None:
-    told = await node.run({"n": 1})
+    result = await node.run({"n": 1})
     assert (node.target.reads, node.target.received) == (1, [])
-    assert told["state"] == "COMPLETED"
-    assert [(one["step"], one["effect"], one["sent"]) for one in told["effects"]] == [
+    assert result["state"] == "COMPLETED"
+    assert [(one["step"], one["effect"], one["sent"]) for one in result["effects"]] == [
         ("tell", "once", {"n": 1, "seen": 1}),
         ("put", "idempotent", {"n": 1, "seen": 1}),
     ]
-    assert told["documents"] == [{"n": 1, "seen": 1, "stored": {}}]
-    assert told["assumed"] == ["put"]
+    assert result["documents"] == [{"n": 1, "seen": 1, "stored": {}}]
+    assert result["assumed"] == ["put"]
 
 
 async def test_the_log_has_a_record_of_it_and_nothing_else(node: Node) -> None:
     before = node.node.state.index
-    told = await node.run({"n": 1})
+    result = await node.run({"n": 1})
     assert node.node.state.index == before
     await node.records.flush()
     assert node.node.state.index == before + 1
     assert not node.node.state.executions
 
     (row,) = (await node.gateway.read("executions"))["items"]
-    assert (row["id"], row["durability"]) == (told["execution"], "dry run")
-    lines = (await node.gateway.read("timeline", told["execution"]))["items"]
+    assert (row["id"], row["durability"]) == (result["execution"], "dry run")
+    lines = (await node.gateway.read("timeline", result["execution"]))["items"]
     assert [line["facts"].get("step") for line in lines] == ["read", "tell", "put", None]
     assert lines[-1]["facts"]["dry_run"] is True
     assert lines[-1]["facts"]["effects_not_sent"] == 2
-    why = await node.gateway.read("why", told["execution"])
+    why = await node.gateway.read("why", result["execution"])
     assert "this execution was a dry run" in why["answers"][0]["text"]
 
 
@@ -173,9 +173,9 @@ steps:
   - {id: has, type: table.get, table: stock, key: '"A1"', output: {into: has}}
   - {id: double, type: table.put, table: stock, key: '"B1"', value: {}, unique: {ean: ean}}
 """)
-    told = await node.run({"ean": "9"})
-    assert told["error"]["code"] == "table_taken"
-    assert [one["step"] for one in told["effects"]] == ["take"]
+    result = await node.run({"ean": "9"})
+    assert result["error"]["code"] == "table_taken"
+    assert [one["step"] for one in result["effects"]] == ["take"]
     row = await node.gateway.read("row", "test/stock/A1")
     assert (row["value"], row["unique"]) == ({"left": 5}, {"ean": "9"})
 
@@ -189,11 +189,11 @@ steps:
   - {id: rest, type: wait, for: 2d}
 """)
     for _ in range(2):
-        told = await node.run({"n": 1})
-        assert (told["state"], told["error"]) == ("COMPLETED", None)
-        assert told["documents"][0]["decision"]["choice"] == "approve"
-        assert [one["step"] for one in told["effects"]] == ["new", "more"]
-        assert told["assumed"] == ["more", "sure"]
+        result = await node.run({"n": 1})
+        assert (result["state"], result["error"]) == ("COMPLETED", None)
+        assert result["documents"][0]["decision"]["choice"] == "approve"
+        assert [one["step"] for one in result["effects"]] == ["new", "more"]
+        assert result["assumed"] == ["more", "sure"]
     state = node.node.state
     assert (state.executions, state.claims, state.key_tables) == ({}, {}, {})
 
@@ -203,9 +203,11 @@ async def test_answers_are_given_as_in_cases(node: Node) -> None:
 steps:
   - {id: tell, type: target.tell, output: {into: told}, retry: {max: 1, first: 1h}}
 """)
-    told = await node.run({"n": 1}, answers={"tell": [{"error": "transient.definite"}, {"id": 7}]})
-    assert told["documents"] == [{"n": 1, "told": {"id": 7}}]
-    assert (told["assumed"], len(told["effects"])) == ([], 1)
+    result = await node.run(
+        {"n": 1}, answers={"tell": [{"error": "transient.definite"}, {"id": 7}]}
+    )
+    assert result["documents"] == [{"n": 1, "told": {"id": 7}}]
+    assert (result["assumed"], len(result["effects"])) == ([], 1)
     with pytest.raises(InvalidInput, match="has no step tel"):
         await node.run({"n": 1}, answers={"tel": []})
     assert node.target.received == []
@@ -222,8 +224,8 @@ steps:
       not_done_if: count = 0
 """)
     answers = {"tell": [{"error": "transient.unknown"}, {}]}
-    told = await node.run({"n": 1}, answers=answers)
-    assert (told["state"], node.target.received) == ("COMPLETED", [])
+    result = await node.run({"n": 1}, answers=answers)
+    assert (result["state"], node.target.received) == ("COMPLETED", [])
 
 
 async def test_a_step_in_a_guard_is_not_called(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -243,8 +245,8 @@ async def test_a_connection_with_a_rate_is_not_called(
     with pytest.raises(InvalidInput, match="has a circuit breaker, rate limit or `concurrency`"):
         await node.run({"n": 1})
     assert node.target.reads == 0
-    told = await node.run({"n": 1}, answers={"read": {"n": 2}})
-    assert told["effects"][0]["sent"] == {"n": 2}
+    result = await node.run({"n": 1}, answers={"read": {"n": 2}})
+    assert result["effects"][0]["sent"] == {"n": 2}
 
 
 async def test_a_connection_whose_calls_a_person_holds_back_is_not_called(node: Node) -> None:
@@ -273,9 +275,9 @@ async def test_a_connection_that_cannot_be_opened_fails_as_in_an_execution_and_t
     retry = "retry: {max: 0}, on_error: dead_letter"
     for more in ("retry: {max: 0}", retry):
         node.process = a_process(f"steps: [{{id: read, type: target.read, {more}}}]")
-        told = await node.run({"n": "hunter2-and-more"})
-        assert "hunter2" not in str(told)
-        found = told["error"] or told["dead_letters"][0]
+        result = await node.run({"n": "hunter2-and-more"})
+        assert "hunter2" not in str(result)
+        found = result["error"] or result["dead_letters"][0]
         assert found["code"] == code
 
 

@@ -169,9 +169,9 @@ async def test_a_receiver_that_does_not_answer_holds_no_other_one_up(
     async with asyncio.TaskGroup() as group:
         running = group.create_task(agent.run())
         async with asyncio.timeout(60):
-            told = await session.tested.get()
+            result = await session.tested.get()
         running.cancel()
-    assert (told.number, told.told.delivered) == (1, True)
+    assert (result.number, result.told.delivered) == (1, True)
 
 
 async def test_word_that_ends_an_execution_frees_its_place(
@@ -232,12 +232,12 @@ async def test_who_is_not_held_any_more_need_not_tell_its_call_again(
         raise NoLeader("no node leads at the moment")
 
     monkeypatch.setattr(node.forwarder, "propose_with_retry", nobody_leads)
-    told = w.GateTold(environment="test", connection="crm", execution="e1", token=3, failed=True)
+    result = w.GateTold(environment="test", connection="crm", execution="e1", token=3, failed=True)
     with pytest.raises(StaleToken):
-        await handler.report_gate_call(told)
+        await handler.report_gate_call(result)
     holding(agent, "e1", 3)
     with pytest.raises(NoLeader):
-        await handler.report_gate_call(told)
+        await handler.report_gate_call(result)
 
 
 def from_trigger(token: int, *keys: str, process: str = "orders") -> w.TriggerSubmit:

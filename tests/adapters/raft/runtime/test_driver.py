@@ -120,8 +120,8 @@ async def test_a_follower_can_wait_for_an_index(network: Network) -> None:
 async def test_roles_are_told_to_all(network: Network) -> None:
     leader = await network.leader()
     follower = follower_of(network, leader)
-    told: list[Role] = []
-    follower.driver.on_role(told.append)
+    recorded: list[Role] = []
+    follower.driver.on_role(recorded.append)
 
     network.cut(leader.name)
     rest = "".join(name for name in "abc" if name != leader.name)
@@ -129,7 +129,7 @@ async def test_roles_are_told_to_all(network: Network) -> None:
     await new.driver.propose(b"x")
     await all_have(network, [b"x"], rest)
 
-    assert told[-1].leader == new.name
+    assert recorded[-1].leader == new.name
 
 
 async def test_leadership_can_be_handed_over(network: Network) -> None:

@@ -125,7 +125,7 @@ async def test_a_trial_call_is_told_again_until_it_is_committed() -> None:
     item = a_call("target.put")
     await through(node, item, _BREAKER, failed(item, _DEFINITE))
     assert len(node.told) == 3
-    assert {(told.token, told.call) for told in node.told} == {(7, item.call)}
+    assert {(result.token, result.call) for result in node.told} == {(7, item.call)}
 
 
 async def test_an_attempt_that_is_over_tells_no_more() -> None:

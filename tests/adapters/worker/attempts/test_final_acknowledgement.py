@@ -95,8 +95,8 @@ async def test_a_refused_word_of_another_path_cuts_nothing_off() -> None:
         await obeyed(node, 9)
         assert not any(ends(message) for message in node.said)
         target.answers.set()
-        said = await node.heard(ends)
-        assert [command.end_attempt for command in said.word.commands] == [LAST_WORD]
+        result = await node.heard(ends)
+        assert [command.end_attempt for command in result.word.commands] == [LAST_WORD]
         assert target.step_counts()["both/slow"] == 1
         assert "both/last" not in target.step_counts()
 
@@ -114,8 +114,8 @@ async def test_a_step_that_asks_the_cluster_ends_with_its_answer(step: str) -> N
         node.order(stop=STOP)
         await obeyed(node, 9)
         answer(node, asked, w.WordOutcome(applied=True, value="[]"))
-        said = await node.heard(ends)
-        assert [command.end_attempt for command in said.word.commands] == [LAST_WORD]
+        result = await node.heard(ends)
+        assert [command.end_attempt for command in result.word.commands] == [LAST_WORD]
 
 
 async def _left_in_doubt(node: NodeEnd) -> w.FromWorker:
@@ -135,8 +135,8 @@ async def test_a_request_without_a_certain_answer_is_not_said_to_be_over() -> No
     async with asyncio.timeout(60), _loses_an_answer() as node:
         node.said.remove(await _left_in_doubt(node))
         node.order(stop=STOP)
-        said = await node.heard(ends)
-        assert said.word.commands[-1].end_attempt.reason == "in_doubt"
+        result = await node.heard(ends)
+        assert result.word.commands[-1].end_attempt.reason == "in_doubt"
 
 
 async def test_nor_when_its_attempt_was_refused_before_the_order_to_stop() -> None:
@@ -153,8 +153,8 @@ async def test_nor_when_its_attempt_was_refused_before_the_order_to_stop() -> No
 async def test_one_that_runs_no_more_is_said_to_have_stopped_at_once() -> None:
     async with asyncio.timeout(60), working(TWO, SlowTarget()) as node:
         node.order(stop=STOP)
-        said = await node.heard(ends)
-        assert [command.end_attempt for command in said.word.commands] == [LAST_WORD]
+        result = await node.heard(ends)
+        assert [command.end_attempt for command in result.word.commands] == [LAST_WORD]
 
 
 async def test_a_step_without_an_end_is_cut_off_and_nobody_says_that_it_stopped() -> None:

@@ -62,18 +62,18 @@ async def test_a_request_whose_intent_was_said_long_ago_leaves_under_another_one
     found = owners(TELL, 1)
     now_us = [1_000]
     monkeypatch.setattr(kernel_lease, "boottime_us", lambda: now_us[0])
-    said: list[str] = []
+    recorded: list[str] = []
 
     def committed(message: w.FromWorker) -> None:
         for command in message.word.commands:
-            said.extend(one.effect_key for one in command.record_intents.intents)
-            if command.HasField("record_intents") and len(said) == 1:
+            recorded.extend(one.effect_key for one in command.record_intents.intents)
+            if command.HasField("record_intents") and len(recorded) == 1:
                 now_us[0] += passed_us
 
     found.node.after = committed
     ended = await found.run()
     assert (ended.state, found.attempts) == ("COMPLETED", 1)
-    assert said == ["e1/tell/0"] * intents
+    assert recorded == ["e1/tell/0"] * intents
     assert found.target.keys() == ["e1/tell/0"]
 
 

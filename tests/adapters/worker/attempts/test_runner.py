@@ -189,12 +189,12 @@ async def test_dead_letters_that_are_too_much_for_an_entry_are_stored() -> None:
     values = [{"text": "x" * 10_000} for _ in range(500)]
     steps = "steps: [{id: bad, type: raise, code: X, on_error: dead_letter}]"
     found = owners(steps, *values)
-    said: list[int] = []
-    found.node.before = lambda message: said.append(message.ByteSize())
+    recorded: list[int] = []
+    found.node.before = lambda message: recorded.append(message.ByteSize())
     await found.run()
     kinds = [one.payload.WhichOneof("body") for one in found.node.dead_letters]
     assert (kinds.count("inline") > 0, kinds.count("stored") > 0, len(kinds)) == (True, True, 500)
-    assert max(said) < Limits().entry_bytes_max
+    assert max(recorded) < Limits().entry_bytes_max
 
 
 async def test_ten_steps_with_the_owner_killed_at_every_message() -> None:
@@ -321,11 +321,11 @@ async def test_what_breaks_with_something_to_undo_is_left_to_a_person() -> None:
     steps = "steps: [{id: tell, type: target.tell, undo: [{id: un, type: target.put}]}, %s]"
     refused = w.CallAnswer(done=True, outcomes=[w.WordOutcome(code="limit", message="too many")])
     found = owners(steps % "{id: more, type: target.tell}", 1)
-    for said in ("COMPENSATION_FAILED", "FAILED"):
-        found.node.undo = "registered" if said != "FAILED" else ""
+    for result in ("COMPENSATION_FAILED", "FAILED"):
+        found.node.undo = "registered" if result != "FAILED" else ""
         found.node.answers = [refused]
         ended = await found.run()
-        assert (ended.state, ended.error_code) == (said, "word_refused")
+        assert (ended.state, ended.error_code) == (result, "word_refused")
 
 
 async def test_many_short_steps_let_others_have_their_turn(monkeypatch: pytest.MonkeyPatch) -> None:

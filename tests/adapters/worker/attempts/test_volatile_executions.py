@@ -73,9 +73,9 @@ def values(said: w.VolatileSaid) -> list[Any]:
 
 async def test_it_ends_with_its_documents_and_its_steps() -> None:
     worker = Worker("steps: [{id: shape, type: map, to: {n: n + 1}}]")
-    said = await worker.run({"n": 1})
-    assert (said.state, values(said), said.error) == ("COMPLETED", [{"n": 2}], "")
-    assert [step.step for step in said.steps] == ["shape"]
+    result = await worker.run({"n": 1})
+    assert (result.state, values(result), result.error) == ("COMPLETED", [{"n": 2}], "")
+    assert [step.step for step in result.steps] == ["shape"]
     assert len(worker.said) == 1
 
 
@@ -83,22 +83,22 @@ async def test_large_results_stay_in_memory_up_to_a_bound() -> None:
     large = {"text": "x" * 100_000}
     shape = "steps: [{id: shape, type: map, to: {text: text}}]"
     assert values(await Worker(shape).run(large)) == [large]
-    said = await Worker(shape, volatile_bytes_max=64 * 1024).run(large)
-    assert said.state == "FAILED"
-    assert "volatile_bytes_max" in said.error
+    result = await Worker(shape, volatile_bytes_max=64 * 1024).run(large)
+    assert result.state == "FAILED"
+    assert "volatile_bytes_max" in result.error
 
 
 async def test_a_failed_step_is_told_with_its_code() -> None:
-    said = await Worker("steps: [{id: bad, type: raise, code: broken}]").run({"n": 1})
-    assert (said.state, said.error_code, said.step) == ("FAILED", "broken", "bad")
+    result = await Worker("steps: [{id: bad, type: raise, code: broken}]").run({"n": 1})
+    assert (result.state, result.error_code, result.step) == ("FAILED", "broken", "bad")
 
 
 async def test_the_caller_of_a_listener_is_answered_first() -> None:
     worker = Worker(RESPOND)
-    said = await worker.run({"n": 1}, listens=True)
+    result = await worker.run({"n": 1}, listens=True)
     first, last = worker.said
     assert (first.goes_on, first.volatile.answer.status) == (True, 202)
-    assert (last.volatile.state, values(said)) == ("COMPLETED", [{"n": 2}])
+    assert (last.volatile.state, values(result)) == ("COMPLETED", [{"n": 2}])
 
 
 async def test_nobody_listens_so_only_the_end_is_told() -> None:
@@ -108,20 +108,20 @@ async def test_nobody_listens_so_only_the_end_is_told() -> None:
 
 
 async def test_its_deadline_ends_it() -> None:
-    said = await Worker(SLOW.replace("20ms", "30s")).run({"n": 1}, deadline_in_ms=30)
-    assert (said.state, said.error_code) == ("FAILED", "timeout")
+    result = await Worker(SLOW.replace("20ms", "30s")).run({"n": 1}, deadline_in_ms=30)
+    assert (result.state, result.error_code) == ("FAILED", "timeout")
 
 
 async def test_what_would_wait_elsewhere_waits_here() -> None:
-    said = await Worker(SLOW, wait_in_worker_ms_max=1).run({"n": 1})
-    assert (said.state, values(said)) == ("COMPLETED", [{"n": 2}])
+    result = await Worker(SLOW, wait_in_worker_ms_max=1).run({"n": 1})
+    assert (result.state, values(result)) == ("COMPLETED", [{"n": 2}])
 
 
 async def test_a_worker_without_a_lease_sends_nothing_and_says_that_it_was_lost() -> None:
     worker = Worker("steps: [{id: read, type: target.read}]")
     worker.lease.is_over = True
-    said = await worker.run({"n": 1})
-    assert (said.state, bool(said.lost)) == ("", True)
+    result = await worker.run({"n": 1})
+    assert (result.state, bool(result.lost)) == ("", True)
     assert worker.target.received == []
 
 
@@ -141,6 +141,6 @@ async def test_a_person_who_pauses_a_connection_means_its_calls_too() -> None:
     worker.services.overrides[of] = False
     assert (await worker.run({"n": 1})).state == "COMPLETED"
     worker.services.overrides[of] = True
-    said = await worker.run({"n": 1})
-    assert (said.state, said.error_code) == ("FAILED", "durability")
+    result = await worker.run({"n": 1})
+    assert (result.state, result.error_code) == ("FAILED", "durability")
     assert worker.target.reads == 1

@@ -126,9 +126,9 @@ connections:
             cluster_time_ms=1_700_000_000_000,
             deadline_in_ms=600_000,
         )
-        said: list[w.WorkerReply] = []
-        await volatile_executions.run(order, self.services, said.append)
-        return said[-1].volatile.state
+        recorded: list[w.WorkerReply] = []
+        await volatile_executions.run(order, self.services, recorded.append)
+        return recorded[-1].volatile.state
 
     def tell(self) -> None:
         """As the worker does each second."""

@@ -178,8 +178,8 @@ def test_a_lease_that_is_already_over_kills_instead_of_disarming() -> None:
 
 def test_the_death_of_the_parent_kills_it() -> None:
     with child(ORPHAN, CHILD) as parent:
-        pid, told = line(parent).split()
-        assert told == "ready"
+        pid, result = line(parent).split()
+        assert result == "ready"
         descriptor = os.pidfd_open(int(pid))
         parent.kill()
         parent.wait(PATIENCE_S)

@@ -55,8 +55,8 @@ async def a_stream(socket: Path) -> AsyncIterator[NodeStream]:
     async def opened(
         outgoing: AsyncIterator[Sequence[w.FromWorker]],
     ) -> AsyncIterator[Sequence[w.ToWorker]]:
-        said = (w.FromWorkerBatch(messages=messages) async for messages in outgoing)
-        async for batch in WorkerHostStub(channel).Work(said):
+        result = (w.FromWorkerBatch(messages=messages) async for messages in outgoing)
+        async for batch in WorkerHostStub(channel).Work(result):
             yield batch.messages
 
     async with asyncio.TaskGroup() as group:

@@ -76,10 +76,10 @@ async def test_a_key_works_and_is_never_told(
     code: str,
 ) -> None:
     monkeypatch.setenv("MOLECULE_TEST_KEY", key)
-    said: list[bytes] = []
+    recorded: list[bytes] = []
 
     def hear(message: w.FromWorker) -> None:
-        said.append(message.SerializeToString())
+        recorded.append(message.SerializeToString())
 
     node = NodeSide(before=hear)
     owners = Owners(a_process("steps: [{id: it, type: stop}]"), documents({"iban": "DE02"}), node)
@@ -88,9 +88,9 @@ async def test_a_key_works_and_is_never_told(
     assert (ended.state, ended.error_code) == (state, code)
     if state == "COMPLETED":
         assert node.results()[0].value["iban"] == "DE02"
-    told = b"".join((*said, *node.store.values(), *map(str.encode, capfd.readouterr())))
-    assert said
-    assert SECRET[1:].encode() not in told
+    result = b"".join((*recorded, *node.store.values(), *map(str.encode, capfd.readouterr())))
+    assert recorded
+    assert SECRET[1:].encode() not in result
 
 
 async def test_a_step_with_two_connections_gets_both_clients() -> None:

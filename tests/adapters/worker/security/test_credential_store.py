@@ -57,8 +57,8 @@ def packages() -> ProcessCache:
 def give(known: ProcessCache, version: int, value: str = "", *, master_key: str = "k1") -> None:
     """What the node sends before an order."""
     sealed = c.SealedValue(master_key=master_key, value=(value or "v" * 32).encode())
-    told = w.SealedCredential(environment="test", name="sign-key", version=version, sealed=sealed)
-    content = w.SealedCredentials(version=version, credentials=[told]).SerializeToString()
+    result = w.SealedCredential(environment="test", name="sign-key", version=version, sealed=sealed)
+    content = w.SealedCredentials(version=version, credentials=[result]).SerializeToString()
     known.put("credentials:test", content)
 
 

@@ -103,8 +103,8 @@ def test_a_node_may_say_where_credentials_come_from(
 
 def test_what_is_not_there_is_told_without_its_content(tmp_path: Path) -> None:
     (tmp_path / "picture").write_bytes(b"\xff\xd8")
-    for name, told in (("picture", "is not valid UTF-8"), ("none", "No such file")):
-        with pytest.raises(InvalidConfig, match=told):
+    for name, result in (("picture", "is not valid UTF-8"), ("none", "No such file")):
+        with pytest.raises(InvalidConfig, match=result):
             a_node(tmp_path).value(f"file:{tmp_path / name}")
 
 
@@ -118,11 +118,11 @@ def test_a_worker_guards_the_files_of_its_node_before_it_takes_work(tmp_path: Pa
         "MOLECULE_LOCAL_SOCKET": str(tmp_path / "socket"),
         "MOLECULE_LOCAL_SECRET": "word",
     }
-    told = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-c", _WORKER, str(tmp_path / "master.key")],
         env=env,
         capture_output=True,
         text=True,
         check=True,
     )
-    assert "belongs to the node" in told.stdout
+    assert "belongs to the node" in result.stdout

@@ -51,9 +51,9 @@ async def answer_of(packages: ProcessCache, order: w.TestConnection) -> w.Connec
 
 async def test_what_is_seen_of_a_target_or_why_not(tmp_path: Path) -> None:
     packages, order = given(tmp_path, "env:NO_SUCH_KEY")
-    told = await answer_of(packages, order)
-    assert (told.code, told.seen) == ("", f"{tmp_path} is readable and writable")
-    assert told.spent_us > 0
+    result = await answer_of(packages, order)
+    assert (result.code, result.seen) == ("", f"{tmp_path} is readable and writable")
+    assert result.spent_us > 0
     tmp_path.rmdir()
     assert (await answer_of(packages, order)).code == "not_found"
 
@@ -61,8 +61,8 @@ async def test_what_is_seen_of_a_target_or_why_not(tmp_path: Path) -> None:
 async def test_a_secret_that_is_not_on_this_node_is_the_reason(tmp_path: Path) -> None:
     packages, order = given(tmp_path, "env:NO_SUCH_KEY")
     order.connection = "key"
-    told = await answer_of(packages, order)
-    assert (told.code, "env:NO_SUCH_KEY does not exist on this node" in told.error) == (
+    result = await answer_of(packages, order)
+    assert (result.code, "env:NO_SUCH_KEY does not exist on this node" in result.error) == (
         "invalid_config",
         True,
     )
@@ -108,5 +108,5 @@ async def test_a_greeting_that_is_no_utf_8_is_told_all_the_same(
 
     packages, order = given(tmp_path, "env:KEY")
     monkeypatch.setattr("molecule.connectors.file.connector.File.test", greeting)
-    told = await answer_of(packages, order)
-    assert (told.code, told.seen) == ("", r"gr\udcfc\udcdfe")
+    result = await answer_of(packages, order)
+    assert (result.code, result.seen) == ("", r"gr\udcfc\udcdfe")

@@ -82,8 +82,8 @@ async def test_no_instant_that_a_sender_claims_ends_the_trigger() -> None:
         for at in (2**64 - 1, -1)
     ]
     await a_trigger(heard).submit(claimed)
-    said = heard.said[0].trigger_submit.submissions
-    assert [(one.came_at_ms, one.names_event) for one in said] == [
+    result = heard.said[0].trigger_submit.submissions
+    assert [(one.came_at_ms, one.names_event) for one in result] == [
         (instants.MS_MAX, False),
         (0, True),
     ]
@@ -154,15 +154,17 @@ async def test_a_submit_without_a_sure_answer_is_said_again() -> None:
 
 async def test_what_had_the_key_before_and_failed_is_told() -> None:
     states = {"e1": "", "e2": "FAILED", "e3": "COMPLETED", "e4": "PENDING", "e5": "CANCELLED"}
-    told = [w.WordOutcome(applied=True, execution=at, answer=state) for at, state in states.items()]
-    heard = Heard(w.CallAnswer(done=True, outcomes=told))
+    result = [
+        w.WordOutcome(applied=True, execution=at, answer=state) for at, state in states.items()
+    ]
+    heard = Heard(w.CallAnswer(done=True, outcomes=result))
     assert await a_trigger(heard).submit(submissions(5)) == ["e2", "e5"]
 
 
 def outcomes(*codes: str) -> w.CallAnswer:
     """Applied where there is no code."""
-    told = [w.WordOutcome(applied=not code, code=code) for code in codes]
-    return w.CallAnswer(done=True, outcomes=told)
+    result = [w.WordOutcome(applied=not code, code=code) for code in codes]
+    return w.CallAnswer(done=True, outcomes=result)
 
 
 def records(number: int) -> list[TriggerSubmission]:
@@ -257,8 +259,12 @@ async def test_a_refusal_is_told_also_when_the_trigger_passes_it_over() -> None:
         await trigger.submit(submissions(1))
     await trigger.submit((), GROUP)
     await trigger.wait(0)
-    told = trigger.health.snapshot()
-    assert (told.failures, told.error, told.succeeded_at_ms) == (1, "limit_exceeded: too many", 0)
+    result = trigger.health.snapshot()
+    assert (result.failures, result.error, result.succeeded_at_ms) == (
+        1,
+        "limit_exceeded: too many",
+        0,
+    )
 
 
 @pytest.mark.parametrize("round_", ["submits", "waits"])
@@ -268,9 +274,9 @@ async def test_what_was_accepted_or_a_whole_round_is_a_success(round_: str) -> N
     trigger.health.record_failure(OSError(), "no such folder", now_ms=1)
     trigger.health.record_restart()
     await (trigger.submit(submissions(1)) if round_ == "submits" else trigger.wait(0))
-    told = trigger.health.snapshot()
-    assert (told.failures, told.error) == (0, "no such folder")
-    assert told.succeeded_at_ms >= 1_000
+    result = trigger.health.snapshot()
+    assert (result.failures, result.error) == (0, "no such folder")
+    assert result.succeeded_at_ms >= 1_000
 
 
 @pytest.mark.parametrize(
@@ -318,5 +324,5 @@ async def test_the_progress_of_a_group_is_asked() -> None:
 async def test_a_group_is_settled_by_a_word_under_the_token() -> None:
     heard = Heard()
     await a_trigger(heard).settle_group("g1")
-    said = heard.said[0].word.commands[0].settle_group
-    assert (said.group, said.trigger_token) == ("g1", 4)
+    result = heard.said[0].word.commands[0].settle_group
+    assert (result.group, result.trigger_token) == ("g1", 4)

@@ -56,6 +56,6 @@ async def test_without_a_collector_the_callers_trace_goes_on_as_it_came() -> Non
     node_client = FakeGatewayService()
     await ask(node_client, None, "/api/v1/executions")
     (asked,) = (call for call in node_client.calls if isinstance(call, SubmitRequest))
-    told = trace_context.unpack(asked.credentials.trace)
-    assert told is not None
-    assert told.header == CALLER
+    result = trace_context.unpack(asked.credentials.trace)
+    assert result is not None
+    assert result.header == CALLER

@@ -186,12 +186,12 @@ async def test_caller_with_a_key_is_known_before_its_body_is_read(
     )
     assert answer.status_code == 200
     asked = next(call for call in node_client.calls if isinstance(call, ActRequest))
-    told = orjson.loads(asked.json)
+    result = orjson.loads(asked.json)
     assert (asked.action, asked.id, asked.files["body"]) == ("admit", "echo", b'{"qty": 2 }')
-    assert (told["environment"], told["listener"]) == ("dev", "POST /orders/{order}")
-    assert told["headers"]["x-signature"] == "s"
-    assert told["headers"][":method"] == "POST"
-    assert told["headers"][":path"] == "/in/dev/orders/7?a=b%20c"
+    assert (result["environment"], result["listener"]) == ("dev", "POST /orders/{order}")
+    assert result["headers"]["x-signature"] == "s"
+    assert result["headers"][":method"] == "POST"
+    assert result["headers"][":path"] == "/in/dev/orders/7?a=b%20c"
     assert submitted(node_client).admitted == "hmac"
 
 

@@ -114,8 +114,8 @@ def _in_doubt() -> Execution:
 
 def _told(value: Any, model: type[BaseModel]) -> None:
     """Everything that is required is there, and nothing is there that is not documented."""
-    told = model.model_validate(value)
-    assert _undocumented(told) == []
+    result = model.model_validate(value)
+    assert _undocumented(result) == []
 
 
 def _undocumented(told: BaseModel) -> list[str]:

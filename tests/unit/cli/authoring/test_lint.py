@@ -76,9 +76,9 @@ def test_a_file_whose_name_is_no_utf_8_is_told(
     Path("tables").mkdir()
     Path(os.fsdecode(b"tables/K\xf6ln.csv")).write_text("a\n1\n")
     assert main.main(["process", command]) == 1
-    told = capsys.readouterr().err
-    assert "the file name tables/K\\xf6ln.csv is not valid UTF-8" in told
-    assert "rename the file" in told
+    output = capsys.readouterr().err
+    assert "the file name tables/K\\xf6ln.csv is not valid UTF-8" in output
+    assert "rename the file" in output
 
 
 @pytest.mark.parametrize("name", ["2024", "1e3", "null", "true"])

@@ -21,8 +21,8 @@ FAILED = {
 
 
 def test_cases_stand_below_their_process_with_what_is_wrong() -> None:
-    told = run_tests.format_results([{**HELD, "crashes": 4}, FAILED])
-    assert told.splitlines() == [
+    result = run_tests.format_results([{**HELD, "crashes": 4}, FAILED])
+    assert result.splitlines() == [
         "orders",
         "  ok    an order is stored (also with a crash at 4 points)",
         "  FAIL  a late one is told  [tests/orders.yaml:9]",
@@ -50,5 +50,5 @@ def test_what_would_steer_a_terminal_is_written_out_for_build_servers() -> None:
 
 
 def test_control_characters_that_steps_quote_leave_the_xml_whole() -> None:
-    told = run_tests.junit_xml([{**FAILED, "problems": ["ends as FAILED: \x1b[31m\0"]}])
-    assert ET.fromstring(told)[0][0][0].text == "ends as FAILED: \\x1b[31m\\x00"
+    result = run_tests.junit_xml([{**FAILED, "problems": ["ends as FAILED: \x1b[31m\0"]}])
+    assert ET.fromstring(result)[0][0][0].text == "ends as FAILED: \\x1b[31m\\x00"

@@ -21,12 +21,17 @@ def stored_version(version: str, text: str) -> dict[str, Any]:
     files = {"processes/orders.yaml": text.encode(), "environments/dev.yaml": b"environment: dev"}
     registry, limits = discover(extensions=False), Limits()
     (built,) = package.build(files, "dev", registry).versions
-    told = description.of_package(built.package, registry, limits)
+    result = description.of_package(built.package, registry, limits)
     effects = [
         {name: getattr(one, name) for name in ("step", "type", "effect", "connection", "digest")}
-        for one in told.effects
+        for one in result.effects
     ]
-    return {"process": "orders", "version": version, "files": dict(told.files), "effects": effects}
+    return {
+        "process": "orders",
+        "version": version,
+        "files": dict(result.files),
+        "effects": effects,
+    }
 
 
 @pytest.fixture(autouse=True)
@@ -56,8 +61,8 @@ def test_two_versions_differ_in_text_and_effects(shell: Shell, from_: str, to: s
 
 def test_an_environment_alone_is_compared_with_what_it_replaced(shell: Shell) -> None:
     result = shell.run("process", "diff", "orders", "--to", "dev", "-o", "json")
-    told = json.loads(result.stdout)
-    assert (told["from"]["version"], told["to"]["version"]) == (OLD, NEW)
+    actual = json.loads(result.stdout)
+    assert (actual["from"]["version"], actual["to"]["version"]) == (OLD, NEW)
     nothing = shell.run("process", "diff", "orders", "--to", "prod")
     assert (nothing.code, "no previous version is recorded for prod" in nothing.stderr) == (2, True)
 
@@ -84,15 +89,15 @@ def test_a_folder_is_compared_with_what_is_active(shell: Shell) -> None:
 
 
 def test_slips_are_told_with_what_there_is(shell: Shell) -> None:
-    told = shell.run("process", "diff", "orders", "--from", "prd", "--to", "dev")
-    assert told.code == 2
-    assert "prd does not identify a version of orders" in told.stderr
-    assert "prod (abababababab)" in told.stderr
-    told = shell.run("process", "diff", "orders", "-f", ".")
-    assert "you must choose a version" in told.stderr
-    told = shell.run("process", "diff", "orders", "-f", ".", "--to", "dev")
-    assert "--to and --file cannot be used together" in told.stderr
+    result = shell.run("process", "diff", "orders", "--from", "prd", "--to", "dev")
+    assert result.code == 2
+    assert "prd does not identify a version of orders" in result.stderr
+    assert "prod (abababababab)" in result.stderr
+    result = shell.run("process", "diff", "orders", "-f", ".")
+    assert "you must choose a version" in result.stderr
+    result = shell.run("process", "diff", "orders", "-f", ".", "--to", "dev")
+    assert "--to and --file cannot be used together" in result.stderr
     (shell.folder / "processes").mkdir()
     (shell.folder / "processes" / "orders.yaml").write_text(KEEPS.replace("table.put", "table.pt"))
-    told = shell.run("process", "diff", "orders", "-f", ".", "--from", "dev")
-    assert (told.code, "processes/orders.yaml:5:" in told.stderr) == (1, True)
+    result = shell.run("process", "diff", "orders", "-f", ".", "--from", "dev")
+    assert (result.code, "processes/orders.yaml:5:" in result.stderr) == (1, True)

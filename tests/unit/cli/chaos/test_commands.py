@@ -289,9 +289,9 @@ def test_what_people_add_to_a_context_outlives_a_change_of_members(tmp_path: Pat
 
     cluster_folder.remove_from_node_list(place.folder, "n3")
 
-    told = json.loads(path.read_text())
-    assert told["production"] is True
-    assert len(told["urls"]) == 2
+    text = json.loads(path.read_text())
+    assert text["production"] is True
+    assert len(text["urls"]) == 2
 
 
 @pytest.mark.parametrize("key", ["prodution", "Production", "prod", "is_production"])

@@ -31,6 +31,6 @@ class Proxy:
 def test_a_proxy_that_answers_for_a_dead_node_is_no_fault_of_ours(status: int, page: bytes) -> None:
     proxy = Proxy(SimpleNamespace(urls=("https://shop.example.com",)), status, page)
     seen = cluster_snapshot.probe(cast("ClusterClient", proxy), ["triggers"])
-    told = {one.about: one.level for one in doctor.run_checks(seen, {})}
-    assert told["https://shop.example.com"] == "fault"
-    assert told["leader"] == "fault"
+    result = {one.about: one.level for one in doctor.run_checks(seen, {})}
+    assert result["https://shop.example.com"] == "fault"
+    assert result["leader"] == "fault"

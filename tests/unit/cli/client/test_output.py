@@ -114,9 +114,9 @@ def test_part_with_many_facts_has_a_line_for_each(capsys: pytest.CaptureFixture[
 
 def test_show_leaves_out_what_is_empty(shell: Shell, service: FakeGatewayService) -> None:
     service.resources["execution/e1"] = an_execution()
-    told = shell.run("execution", "show", "e1").stdout.splitlines()
-    assert len(told) > 5
-    assert not [line for line in told if line.endswith("  -")]
+    result = shell.run("execution", "show", "e1").stdout.splitlines()
+    assert len(result) > 5
+    assert not [line for line in result if line.endswith("  -")]
 
 
 def test_of_many_facts_those_that_say_nothing_are_left_out(

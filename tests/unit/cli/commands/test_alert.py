@@ -44,7 +44,7 @@ def test_rules_are_those_of_prometheus_and_may_be_faster(shell: Shell) -> None:
 
 
 def test_cluster_status_names_what_fires(shell: Shell, service: FakeGatewayService) -> None:
-    told = {
+    fields = {
         **dict.fromkeys(("cluster", "leader", "epoch", "index", "accepted", "conservation_gap"), 1),
         "voters": ["n1"],
         "learners": [],
@@ -54,7 +54,7 @@ def test_cluster_status_names_what_fires(shell: Shell, service: FakeGatewayServi
     }
     firing = {"name": "PendingOldest", "labels": {"process": "orders"}}
     service.resources["cluster"] = {
-        **told,
+        **fields,
         "alerts": [firing, {"name": "QuorumAtRisk", "labels": {}}],
     }
     assert (

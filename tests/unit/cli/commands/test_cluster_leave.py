@@ -18,8 +18,8 @@ def test_a_namesake_of_another_cluster_stays(
         cluster_folder.create(shell.folder / name, Layout(nodes=3)) for name in ("here", "there")
     ]
     context = shell.folder / ".molecule" / "context.json"
-    told = json.loads(context.read_text())
-    context.write_text(json.dumps({**told, "ca": str(made[0 if is_ours else 1].ca)}))
+    text = json.loads(context.read_text())
+    context.write_text(json.dumps({**text, "ca": str(made[0 if is_ours else 1].ca)}))
     service.resources["leave/n2"] = {"node": "n2", "left": True}
     result = shell.run("cluster", "leave", "n2", "--dead", "--yes", "--folder", "here")
     assert result.code == 0, result.stderr

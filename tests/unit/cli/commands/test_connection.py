@@ -15,8 +15,8 @@ def test_levers_of_a_connection_are_moved(shell: Shell, service: FakeGatewayServ
         assert shell.run("connection", lever, "crm", "--environment", "prod").code == 0
     assert shell.run("connection", "limit", "crm", "5", "--per", "1m").code == 0
 
-    told = [(call.action, call.id, json.loads(call.json)) for call in service.calls]
-    assert told == [
+    result = [(call.action, call.id, json.loads(call.json)) for call in service.calls]
+    assert result == [
         ("steer", "dev/crm", {"lever": "pause", "reason": "it moves"}),
         *(
             ("steer", "prod/crm", {"lever": lever, "reason": ""})

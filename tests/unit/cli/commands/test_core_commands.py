@@ -50,9 +50,9 @@ def test_submit_prints_the_execution_as_facts(shell: Shell) -> None:
 def test_submit_with_wait_prints_the_documents_as_json(shell: Shell) -> None:
     result = shell.run("execution", "submit", "echo", "--input", "7", "--wait", "5s", "-o", "json")
 
-    told = json.loads(result.stdout)
+    actual = json.loads(result.stdout)
     assert result.code == 0
-    assert (told["state"], told["documents"][0]["value"]) == ("COMPLETED", 7)
+    assert (actual["state"], actual["documents"][0]["value"]) == ("COMPLETED", 7)
 
 
 def test_documents_of_a_result_are_printed_as_json_lines(shell: Shell) -> None:
@@ -90,8 +90,8 @@ def test_submit_each_makes_one_execution_per_line(
     Path("flights.jsonl").write_text('{"a": 1}\n\n{"a": 2}\n')
     result = shell.run("execution", "submit", "echo", "-f", "flights.jsonl", "--each", "--key", "k")
 
-    told = "accepted       2\nknown_already  0\nrefused        0\nkey            k\n"
-    assert (result.code, result.stdout) == (0, told)
+    actual = "accepted       2\nknown_already  0\nrefused        0\nkey            k\n"
+    assert (result.code, result.stdout) == (0, actual)
     assert sorted(service.keys) == ["k/0", "k/1"]
 
 
@@ -406,8 +406,8 @@ def test_process_is_paused_with_its_reason_and_resumed(
     assert shell.run("process", "resume", "echo", "--environment", "dev").code == 0
     assert shell.run("process", "settle-key", "echo", "N14228").code == 0
 
-    told = [(call.action, json.loads(call.json)) for call in service.calls]
-    assert told == [
+    result = [(call.action, json.loads(call.json)) for call in service.calls]
+    assert result == [
         ("pause", {"environment": "", "reason": "a fault there"}),
         ("resume", {"environment": "dev", "reason": ""}),
         ("settle_key", {"concurrency_key": "N14228", "environment": ""}),

@@ -149,13 +149,13 @@ def test_levers_are_sent_with_their_reason(shell: Shell, service: FakeGatewaySer
 
 
 def test_maintenance_and_changes(shell: Shell, service: FakeGatewayService) -> None:
-    told = {"maintenance": {"mode": "refuse", "reason": "new switches"}}
-    service.resources["maintenance/"] = told
+    fields = {"maintenance": {"mode": "refuse", "reason": "new switches"}}
+    service.resources["maintenance/"] = fields
     result = shell.run(
         *("cluster", "maintenance", "on", "--mode", "refuse", "--for", "30m", "--reason", "x"),
         *("-o", "json"),
     )
-    assert json.loads(result.stdout) == told["maintenance"]
+    assert json.loads(result.stdout) == fields["maintenance"]
     assert sent_actions(service)[0][2] == {"mode": "refuse", "for_ms": 1_800_000, "reason": "x"}
     line = {"at_ms": 5, "kind": "lever", "subject": "process dev/late", "text": "paused"}
     service.resources["changes"] = {"items": [line], "next": None}

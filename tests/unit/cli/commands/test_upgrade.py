@@ -27,14 +27,14 @@ def test_preflight_ends_with_1_when_a_check_failed(
 
 def test_status_shows_the_nodes_and_what_waits(shell: Shell, service: FakeGatewayService) -> None:
     node = {"id": "n2", "software": "0.1.0", "rules": 5, "up": True, "voter": True}
-    told = {"rules": 5, "newest_rules": 6, "waits_for": ["n2"], "nodes": [node], "upgrades": []}
-    told["switches_on"] = ["Awaited.notify", "begin_bulk", "pause_queue"]
-    service.resources["upgrade_status/"] = told
+    fields = {"rules": 5, "newest_rules": 6, "waits_for": ["n2"], "nodes": [node], "upgrades": []}
+    fields["switches_on"] = ["Awaited.notify", "begin_bulk", "pause_queue"]
+    service.resources["upgrade_status/"] = fields
     result = shell.run("upgrade", "status")
     assert result.code == 0
     assert "0.1.0" in result.stdout
     assert "  begin bulk, pause queue\n" in result.stdout
-    assert json.loads(shell.run("upgrade", "status", "-o", "json").stdout) == told
+    assert json.loads(shell.run("upgrade", "status", "-o", "json").stdout) == fields
 
 
 @pytest.mark.parametrize(("old", "code"), [(["n1"], 0), (["n1", "n2"], 1)])

@@ -17,8 +17,8 @@ def findings_by_subject(
     healthy: HealthyCluster, tests: Mapping[str, Any] = WELL
 ) -> dict[str, Finding]:
     """By what they are about; what is well left out."""
-    told = doctor.run_checks(healthy.snapshot(), tests)
-    return {one.about: one for one in told if one.level != "ok"}
+    result = doctor.run_checks(healthy.snapshot(), tests)
+    return {one.about: one for one in result if one.level != "ok"}
 
 
 def only_finding(healthy: HealthyCluster, tests: Mapping[str, Any] = WELL) -> Finding:
@@ -27,9 +27,9 @@ def only_finding(healthy: HealthyCluster, tests: Mapping[str, Any] = WELL) -> Fi
 
 
 def test_a_healthy_cluster_has_no_fault_and_says_what_was_looked_at() -> None:
-    told = doctor.run_checks(HealthyCluster().snapshot(), WELL)
-    assert {one.level for one in told} == {"ok"}
-    assert {one.about for one in told} >= {
+    result = doctor.run_checks(HealthyCluster().snapshot(), WELL)
+    assert {one.level for one in result} == {"ok"}
+    assert {one.about for one in result} >= {
         *("leader", "links", "clocks", "certificates", "software", "n1", "growth"),
         *("trigger prod/orders", "executions", "targets"),
     }
@@ -73,8 +73,8 @@ def test_with_one_node_that_never_saw_a_cluster_it_still_answers() -> None:
     healthy = HealthyCluster()
     healthy.probe_errors |= {"n1": "refused", "n2": "refused", "n3": "refused"}
     healthy.cluster = {"cluster": {}}
-    told = findings_by_subject(healthy, {})
-    assert set(told) == {"n1", "n2", "n3", "leader"}
+    result = findings_by_subject(healthy, {})
+    assert set(result) == {"n1", "n2", "n3", "leader"}
 
 
 def test_a_gap_that_one_voter_alone_has_is_told_with_its_name() -> None:
@@ -89,9 +89,9 @@ def test_workers_without_a_lease_are_told_apart_from_those_that_crashed() -> Non
     healthy = HealthyCluster()
     healthy.metrics["n2"] += 'molecule_worker_restarts_total{reason="SIGALRM"} 4.0\n'
     healthy.metrics["n3"] += 'molecule_worker_restarts_total{reason="SIGSEGV"} 1.0\n'
-    told = findings_by_subject(healthy)
-    assert told["n2"].told.startswith("4 workers stopped themselves because their lease expired")
-    assert told["n3"].told == "workers that died since the node started: 1 from SIGSEGV"
+    result = findings_by_subject(healthy)
+    assert result["n2"].told.startswith("4 workers stopped themselves because their lease expired")
+    assert result["n3"].told == "workers that died since the node started: 1 from SIGSEGV"
 
 
 def test_a_node_that_the_watchdog_emptied_waits_for_somebody() -> None:
@@ -123,9 +123,9 @@ def test_a_clock_that_is_off_and_files_that_run_out() -> None:
     healthy = HealthyCluster()
     healthy.metrics["n1"] = healthy.metrics["n1"].replace("-0.004", "-3.2")
     healthy.nodes["n3"]["checkup"]["descriptors_max"] = 50
-    told = findings_by_subject(healthy)
-    assert told["n2"].told == "clock is 3.2 s behind"
-    assert told["n3"].told == "the node process has 45 of 50 allowed files open"
+    result = findings_by_subject(healthy)
+    assert result["n2"].told == "clock is 3.2 s behind"
+    assert result["n3"].told == "the node process has 45 of 50 allowed files open"
 
 
 def test_whether_the_disk_lasts_the_night_and_which_process_fills_it() -> None:
@@ -136,9 +136,9 @@ def test_whether_the_disk_lasts_the_night_and_which_process_fills_it() -> None:
     assert growth.told == "executions add 10.0 GB per day; prod/orders accounts for 90%"
     for name in healthy.nodes:
         healthy.metrics[name] = healthy.metrics[name].replace("8e+10", "9e+9")
-    told = findings_by_subject(healthy)["n1"]
-    assert told.level == "fault"
-    assert told.told == (
+    result = findings_by_subject(healthy)["n1"]
+    assert result.level == "fault"
+    assert result.told == (
         "4.0 GB of disk space available, enough for 10 h at the current rate; "
         "prod/orders writes the most"
     )
@@ -166,8 +166,8 @@ def test_orders_stopped_arriving(change: dict[str, Any], level: str, words: str)
 def test_no_orders_is_no_fault_and_says_since_when() -> None:
     healthy = HealthyCluster()
     healthy.cluster["triggers"]["items"][0]["last_success_at_ms"] = NOW_MS - 7_200_000
-    told = {one.about: one for one in doctor.run_checks(healthy.snapshot(), WELL)}
-    one = told["trigger prod/orders"]
+    result = {one.about: one for one in doctor.run_checks(healthy.snapshot(), WELL)}
+    one = result["trigger prod/orders"]
     assert (one.level, one.told) == ("ok", "running on n2, last success: 2 h ago")
 
 
@@ -196,9 +196,9 @@ def test_how_much_would_be_lost_with_all_disks(minutes: int, every: int, level: 
     healthy.nodes["n2"]["checkup"]["log_every_ms"] = every * 60_000
     at_s = NOW_MS / 1000 - minutes * 60
     healthy.metrics["n3"] += f"molecule_backup_log_archived_timestamp_seconds {at_s}\n"
-    told = {one.about: one for one in doctor.run_checks(healthy.snapshot(), WELL)}["backup"]
-    assert told.level == level
-    assert f"archived up to {minutes} min ago" in told.told
+    result = {one.about: one for one in doctor.run_checks(healthy.snapshot(), WELL)}["backup"]
+    assert result.level == level
+    assert f"archived up to {minutes} min ago" in result.told
 
 
 def test_what_waits_for_a_person() -> None:
@@ -207,9 +207,9 @@ def test_what_waits_for_a_person() -> None:
     healthy.cluster["deadletters?state=open&limit=1000"] = {
         "items": [{"process": "orders", "at_ms": NOW_MS - 1_000}] * 7
     }
-    told = findings_by_subject(healthy)
-    assert told["executions"].told.startswith("400 in doubt")
-    assert told["process orders"].told == "7 new dead letters in the last hour"
+    result = findings_by_subject(healthy)
+    assert result["executions"].told.startswith("400 in doubt")
+    assert result["process orders"].told == "7 new dead letters in the last hour"
 
 
 def test_a_target_that_only_one_node_cannot_reach() -> None:
@@ -231,9 +231,9 @@ def test_an_open_breaker_and_a_lever() -> None:
         shop | {"breaker_state": "open", "waiting": 5},
         shop | {"connection": "bank", "steered": "pause"},
     ]
-    told = findings_by_subject(healthy)
-    assert told["connection prod/shop"].told == "circuit breaker is open, 5 waiting"
-    assert told["connection prod/bank"].level == "note"
+    result = findings_by_subject(healthy)
+    assert result["connection prod/shop"].told == "circuit breaker is open, 5 waiting"
+    assert result["connection prod/bank"].level == "note"
 
 
 def test_a_node_lacks_a_library_that_a_deployed_process_needs() -> None:

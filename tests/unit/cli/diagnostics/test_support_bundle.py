@@ -36,8 +36,8 @@ def test_texts_of_targets_are_blanked_however_deep_they_stand() -> None:
 def test_by_which_words_of_documents_people_looked_and_collected_stays_here() -> None:
     changed = {"kind": "bulk", "subject": "b1", "text": f"cancel 3: key={CANARY} step=a"}
     other = {"kind": "lever", "subject": "process dev/orders", "text": "paused"}
-    told = redaction.redact_response("cluster/changes", {"items": [changed, other], "next": None})
-    assert told["items"] == [{**changed, "text": "cancel 3: [redacted]"}, other]
+    result = redaction.redact_response("cluster/changes", {"items": [changed, other], "next": None})
+    assert result["items"] == [{**changed, "text": "cancel 3: [redacted]"}, other]
     many = {"items": [{"id": "b1", "filter": f"key={CANARY}"}]}
     lists = {"items": [{"queue": "collect:1", "collects": f"orders/gather {CANARY}"}]}
     for path, view in (("bulk-actions", many), ("queues", lists)):

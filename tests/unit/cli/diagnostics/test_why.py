@@ -106,10 +106,10 @@ def test_why_explains_the_code_of_a_decision(shell: Shell) -> None:
     ["connection_failed", "data", "statement", "table_conflict", "await_timeout", "http_503"],
 )
 def test_why_explains_the_code_that_an_execution_shows(shell: Shell, code: str) -> None:
-    told = failure_codes.explain(code)
-    assert told is not None
+    actual = failure_codes.explain(code)
+    assert actual is not None
     result = shell.run("why", code, "--output", "json")
-    assert json.loads(result.stdout) == {"code": code, "means": told[0], "then": told[1]}
+    assert json.loads(result.stdout) == {"code": code, "means": actual[0], "then": actual[1]}
     assert shell.nodes.requests == []
 
 

@@ -120,8 +120,8 @@ def test_certificates_of_a_configured_node_are_replaced_in_place_and_looked_at(
     assert certificate_renewal.parse_leaf(
         (authority / "gateway.pem").read_bytes(), trusted
     ).addresses == ("h2",)
-    told = json.loads(shell.run("ca", "status", *named, "-o", "json").stdout)
-    assert [(row["kind"], row["state"]) for row in told["items"]] == [
+    result = json.loads(shell.run("ca", "status", *named, "-o", "json").stdout)
+    assert [(row["kind"], row["state"]) for row in result["items"]] == [
         ("node", "valid"),
         ("gateway", "valid"),
         ("authority", "valid"),
@@ -223,11 +223,11 @@ def test_a_client_takes_over_the_authorities_of_its_cluster(
 ) -> None:
     trusted = shell.folder / ".molecule" / "ca.pem"
     trusted.write_bytes(certificates.create_authority("local").certificate_pem)
-    told = certificates.create_authority("local").certificate_pem
-    service.resources["authority/"] = {"cluster": "local", "ca": told.decode()}
+    actual = certificates.create_authority("local").certificate_pem
+    service.resources["authority/"] = {"cluster": "local", "ca": actual.decode()}
     result = shell.run("ca", "trust")
     assert result.code == 0, result.stderr
-    assert trusted.read_bytes() == told
+    assert trusted.read_bytes() == actual
     assert "is already up to date" in shell.run("ca", "trust").stderr
 
 

@@ -68,9 +68,9 @@ def test_no_authority_is_trusted_that_the_token_does_not_name(
     """Who sat in between could add one of another kind, and be given the secret of the token."""
     ours, other = (certificates.create_authority("local").certificate_pem for _ in range(2))
     hidden = other.replace(b" CERTIFICATE", b" TRUSTED CERTIFICATE")
-    told = {"cluster": "local", "ca": (ours + hidden).decode()}
+    fields = {"cluster": "local", "ca": (ours + hidden).decode()}
     client = httpx2.Client(
-        transport=httpx2.MockTransport(lambda _: httpx2.Response(200, json=told))
+        transport=httpx2.MockTransport(lambda _: httpx2.Response(200, json=fields))
     )
     monkeypatch.setattr(httpx2, "Client", lambda **_: client)
     trusted = tmp_path / "ca.pem"

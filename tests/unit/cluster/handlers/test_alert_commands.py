@@ -17,8 +17,8 @@ def began(id_: str = "1", name: str = "QuorumAtRisk", **labels: str) -> wire.Rec
 
 
 def record(replica: Replica, **fields: object) -> object:
-    said = wire.RecordAlerts(epoch=replica.state.epoch, **fields)  # type: ignore[arg-type]
-    return replica.say(record_alerts=said)
+    result = wire.RecordAlerts(epoch=replica.state.epoch, **fields)  # type: ignore[arg-type]
+    return replica.say(record_alerts=result)
 
 
 def told(replica: Replica, id_: str, state: str) -> object:
@@ -85,11 +85,11 @@ def test_somebody_takes_an_alert_on_once() -> None:
 def test_a_silence_covers_alerts_with_its_labels_until_it_is_over() -> None:
     replica = Replica()
     record(replica, began=[began("1", process="orders"), began("2", process="mail")])
-    said = wire.SilenceAlerts(
+    result = wire.SilenceAlerts(
         id="s", name="QuorumAtRisk", labels={"process": "mail"}, for_ms=60_000, actor=ADA
     )
     until_ms = replica.state.time_ms + 60_000
-    assert replica.say(silence_alerts=said) == Applied(until_ms)
+    assert replica.say(silence_alerts=result) == Applied(until_ms)
     shown = alert_views.list_alerts(replica.state, include_resolved=False)
     assert {one["id"]: one["silent_until_ms"] for one in shown} == {"1": 0, "2": until_ms}
     replica.at_ms += 60_001
@@ -102,8 +102,8 @@ def test_a_silence_covers_alerts_with_its_labels_until_it_is_over() -> None:
 
 @pytest.mark.parametrize("for_ms", [0, -1, alert_commands.SILENCE_MS_MAX + 1])
 def test_a_silence_has_an_end(for_ms: int) -> None:
-    said = wire.SilenceAlerts(id="s", name="*", for_ms=for_ms)
-    assert Replica().say(silence_alerts=said) == Rejected("invalid", {"field": "for_ms"})
+    result = wire.SilenceAlerts(id="s", name="*", for_ms=for_ms)
+    assert Replica().say(silence_alerts=result) == Rejected("invalid", {"field": "for_ms"})
 
 
 def test_both_tables_are_bounded_and_what_fires_is_never_dropped() -> None:
@@ -134,9 +134,9 @@ def test_a_storm_of_tickets_leaves_room_for_a_page() -> None:
 
 def test_a_test_fires_once() -> None:
     replica = Replica()
-    said = wire.TestAlert(id="t", severity="ticket", actor=ADA)
-    assert replica.say(test_alert=said) == Applied(1)
-    assert replica.say(test_alert=said) == Applied(0, {"repeated": True})
+    result = wire.TestAlert(id="t", severity="ticket", actor=ADA)
+    assert replica.say(test_alert=result) == Applied(1)
+    assert replica.say(test_alert=result) == Applied(0, {"repeated": True})
     assert to_tell(replica) == ["firing"]
 
 

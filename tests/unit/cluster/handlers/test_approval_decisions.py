@@ -25,8 +25,8 @@ def decide(
         payload=wire.Payload(inline=b"1"),
         actor=wire.Actor(kind="user", name=by),
     )
-    said = wire.DecideApproval(signal=signal, choice=choice, comment="fine")
-    return replica.say(decide_approval=said)
+    result = wire.DecideApproval(signal=signal, choice=choice, comment="fine")
+    return replica.say(decide_approval=result)
 
 
 def waiting(*awaited: wire.Awaited) -> Replica:
@@ -40,13 +40,19 @@ def test_a_decision_ends_the_wait_and_stands_in_the_timeline() -> None:
     signal = wire.SignalExecution(
         execution="e1", signal="approval:c1", name="approval:ok", correlation="c1"
     )
-    said = wire.DecideApproval(signal=signal, choice="approve", comment="fine")
-    result = replica.result(decide_approval=said)
+    actual = wire.DecideApproval(signal=signal, choice="approve", comment="fine")
+    result = replica.result(decide_approval=actual)
     execution = replica.execution("e1")
     assert (execution.state, execution.reason) == (PENDING, "decided")
     (line,) = [row for row in result.changes.timeline if row.kind == "decided"]
-    told = {"approval": "e1.c1", "step": "ok", "choice": "approve", "comment": "fine", "actor": ""}
-    assert line.facts == told
+    fields = {
+        "approval": "e1.c1",
+        "step": "ok",
+        "choice": "approve",
+        "comment": "fine",
+        "actor": "",
+    }
+    assert line.facts == fields
 
 
 def test_another_decision_is_refused_with_the_first_one_and_the_same_again_is_not() -> None:

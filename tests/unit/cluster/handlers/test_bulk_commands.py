@@ -14,8 +14,8 @@ ANNA = wire.Actor(kind="user", name="anna")
 
 
 def begin(replica: Replica, *items: str, name: str = "b1", action: str = "cancel") -> Outcome:
-    said = wire.BeginBulk(bulk=name, action=action, items=items, actor=ANNA, filter="orders")
-    return replica.say(begin_bulk=said)
+    result = wire.BeginBulk(bulk=name, action=action, items=items, actor=ANNA, filter="orders")
+    return replica.say(begin_bulk=result)
 
 
 def known(replica: Replica, name: str = "b1") -> BulkAction:
@@ -23,13 +23,13 @@ def known(replica: Replica, name: str = "b1") -> BulkAction:
 
 
 def cancel(name: str) -> wire.BulkStep:
-    said = wire.CancelExecution(execution=name, actor=ANNA)
-    return wire.BulkStep(item=name, command=wire.Command(version=1, cancel_execution=said))
+    result = wire.CancelExecution(execution=name, actor=ANNA)
+    return wire.BulkStep(item=name, command=wire.Command(version=1, cancel_execution=result))
 
 
 def work(replica: Replica, *steps: wire.BulkStep, epoch: int = 0, name: str = "b1") -> Outcome:
-    said = wire.WorkBulk(epoch=epoch or replica.state.epoch, bulk=name, steps=steps)
-    return replica.say(work_bulk=said)
+    result = wire.WorkBulk(epoch=epoch or replica.state.epoch, bulk=name, steps=steps)
+    return replica.say(work_bulk=result)
 
 
 def test_each_item_has_an_outcome_and_the_last_one_ends_it() -> None:
@@ -58,8 +58,8 @@ def test_an_item_is_done_once_although_a_second_leader_says_it_again() -> None:
     replica.intend("e1", token, "k1")
     replica.end("e1", token, "IN_DOUBT")
     answer = wire.Answer(effect_key="k1", answer="done")
-    said = wire.ResolveEffects(execution="e1", answers=[answer])
-    step = wire.BulkStep(item="e1", command=wire.Command(version=1, resolve_effects=said))
+    result = wire.ResolveEffects(execution="e1", answers=[answer])
+    step = wire.BulkStep(item="e1", command=wire.Command(version=1, resolve_effects=result))
     begin(replica, "e1", "e2", action="resolve")
     work(replica, step)
     first = replica.execution("e1").state
@@ -82,8 +82,8 @@ def test_it_is_whole_after_a_restore_at_any_place() -> None:
 
 
 def again(replica: Replica, name: str) -> wire.BulkStep:
-    said = replica.submission(f"again-{name}")
-    return wire.BulkStep(item=name, command=wire.Command(version=1, submit_execution=said))
+    result = replica.submission(f"again-{name}")
+    return wire.BulkStep(item=name, command=wire.Command(version=1, submit_execution=result))
 
 
 def test_what_has_no_room_now_is_for_later_with_all_behind_it() -> None:

@@ -18,10 +18,10 @@ def lines(replica: Replica, count: int) -> list[tuple[str, str, str]]:
 
 
 def activate(replica: Replica, version: str) -> None:
-    said = wire.PutVersion(
+    result = wire.PutVersion(
         process="orders", version=version, package=wire.Payload(inline=version.encode())
     )
-    replica.say(put_version=said)
+    replica.say(put_version=result)
     moved = wire.ActivateVersion(environment=ENVIRONMENT, process="orders", version=version)
     replica.say(activate_version=moved)
 
@@ -30,11 +30,11 @@ def test_deployments_rollbacks_and_levers_are_told_with_who_and_why() -> None:
     replica = Replica()
     activate(replica, "v2")
     activate(replica, "v1")
-    said = wire.PauseProcess(
+    result = wire.PauseProcess(
         environment=ENVIRONMENT, process="orders", paused=True, actor=ANNA, reason="wrong prices"
     )
-    replica.say(pause_process=said)
-    replica.say(pause_process=said)
+    replica.say(pause_process=result)
+    replica.say(pause_process=result)
     assert lines(replica, 3) == [
         ("deployment", "test/orders", "activated version v2 instead of v1"),
         ("rollback", "test/orders", "rolled back to version v1 instead of v2"),
@@ -53,8 +53,8 @@ def test_a_rollback_and_a_drain_are_told_with_their_reasons() -> None:
     replica.say(activate_version=back)
     replica.say(drain_node=wire.DrainNode(node="n1", actor=ANNA, reason="new disk"))
     replica.say(undrain_node=wire.UndrainNode(node="n1", actor=ANNA, reason="it is in"))
-    told = list(restored(replica).controls.history.values())[-3:]
-    assert [one.reason for one in told] == ["wrong prices", "new disk", "it is in"]
+    result = list(restored(replica).controls.history.values())[-3:]
+    assert [one.reason for one in result] == ["wrong prices", "new disk", "it is in"]
 
 
 def test_an_upgrade_of_a_node_is_told_and_work_is_not() -> None:
@@ -88,8 +88,8 @@ def test_rows_and_purges_of_people_are_told_once_with_a_count() -> None:
         replica.say(edit_table=wire.EditTable(environment=ENVIRONMENT, change=change, actor=ANNA))
     horizon = wire.Horizon(retention_class="failed_documents", before_ms=replica.at_ms)
     for actor, epoch in ((ANNA, 0), (ANNA, 0), (None, replica.state.epoch)):
-        said = wire.PurgeEnded(epoch=epoch, horizons=[horizon], slice_max=5, actor=actor)
-        replica.say(purge_ended=said)
+        result = wire.PurgeEnded(epoch=epoch, horizons=[horizon], slice_max=5, actor=actor)
+        replica.say(purge_ended=result)
     assert lines(replica, 2) == [
         ("table", "table test/rates", "row put"),
         ("purge", "cluster", "purged of what had ended: failed documents"),
@@ -100,10 +100,10 @@ def test_rows_and_purges_of_people_are_told_once_with_a_count() -> None:
 def test_a_secret_is_never_told() -> None:
     replica = Replica()
     sealed = wire.SealedValue(master_key="m", data_key=b"dk", value=b"hidden")
-    said = wire.SetCredential(
+    result = wire.SetCredential(
         environment=ENVIRONMENT, name="crm", version=1, sealed=sealed, actor=ANNA
     )
-    replica.say(set_credential=said)
+    replica.say(set_credential=result)
     assert lines(replica, 1) == [("credential", "test/crm", "set")]
 
 

@@ -195,8 +195,8 @@ def test_a_restored_replica_goes_on_with_the_same_lists() -> None:
         sorted(machine.rows(), reverse=True), index=machine.index, term=1, rolling_hash=b""
     )
     assert replica.machine.state_hash() == machine.state_hash()
-    said = wire.CollectDocument(
+    result = wire.CollectDocument(
         execution="e3", token=third, effect_key="i", step="gather", key="a", document="4", count=3
     )
-    assert input_of(replica.result(collect_document=said)) == [b"[1,2,4]"]
+    assert input_of(replica.result(collect_document=result)) == [b"[1,2,4]"]
     assert waiting(replica) == ["3"]

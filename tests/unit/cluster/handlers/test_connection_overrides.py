@@ -28,14 +28,14 @@ ANNA = wire.Actor(kind="user", name="anna")
 
 
 def steer(replica: Replica, lever: str, **fields: object) -> Outcome:
-    said = wire.SteerConnection(
+    result = wire.SteerConnection(
         environment=ENVIRONMENT,
         connection="crm",
         lever=lever,
         actor=ANNA,
         **fields,  # type: ignore[arg-type]  # fields of the message
     )
-    return replica.say(steer_connection=said)
+    return replica.say(steer_connection=result)
 
 
 @pytest.mark.parametrize("policy", [FREE, CRM, LIMITED])
@@ -171,8 +171,8 @@ def test_a_senseless_lever_is_refused(lever: str, fields: dict[str, int], code: 
 
 
 def test_an_unknown_connection_has_no_levers() -> None:
-    said = wire.SteerConnection(environment=ENVIRONMENT, connection="other", lever="pause")
-    assert reason(a_replica(FREE).say(steer_connection=said)) == "unknown_connection"
+    result = wire.SteerConnection(environment=ENVIRONMENT, connection="other", lever="pause")
+    assert reason(a_replica(FREE).say(steer_connection=result)) == "unknown_connection"
 
 
 def test_why_tells_who_holds_the_calls_back_and_that_few_go_first_afterwards() -> None:

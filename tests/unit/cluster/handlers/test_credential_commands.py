@@ -17,9 +17,9 @@ CRM = CredentialName(ENVIRONMENT, "crm-token")
 
 def put(replica: Replica, version: int, value: bytes = b"sealed", **fields: Any) -> Outcome:
     sealed = wire.SealedValue(master_key="k1", data_key=b"wrapped", value=value)
-    told = {"environment": ENVIRONMENT, "name": "crm-token", "sealed": sealed, **fields}
+    result = {"environment": ENVIRONMENT, "name": "crm-token", "sealed": sealed, **fields}
     actor = wire.Actor(kind="token", name="admin")
-    return replica.say(set_credential=wire.SetCredential(version=version, actor=actor, **told))
+    return replica.say(set_credential=wire.SetCredential(version=version, actor=actor, **result))
 
 
 def wrap(replica: Replica, version: int, key: str = "k2") -> Outcome:
@@ -154,5 +154,5 @@ def test_people_see_who_and_when_and_workers_what_is_sealed() -> None:
         "actor": "token:admin",
         "master_key": "k1",
     }
-    told = credential_views.encrypted_for_workers(replica.state, ENVIRONMENT)
-    assert (told.version, [one.sealed.value for one in told.credentials]) == (2, [b"sealed"])
+    result = credential_views.encrypted_for_workers(replica.state, ENVIRONMENT)
+    assert (result.version, [one.sealed.value for one in result.credentials]) == (2, [b"sealed"])

@@ -206,8 +206,8 @@ def test_group_belongs_to_one_process() -> None:
 
 
 def a_listener(**fields: Any) -> wire.Listener:
-    told = {"method": "POST", "path": "/orders/{id}", "reply": "result", "auth": "token"}
-    return wire.Listener(**{**told, **fields})
+    result = {"method": "POST", "path": "/orders/{id}", "reply": "result", "auth": "token"}
+    return wire.Listener(**{**result, **fields})
 
 
 def listening_views(replica: Replica) -> list[tuple[str, str]]:

@@ -211,8 +211,8 @@ def test_copy_of_a_confirmation_that_was_held_up_says_nothing_of_a_later_try() -
     replica = Replica()
     token = replica.start("e1")
     replica.intend("e1", token, "a")
-    told = [wire.Confirmation(effect_key="a", how="failed_definitely")]
-    word = wire.ConfirmEffects(execution="e1", token=token, confirmations=told, sequence=1)
+    result = [wire.Confirmation(effect_key="a", how="failed_definitely")]
+    word = wire.ConfirmEffects(execution="e1", token=token, confirmations=result, sequence=1)
     replica.say(confirm_effects=word)
     replica.checkpoint("e1", token, 1)
     replica.intend("e1", token, "a")

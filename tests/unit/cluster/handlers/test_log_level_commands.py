@@ -18,10 +18,10 @@ MINUTE_MS = 60_000
 def set_level(
     replica: Replica, level: str = "debug", for_ms: int = MINUTE_MS, process: str = "orders"
 ) -> Outcome:
-    said = wire.SetLogLevel(
+    result = wire.SetLogLevel(
         environment=ENVIRONMENT, process=process, level=level, for_ms=for_ms, actor=ANNA
     )
-    return replica.say(set_log_level=said)
+    return replica.say(set_log_level=result)
 
 
 def in_force(replica: Replica, *, after_ms: int = 0) -> list[tuple[str, str]]:
@@ -72,11 +72,11 @@ def test_workers_of_every_node_hear_of_it_with_their_lease() -> None:
     replica = Replica()
     set_level(replica)
     (answer,) = hear(a_leader(), replica).messages
-    told = answer.heartbeat.log_levels
-    assert [(one.process, one.level) for one in told] == [(f"{ENVIRONMENT}/orders", "debug")]
+    result = answer.heartbeat.log_levels
+    assert [(one.process, one.level) for one in result] == [(f"{ENVIRONMENT}/orders", "debug")]
     agent = an_agent()
     agent.worker_ready("w1", now_us=0)
     reply = a_reply(beat(agent, 1_000_000))
-    reply.heartbeat.log_levels.extend(told)
+    reply.heartbeat.log_levels.extend(result)
     ((_, order),) = agent.handle_leader_message(reply, now_us=1_100_000).to_workers
-    assert list(order.lease.log_levels) == list(told)
+    assert list(order.lease.log_levels) == list(result)

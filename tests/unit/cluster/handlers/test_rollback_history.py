@@ -13,14 +13,14 @@ ANNA = wire.Actor(kind="user", name="anna")
 
 def activate(replica: Replica, version: str, **fields: object) -> object:
     replica.say(put_version=wire.PutVersion(process="orders", version=version))
-    said = wire.ActivateVersion(
+    result = wire.ActivateVersion(
         environment=ENVIRONMENT,
         process="orders",
         version=version,
         actor=ANNA,
         **fields,  # type: ignore[arg-type]  # its fields
     )
-    return replica.say(activate_version=said)
+    return replica.say(activate_version=result)
 
 
 def orders(replica: Replica) -> Deployment:

@@ -21,13 +21,13 @@ def told(
     body: str = "1",
     **fields: object,
 ) -> Outcome:
-    said = {"name": "go", "payload": wire.Payload(inline=b"1"), **fields}
+    result = {"name": "go", "payload": wire.Payload(inline=b"1"), **fields}
     return replica.say(
         signal_execution=wire.SignalExecution(
             execution=execution,
             signal=signal,
             body_digest=body,
-            **said,  # type: ignore[arg-type]  # fields of the message
+            **result,  # type: ignore[arg-type]  # fields of the message
         )
     )
 

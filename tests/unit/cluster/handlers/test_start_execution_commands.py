@@ -15,15 +15,15 @@ PENDING, WAITING = ExecutionState.PENDING, ExecutionState.WAITING
 
 def dispatch(replica: Replica, by: str, token: int, started: str, **fields: Any) -> Outcome:
     """The holder of `by` starts an execution for an effect, in the first try under this id."""
-    told = {"effect_key": "k", "sequence": 0, "wait": False, **fields}
+    result = {"effect_key": "k", "sequence": 0, "wait": False, **fields}
     submission = replica.submission(
         started,
-        idempotency_key=f"key of {told['effect_key']}",
-        **told.pop("submission", {}),
+        idempotency_key=f"key of {result['effect_key']}",
+        **result.pop("submission", {}),
     )
     return replica.say(
         dispatch_execution=wire.DispatchExecution(
-            execution=by, token=token, submission=submission, **told
+            execution=by, token=token, submission=submission, **result
         )
     )
 

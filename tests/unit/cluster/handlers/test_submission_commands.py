@@ -14,10 +14,10 @@ def hint(replica: Replica, node: str = "n1", *, life: int = 0) -> wire.Placement
 
 
 def pause(replica: Replica, process: str = "orders", *, paused: bool = True) -> Outcome:
-    said = wire.PauseProcess(
+    result = wire.PauseProcess(
         environment=ENVIRONMENT, process=process, paused=paused, reason="a fault there"
     )
-    return replica.say(pause_process=said)
+    return replica.say(pause_process=result)
 
 
 def verdict(replica: Replica, name: str, **fields: object) -> str:
@@ -97,8 +97,12 @@ def test_paused_process_is_told_with_who_and_why_and_survives_a_new_version() ->
             environment=ENVIRONMENT, process="orders", version="v2"
         )
     )
-    (told,) = core_views.list_deployments(replica.state)
-    assert (told["version"], told["paused"], told["pause_reason"]) == ("v2", True, "a fault there")
+    (result,) = core_views.list_deployments(replica.state)
+    assert (result["version"], result["paused"], result["pause_reason"]) == (
+        "v2",
+        True,
+        "a fault there",
+    )
     replica.submit("e1")
     assert reason(replica.assign("e1")) == "paused"
     pause(replica, paused=False)

@@ -106,8 +106,8 @@ def test_conditions(action: str, condition: str, expected: str, without: str, wi
         replica, (token,) = started("e1")
         if row:
             edit(replica)
-        said = {"action": action, "condition": condition, "expected": expected, "value": "9"}
-        assert answer(replica.change("e1", token, "f1", **said)) == found
+        fields = {"action": action, "condition": condition, "expected": expected, "value": "9"}
+        assert answer(replica.change("e1", token, "f1", **fields)) == found
         after = {"put": "9", "delete": None}[action]
         before = "1" if row else None
         assert value(replica) == (after if found == "done" else before)

@@ -106,7 +106,7 @@ def test_a_version_says_how_durable_it_is() -> None:
 def test_why_tells_where_it_ran_and_that_nobody_decided() -> None:
     failed = record(state="FAILED", error_code="crash", error="lost", tries=3)
     (row,) = say(Replica(), failed).changes.history
-    told = volatile_execution_views.explain(row.view, index=7)
-    assert {answer["decided"] for answer in told["answers"]} == {False}
-    assert "ran immediately on n2 (attempt 3)" in told["answers"][0]["text"]
-    assert told["answers"][1]["text"] == "ended FAILED, crash: lost"
+    result = volatile_execution_views.explain(row.view, index=7)
+    assert {answer["decided"] for answer in result["answers"]} == {False}
+    assert "ran immediately on n2 (attempt 3)" in result["answers"][0]["text"]
+    assert result["answers"][1]["text"] == "ended FAILED, crash: lost"

@@ -62,11 +62,13 @@ def test_who_goes_on_is_told_once_and_is_not_ended() -> None:
 
 def test_an_odd_number_of_documents_is_told_of_what_completes() -> None:
     replica = a_replica(documents_min=2, documents_max=3)
-    told = {}
+    recorded = {}
     for documents in (1, 2, 3, 4):
         token = replica.start(f"e{documents}", process=PROCESS)
-        told[documents] = replica.end(f"e{documents}", token, documents=documents).changes.breaches
-    assert told == {1: [(PROCESS, "documents")], 2: [], 3: [], 4: [(PROCESS, "documents")]}
+        recorded[documents] = replica.end(
+            f"e{documents}", token, documents=documents
+        ).changes.breaches
+    assert recorded == {1: [(PROCESS, "documents")], 2: [], 3: [], 4: [(PROCESS, "documents")]}
     token = replica.start("e5", process=PROCESS)
     assert replica.end("e5", token, "FAILED").changes.breaches == []
 

@@ -28,9 +28,9 @@ def test_node_that_drains_gets_nothing_and_keeps_what_it_has() -> None:
     assert drain(replica, "n1") == Applied(1)
     replica.submit("e2")
     assert reason(replica.assign("e2", "n1")) == "not_schedulable"
-    told = shown(replica, "n1")
-    assert (told["draining"], told["drained"], told["held"]) == (True, False, 1)
-    assert (told["drain_actor"], told["drain_until_ms"]) == ("user:ann", NOW_MS + 5_000)
+    result = shown(replica, "n1")
+    assert (result["draining"], result["drained"], result["held"]) == (True, False, 1)
+    assert (result["drain_actor"], result["drain_until_ms"]) == ("user:ann", NOW_MS + 5_000)
 
 
 def test_node_is_drained_when_it_has_nothing_left() -> None:
@@ -47,8 +47,8 @@ def test_drain_said_again_changes_only_until_when() -> None:
     drain(replica, "n1")
     replica.at_ms += 1_000
     assert drain(replica, "n1", timeout_ms=60_000) == Applied(0, {"repeated": True})
-    told = shown(replica, "n1")
-    assert (told["drain_at_ms"], told["drain_until_ms"]) == (NOW_MS, NOW_MS + 61_000)
+    result = shown(replica, "n1")
+    assert (result["drain_at_ms"], result["drain_until_ms"]) == (NOW_MS, NOW_MS + 61_000)
 
 
 def test_what_cannot_be_drained_is_refused() -> None:

@@ -14,8 +14,8 @@ def create(replica: Replica, digest: str = "t1", *, role: str = "voter") -> Outc
 
 
 def admit(replica: Replica, node: str = "n9", **fields: str) -> Outcome:
-    said = {"digest": "t1", "role": "voter", "request": "r1", **fields}
-    return replica.say(admit_node=wire.AdmitNode(node=node, **said))
+    result = {"digest": "t1", "role": "voter", "request": "r1", **fields}
+    return replica.say(admit_node=wire.AdmitNode(node=node, **result))
 
 
 def forget(replica: Replica, node: str) -> Outcome:

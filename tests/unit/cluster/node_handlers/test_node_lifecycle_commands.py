@@ -57,8 +57,8 @@ def test_life_that_ended_before_it_registered_does_not_end_the_next_one() -> Non
 
 
 def _register(replica: Replica, life: str, follows: int) -> str:
-    said = wire.RegisterNode(node="n1", life=life, follows=follows)
-    return reason(replica.say(register_node=said))
+    result = wire.RegisterNode(node="n1", life=life, follows=follows)
+    return reason(replica.say(register_node=result))
 
 
 @pytest.mark.parametrize("first", ["living", "dead"])
@@ -103,8 +103,8 @@ def test_worker_death_is_told_with_its_evidence() -> None:
         )
     )
     assert result.outcomes == (Applied(0, {"moved": 1}),)
-    told = result.changes.timeline[0]
-    assert (told.kind, told.facts["evidence"], told.facts["charged"]) == (
+    actual = result.changes.timeline[0]
+    assert (actual.kind, actual.facts["evidence"], actual.facts["charged"]) == (
         "worker_died",
         "signal 9",
         True,

@@ -76,8 +76,8 @@ def test_all_that_was_active_is_held_and_nothing_of_it_starts() -> None:
     replica.submit("new")
     assert states(replica)["new"] is _S.PENDING
     assert reason(replica.assign("new", "n9")) == "paused"
-    said = wire.ReleaseParked(execution="pending", actor=ANNA)
-    assert reason(replica.say(release_parked=said)) == "restored"
+    result = wire.ReleaseParked(execution="pending", actor=ANNA)
+    assert reason(replica.say(release_parked=result)) == "restored"
 
 
 def test_who_waited_for_its_node_is_held_whatever_node_of_that_name_comes() -> None:
@@ -93,8 +93,8 @@ def test_who_waited_for_its_node_is_held_whatever_node_of_that_name_comes() -> N
     replica.say(end_hold=hold)
     # Its time-out stands still for as long as nobody has said what to assume.
     assert states(replica) == {"e1": _S.HELD}
-    said = wire.ReleaseProcess(environment=ENVIRONMENT, process="local", assume="verify")
-    assert replica.say(release_process=said) == Applied(1)
+    result = wire.ReleaseProcess(environment=ENVIRONMENT, process="local", assume="verify")
+    assert replica.say(release_process=result) == Applied(1)
     assert isinstance(replica.assign("e1", "n1"), Applied)
     check(replica)
 
@@ -136,10 +136,10 @@ def test_no_version_of_a_credential_is_used_twice() -> None:
 
     def set_(version: int) -> str:
         sealed = wire.SealedValue(master_key="k", data_key=b"d", value=b"%d" % version)
-        said = wire.SetCredential(
+        result = wire.SetCredential(
             environment=ENVIRONMENT, name="db", version=version, sealed=sealed
         )
-        return reason(replica.say(set_credential=said))
+        return reason(replica.say(set_credential=result))
 
     assert set_(1) == ""
     begin(replica)
@@ -203,10 +203,10 @@ def test_triggers_stay_off_until_somebody_says_so() -> None:
         return [one.process for one in found]
 
     def let_go(*, triggers: bool) -> None:
-        said = wire.ReleaseProcess(
+        result = wire.ReleaseProcess(
             environment=ENVIRONMENT, process="watch", assume="done", triggers=triggers
         )
-        replica.say(release_process=said)
+        replica.say(release_process=result)
 
     assert planned() == []
     let_go(triggers=False)
@@ -225,8 +225,8 @@ def test_who_was_in_doubt_before_the_backup_still_gets_its_answer() -> None:
     begin(replica)
     replica.at_ms = LATER_MS
     release(replica, "done")
-    said = wire.Answer(effect_key="e1/tell/0", answer="not_done")
-    outcome = replica.say(resolve_effects=wire.ResolveEffects(execution="e1", answers=[said]))
+    result = wire.Answer(effect_key="e1/tell/0", answer="not_done")
+    outcome = replica.say(resolve_effects=wire.ResolveEffects(execution="e1", answers=[result]))
     assert outcome == Applied(0, {"state": "PENDING"})
 
 
@@ -259,8 +259,8 @@ def test_the_last_backup_is_remembered() -> None:
 
 
 def archived(replica: Replica, above: int, index: int) -> Outcome:
-    said = wire.RecordArchived(node="n2", above=above, index=index, through_ms=NOW_MS)
-    return replica.say(record_archived=said)
+    result = wire.RecordArchived(node="n2", above=above, index=index, through_ms=NOW_MS)
+    return replica.say(record_archived=result)
 
 
 def test_the_archive_of_the_log_is_told_without_a_gap() -> None:

@@ -23,9 +23,9 @@ PENDING, WAITING, ASSIGNED = (
 
 def begin(replica: Replica, by: str, token: int, key: str, **fields: Any) -> Outcome:
     """The holder of `by` begins a part for an effect."""
-    told = {"sequence": 0, "step": "each", "input": wire.Payload(inline=b"[]"), **fields}
-    said = wire.BeginPart(execution=by, token=token, effect_key=key, **told)
-    return replica.say(begin_part=said)
+    result = {"sequence": 0, "step": "each", "input": wire.Payload(inline=b"[]"), **fields}
+    actual = wire.BeginPart(execution=by, token=token, effect_key=key, **result)
+    return replica.say(begin_part=actual)
 
 
 def value(outcome: Outcome) -> str:
@@ -90,9 +90,9 @@ def test_the_end_of_a_part_is_told_with_its_node() -> None:
     waiting(replica)
     token = held(replica, "e1~1", "n2")
     ended = replica.end("e1~1", token, result=wire.Payload(inline=b"[1]"))
-    told = [row for row in ended.changes.timeline if row.execution == "e1"]
-    assert [row.kind for row in told] == ["part_ended", "pending"]
-    assert told[0].facts == {"execution": "e1~1", "state": "COMPLETED", "node": "n2"}
+    result = [row for row in ended.changes.timeline if row.execution == "e1"]
+    assert [row.kind for row in result] == ["part_ended", "pending"]
+    assert result[0].facts == {"execution": "e1~1", "state": "COMPLETED", "node": "n2"}
 
 
 def test_it_goes_on_when_half_of_the_parts_have_ended() -> None:
@@ -196,8 +196,8 @@ def test_its_timeout_waits_for_that_of_its_parts() -> None:
 
     def over(name: str) -> Outcome:
         epoch = replica.state.epoch
-        said = wire.FailExecution(epoch=epoch, execution=name, error_code="timeout")
-        return replica.say(fail_execution=said)
+        result = wire.FailExecution(epoch=epoch, execution=name, error_code="timeout")
+        return replica.say(fail_execution=result)
 
     assert reason(over("e1")) == "parts_open"
     assert isinstance(over("e1~1"), Applied)
@@ -260,8 +260,8 @@ def test_who_gives_an_effect_up_ends_no_part() -> None:
     replica.intend("e1", token, "effect")
     replica.end("e1", token, "IN_DOUBT")
     replica.at_ms += 60_000
-    said = wire.Answer(effect_key="effect", answer="fail")
-    replica.say(resolve_effects=wire.ResolveEffects(execution="e1", answers=[said]))
+    result = wire.Answer(effect_key="effect", answer="fail")
+    replica.say(resolve_effects=wire.ResolveEffects(execution="e1", answers=[result]))
     assert [one.state for one in replica.state.executions.values()] == [PENDING, PENDING]
 
 
@@ -291,8 +291,8 @@ def test_time_does_not_count_while_a_part_waits_for_people() -> None:
     assert replica.execution("e1~2").deadline_at_ms == before_ms + 90_000
     delivery = assignment_messages.run_message(replica.state, {}, replica.execution("e1"))
     assert delivery.deadline_in_ms == 60_000
-    said = wire.Answer(effect_key="effect", answer="done")
-    replica.say(resolve_effects=wire.ResolveEffects(execution="e1~1", answers=[said]))
+    result = wire.Answer(effect_key="effect", answer="done")
+    replica.say(resolve_effects=wire.ResolveEffects(execution="e1~1", answers=[result]))
     assert replica.execution("e1").deadline_at_ms == before_ms + 90_000
     assert state_checks.violations(replica.state) == []
 

@@ -34,8 +34,8 @@ def set_forward(replica: Replica, set_ms: int, *, passed_ms: int = 0) -> None:
 
 def says_not_done(replica: Replica) -> str:
     answer = wire.Answer(effect_key="a", answer="not_done")
-    said = wire.ResolveEffects(execution="e1", answers=[answer])
-    outcome = replica.say(resolve_effects=said)
+    result = wire.ResolveEffects(execution="e1", answers=[answer])
+    outcome = replica.say(resolve_effects=result)
     return "" if isinstance(outcome, Applied) else reason(outcome)
 
 
@@ -103,8 +103,8 @@ def test_a_request_that_was_given_up_is_not_over_because_the_time_was_set() -> N
 
     def says(effect: str, answer: str) -> str:
         answers = [wire.Answer(effect_key=effect, answer=answer)]
-        said = wire.ResolveEffects(execution="e1", answers=answers)
-        return reason(replica.say(resolve_effects=said))
+        result = wire.ResolveEffects(execution="e1", answers=answers)
+        return reason(replica.say(resolve_effects=result))
 
     assert says("a", "fail") == ""
     set_forward(replica, DAY_MS)

@@ -55,14 +55,14 @@ def told(
     well: tuple[str, ...] = (),
     wrong: tuple[str, ...] = (),
 ) -> Outcome:
-    said = wire.RecordCalls(
+    result = wire.RecordCalls(
         environment=ENVIRONMENT,
         connection="crm",
         failures=failures + len(wrong),
         succeeded=well,
         failed=wrong,
     )
-    return replica.say(record_calls=said)
+    return replica.say(record_calls=result)
 
 
 def hold(replica: Replica, *names: str, gate: str = "crm") -> None:
@@ -121,8 +121,8 @@ def test_failures_of_long_ago_do_not_count() -> None:
 
 def test_an_opened_breaker_is_told_to_people() -> None:
     replica = a_replica()
-    said = wire.RecordCalls(environment=ENVIRONMENT, connection="crm", failures=3)
-    result = replica.result(record_calls=said)
+    actual = wire.RecordCalls(environment=ENVIRONMENT, connection="crm", failures=3)
+    result = replica.result(record_calls=actual)
     assert [alarm.name for alarm in result.changes.alarms] == ["breaker_opened"]
 
 
@@ -283,13 +283,13 @@ def test_calls_of_a_connection_without_a_breaker_are_refused() -> None:
 
 
 def permits(replica: Replica, count: int, **fields: object) -> Outcome:
-    said = wire.TakePermits(
+    result = wire.TakePermits(
         environment=ENVIRONMENT,
         connection="crm",
         count=count,
         **fields,  # type: ignore[arg-type]  # fields of the message
     )
-    return replica.say(take_permits=said)
+    return replica.say(take_permits=result)
 
 
 def given(outcome: Outcome) -> int:

@@ -166,10 +166,10 @@ def test_a_list_with_a_document_of_before_is_asked_about() -> None:
     assert brought("goes on", outcome.value, "d") == "verify"
     # Nobody brings another one: its time is over.
     ((until_ms, waits),) = replica.state.collection_ends
-    said = wire.EndCollection(
+    result = wire.EndCollection(
         epoch=replica.state.epoch, environment=ENVIRONMENT, name=waits.queue, until_ms=until_ms
     )
-    ended = replica.say(end_collection=said)
+    ended = replica.say(end_collection=result)
     assert isinstance(ended, Applied)
     progress = replica.execution(str(ended.facts["execution"])).progress
     assert progress is not None

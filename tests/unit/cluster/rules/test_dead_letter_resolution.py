@@ -29,8 +29,8 @@ def left(replica: Replica, name: str, count: int = 1, **payload: Any) -> list[st
     replica.submit(name, process="ledger", concurrency_key=KEY)
     outcome = replica.assign(name)
     assert isinstance(outcome, Applied), outcome
-    said = [wire.DeadLetter(document=f"d{n}", step="tell", **payload) for n in range(count)]
-    result = replica.end(name, outcome.value, dead_letters=said)
+    actual = [wire.DeadLetter(document=f"d{n}", step="tell", **payload) for n in range(count)]
+    result = replica.end(name, outcome.value, dead_letters=actual)
     return [f"{row.index}.{row.number}" for row in result.changes.dead_letters]
 
 
@@ -48,10 +48,10 @@ def ref(replica: Replica, letter: str, execution: str, **fields: Any) -> wire.Le
 
 def discard(replica: Replica, letter: str, execution: str, **fields: Any) -> Outcome:
     actor = wire.Actor(kind="user", name="anna")
-    said = wire.DiscardLetter(
+    result = wire.DiscardLetter(
         letter=ref(replica, letter, execution, **fields), actor=actor, reason="old"
     )
-    return replica.say(discard_letter=said)
+    return replica.say(discard_letter=result)
 
 
 def redrive(replica: Replica, name: str, letter: str, execution: str, **fields: Any) -> Outcome:
@@ -70,8 +70,8 @@ def redrive(replica: Replica, name: str, letter: str, execution: str, **fields: 
 
 def purge(replica: Replica, before_ms: int) -> Any:
     horizon = wire.Horizon(retention_class=RetentionClass.FAILED_DOCUMENTS, before_ms=before_ms)
-    said = wire.PurgeEnded(epoch=replica.state.epoch, slice_max=100, horizons=[horizon])
-    return replica.result(purge_ended=said)
+    result = wire.PurgeEnded(epoch=replica.state.epoch, slice_max=100, horizons=[horizon])
+    return replica.result(purge_ended=result)
 
 
 def is_ready(replica: Replica, name: str) -> bool:

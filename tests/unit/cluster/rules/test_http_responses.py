@@ -28,8 +28,8 @@ def test_first_answer_is_kept_and_waiters_are_told() -> None:
     assert result.changes.answered == [ExecutionId("e1")]
     kept = [row.payload for row in result.changes.payloads if row.slot == http_responses.SLOT]
     assert len(kept) == 1
-    told = wire.HttpAnswer.FromString(wire.Payload.FromString(kept[0] or b"").inline)
-    assert told == an_answer()
+    actual = wire.HttpAnswer.FromString(wire.Payload.FromString(kept[0] or b"").inline)
+    assert actual == an_answer()
 
 
 def test_later_answer_leaves_only_a_line() -> None:
@@ -54,8 +54,8 @@ def test_answer_that_no_gateway_could_send_is_refused() -> None:
     replica = Replica()
     token = replica.start("e1")
     for answer in (an_answer(99), an_answer(body=b"x" * http_responses.BYTES_MAX)):
-        said = replica.say(record_checkpoint=a_checkpoint(token, 1, answer))
-        assert reason(said) == "invalid"
+        result = replica.say(record_checkpoint=a_checkpoint(token, 1, answer))
+        assert reason(result) == "invalid"
 
 
 def test_that_there_was_an_answer_survives_a_snapshot() -> None:

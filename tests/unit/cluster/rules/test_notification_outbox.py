@@ -54,11 +54,11 @@ def test_what_happens_again_just_before_it_is_dropped_is_told_again() -> None:
     replica.at_ms += 2 * MINUTE_MS
     replica.end("e1", tokens["e1"])
     ((name, first),) = kept(replica).items()
-    told = heard(name, at_ms=first.notice.at_ms)
-    assert record(replica, told=[told]) == Applied(1)
+    result = heard(name, at_ms=first.notice.at_ms)
+    assert record(replica, told=[result]) == Applied(1)
     # The leader has seen that all have heard of it, and says so behind the next one.
     replica.end("e2", tokens["e2"])
-    assert record(replica, done=[told]) == Applied(0)
+    assert record(replica, done=[result]) == Applied(0)
     assert kept(replica)[name].deliveries == {}
     assert "e2" in kept(replica)[name].notice.text
 
@@ -93,11 +93,11 @@ def test_when_there_is_no_room_what_matters_least_gives_way() -> None:
 def test_a_step_says_a_thing_once_however_often_it_is_repeated() -> None:
     replica = Replica()
     token = replica.start("e1")
-    said = wire.Notice(route="ops", severity="info", title="Hello", labels={"a": "1"})
+    result = wire.Notice(route="ops", severity="info", title="Hello", labels={"a": "1"})
 
     def send(by: int = token) -> Outcome:
         return replica.say(
-            send_notice=wire.SendNotice(execution="e1", token=by, effect_key="k", notice=said)
+            send_notice=wire.SendNotice(execution="e1", token=by, effect_key="k", notice=result)
         )
 
     assert isinstance(send(), Applied)

@@ -25,8 +25,8 @@ def end(replica: Replica, name: str, process: str = "brief", *, letters: int = 0
 
 def purge(replica: Replica, before_ms: int, *, process: str = "brief") -> Outcome:
     horizon = wire.ProcessHorizon(environment=ENVIRONMENT, process=process, before_ms=before_ms)
-    said = wire.PurgeEnded(epoch=replica.state.epoch, slice_max=2, processes=[horizon])
-    return replica.say(purge_ended=said)
+    result = wire.PurgeEnded(epoch=replica.state.epoch, slice_max=2, processes=[horizon])
+    return replica.say(purge_ended=result)
 
 
 def test_documents_of_this_process_alone_are_let_go_in_slices() -> None:

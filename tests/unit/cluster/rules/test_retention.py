@@ -19,14 +19,14 @@ def _ended(replica: Replica, name: str, state: str = "COMPLETED", at_ms: int = N
 
 
 def _purge(replica: Replica, *, slice_max: int = 100, **horizons: int) -> object:
-    said = wire.PurgeEnded(
+    result = wire.PurgeEnded(
         epoch=replica.state.epoch,
         slice_max=slice_max,
         horizons=[
             wire.Horizon(retention_class=name, before_ms=at_ms) for name, at_ms in horizons.items()
         ],
     )
-    return replica.say(purge_ended=said)
+    return replica.say(purge_ended=result)
 
 
 def _documents(replica: Replica) -> list[str]:
@@ -132,12 +132,12 @@ def test_an_old_leader_purges_nothing() -> None:
     replica = Replica()
     _ended(replica, "e1")
     replica.at_ms = NOW_MS + 10
-    said = wire.PurgeEnded(
+    result = wire.PurgeEnded(
         epoch=replica.state.epoch - 1 or 99,
         slice_max=10,
         horizons=[wire.Horizon(retention_class=COMPLETED, before_ms=NOW_MS + 10)],
     )
-    assert reason(replica.say(purge_ended=said)) == "stale_epoch"
+    assert reason(replica.say(purge_ended=result)) == "stale_epoch"
     assert len(_documents(replica)) == 2
 
 

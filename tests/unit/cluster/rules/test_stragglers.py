@@ -29,8 +29,8 @@ def is_ready(replica: Replica, name: str = "e2") -> bool:
 
 
 def release(replica: Replica, token: int) -> str:
-    said = wire.ReleaseKey(epoch=replica.state.epoch, execution="e1", token=token)
-    return reason(replica.say(release_key=said))
+    result = wire.ReleaseKey(epoch=replica.state.epoch, execution="e1", token=token)
+    return reason(replica.say(release_key=result))
 
 
 def test_what_was_cancelled_keeps_its_key_until_its_holder_has_stopped() -> None:

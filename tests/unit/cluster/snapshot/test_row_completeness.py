@@ -142,11 +142,11 @@ def _place(known: cluster_state.ClusterState, table: str) -> dict[Any, Any]:
 def test_a_row_holds_every_field(table: str, kind: type, key: Any) -> None:
     before, after = cluster_state.ClusterState(), cluster_state.ClusterState()
     made = _Maker().of(kind)
-    said = {name: getattr(made, name) for name in get_type_hints(kind) if hasattr(made, name)}
+    result = {name: getattr(made, name) for name in get_type_hints(kind) if hasattr(made, name)}
     if isinstance(key, str):
-        key = key.format(**said)
+        key = key.format(**result)
     elif type(key) is tuple and isinstance(key[0], str):
-        key = tuple(part.format(**said) for part in key)
+        key = tuple(part.format(**result) for part in key)
     _place(before, table)[key] = made
     for name, row_key, value in state_encoder.all_rows(before):
         if name == table and value is not None:

@@ -47,8 +47,8 @@ def test_due_of_nothing_is_nothing() -> None:
 
 
 def test_bounds_of_a_configuration_come_back_from_a_claim() -> None:
-    told = replicated_limits.to_wire(Limits(dedup_keys_max=7), Timing(lease_ms=9_000))
-    back = replicated_limits.from_wire(told)
+    result = replicated_limits.to_wire(Limits(dedup_keys_max=7), Timing(lease_ms=9_000))
+    back = replicated_limits.from_wire(result)
     assert (back.dedup_keys_max, back.lease_ms) == (7, 9_000)
 
 

@@ -39,25 +39,27 @@ def restored(replica: Replica) -> ClusterState:
 
 def pause(replica: Replica, mode: str = "", *, paused: bool = True, **fields: Any) -> Outcome:
     named = {"process": "orders", **fields}
-    said = wire.PauseProcess(environment=ENVIRONMENT, paused=paused, mode=mode, actor=ANNA, **named)
-    return replica.say(pause_process=said)
+    result = wire.PauseProcess(
+        environment=ENVIRONMENT, paused=paused, mode=mode, actor=ANNA, **named
+    )
+    return replica.say(pause_process=result)
 
 
 def pause_trigger(replica: Replica, process: str = "files", *, paused: bool = True) -> Outcome:
-    said = wire.PauseTrigger(environment=ENVIRONMENT, process=process, paused=paused, actor=ANNA)
-    return replica.say(pause_trigger=said)
+    result = wire.PauseTrigger(environment=ENVIRONMENT, process=process, paused=paused, actor=ANNA)
+    return replica.say(pause_trigger=result)
 
 
 def maintain(replica: Replica, mode: str, for_ms: int = 0) -> Outcome:
-    said = wire.SetMaintenance(mode=mode, for_ms=for_ms, actor=ANNA, reason="new switches")
-    return replica.say(set_maintenance=said)
+    result = wire.SetMaintenance(mode=mode, for_ms=for_ms, actor=ANNA, reason="new switches")
+    return replica.say(set_maintenance=result)
 
 
 def order(replica: Replica, **fields: Any) -> Outcome:
-    said = wire.OrderTrigger(
+    result = wire.OrderTrigger(
         environment=ENVIRONMENT, process="files", group="test/files/schedule", **fields
     )
-    return replica.say(order_trigger=said)
+    return replica.say(order_trigger=result)
 
 
 def with_trigger(**fields: int) -> Replica:
@@ -85,8 +87,10 @@ def test_a_frozen_process_starts_nothing_and_its_holders_are_asked_to_give_back(
     replica = Replica()
     token = replica.start("e1")
     replica.submit("e2")
-    said = wire.PauseProcess(environment=ENVIRONMENT, process="orders", paused=True, mode="freeze")
-    changes = replica.result(pause_process=said).changes
+    result = wire.PauseProcess(
+        environment=ENVIRONMENT, process="orders", paused=True, mode="freeze"
+    )
+    changes = replica.result(pause_process=result).changes
     assert changes.frozen == [(ENVIRONMENT, "orders")]
     replica.end("e1", token, "PENDING", reason="handed_back")
     assert planned(replica) == []
@@ -148,9 +152,11 @@ def test_stop_with_cancel_ends_in_one_order_whatever_the_order_of_the_nodes() ->
     machine = replica.machine
     rows = sorted(machine.rows(), key=lambda row: row[:2])
     again = StateMachine.restore(rows, index=machine.index, term=1, rolling_hash=b"")
-    said = wire.PauseProcess(environment=ENVIRONMENT, process="orders", paused=True, mode="stop")
-    said.cancel = True
-    entry = wire.Entry(at_ms=replica.at_ms, commands=[wire.Command(version=1, pause_process=said)])
+    result = wire.PauseProcess(environment=ENVIRONMENT, process="orders", paused=True, mode="stop")
+    result.cancel = True
+    entry = wire.Entry(
+        at_ms=replica.at_ms, commands=[wire.Command(version=1, pause_process=result)]
+    )
     for one in (machine, again):
         one.apply_entry(one.index + 1, 1, entry.SerializeToString())
     assert again.state_hash() == machine.state_hash()
@@ -203,14 +209,14 @@ def test_an_order_to_fire_stands_until_the_trigger_says_that_it_fired() -> None:
     (known,) = restored(replica).controls.orders.values()
     assign_trigger(replica)
     trigger = next(iter(replica.state.triggers.values()))
-    told = wire.RecordGroup(
+    result = wire.RecordGroup(
         group="test/files/schedule",
         environment=ENVIRONMENT,
         process="files",
         trigger_token=trigger.token,
         fired=known.fire,
     )
-    replica.say(record_group=told)
+    replica.say(record_group=result)
     assert [one.fire for one in replica.state.controls.orders.values()] == [0]
 
 
@@ -233,8 +239,8 @@ def test_a_paused_queue_gives_nothing_and_keeps_what_comes() -> None:
     replica = Replica()
     token = replica.start("e1")
     replica.put("e1", token, "put", '"a"')
-    said = wire.PauseQueue(environment=ENVIRONMENT, queue="parcels", paused=True, actor=ANNA)
-    assert replica.say(pause_queue=said) == Applied()
+    result = wire.PauseQueue(environment=ENVIRONMENT, queue="parcels", paused=True, actor=ANNA)
+    assert replica.say(pause_queue=result) == Applied()
     replica.put("e1", token, "put2", '"b"')
     assert replica.take("e1", token, "take", 5).facts["value"] == "[]"
     assert len(restored(replica).controls.queues) == 1
@@ -250,9 +256,9 @@ def test_purging_a_queue_spares_what_somebody_has_and_what_came_later() -> None:
     replica.take("e1", token, "take", 1)
     (queue,) = replica.state.item_queues.values()
     through = list(queue.items)[3]
-    said = wire.PurgeQueue(environment=ENVIRONMENT, queue="parcels", through=through, items_max=2)
-    assert replica.say(purge_queue=said) == Applied(2, {"left": True})
-    assert replica.say(purge_queue=said) == Applied(1, {"left": False})
+    result = wire.PurgeQueue(environment=ENVIRONMENT, queue="parcels", through=through, items_max=2)
+    assert replica.say(purge_queue=result) == Applied(2, {"left": True})
+    assert replica.say(purge_queue=result) == Applied(1, {"left": False})
     assert [item.value for item in queue.items.values()] == ["0", "4"]
     assert state_checks.violations(replica.state) == []
 

@@ -267,9 +267,9 @@ def test_an_archive_that_lies_about_a_size_is_not_believed() -> None:
     with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED) as archive:
         archive.writestr(SHEET, whole)
     content = packed.getvalue()
-    for told in (len, zlib.crc32):
+    for result in (len, zlib.crc32):
         content = content.replace(
-            struct.pack("<L", told(whole)), struct.pack("<L", told(whole[:10]))
+            struct.pack("<L", result(whole)), struct.pack("<L", result(whole[:10]))
         )
     with zipfile.ZipFile(io.BytesIO(content)) as archive:
         assert archive.read(SHEET) == whole[:10], "who believes it notices nothing"

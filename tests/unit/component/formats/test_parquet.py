@@ -53,8 +53,13 @@ def test_types_of_columns_are_those_of_the_layout() -> None:
     types = {"amount": "DECIMAL(12,2)", "day": "DATE", "at": "TIMESTAMP", "id": "DECIMAL(38,0)"}
     row = {"amount": "12.50", "day": "2026-03-01", "at": "2026-03-01T10:00:00", "id": "1" * 38}
     with parquet._InMemoryDatabase(written([row, {}], **types)) as memory:
-        told = memory.execute("DESCRIBE FROM 'memory://file.parquet'").fetchall()
-    assert [kind for _, kind, *_ in told] == ["DECIMAL(12,2)", "DATE", "TIMESTAMP", "DECIMAL(38,0)"]
+        result = memory.execute("DESCRIBE FROM 'memory://file.parquet'").fetchall()
+    assert [kind for _, kind, *_ in result] == [
+        "DECIMAL(12,2)",
+        "DATE",
+        "TIMESTAMP",
+        "DECIMAL(38,0)",
+    ]
     assert values(written([row], **types)) == [row]
     assert values(written([], day="DATE")) == []
 

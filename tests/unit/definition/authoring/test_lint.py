@@ -34,21 +34,23 @@ def test_a_name_that_no_document_has_is_doubted_where_fields_are_known() -> None
 - {id: b, type: map, merge: true, to: {double: totl, all: lines}}
 - {id: c, type: log, message: "${double} ${amount}"}
 """
-    told = "no test case or earlier step provides the field %s, so this expression returns nothing"
+    result = (
+        "no test case or earlier step provides the field %s, so this expression returns nothing"
+    )
     assert lint_warnings(steps) == [
-        f"6:48 {told % 'totl'} (did you mean total?)",
-        f"7:31 {told % 'amount'} (available: all, double, lines, total)",
+        f"6:48 {result % 'totl'} (did you mean total?)",
+        f"7:31 {result % 'amount'} (available: all, double, lines, total)",
     ]
 
 
 def test_a_name_inside_of_a_new_object_is_doubted_too() -> None:
-    (told,) = lint_warnings("- {id: a, type: map, to: {all: amount, bill: {total: amuont}}}")
-    assert "5:54 no test case or earlier step provides the field amuont" in told
+    (result,) = lint_warnings("- {id: a, type: map, to: {all: amount, bill: {total: amuont}}}")
+    assert "5:54 no test case or earlier step provides the field amuont" in result
 
 
 def test_a_text_without_quotes_is_told_how_to_be_one() -> None:
-    (told,) = lint_warnings("- {id: a, type: map, to: {state: accepted}}")
-    assert "(to use a literal string, write '\"accepted\"'; available: amount, order-id)" in told
+    (result,) = lint_warnings("- {id: a, type: map, to: {state: accepted}}")
+    assert "(to use a literal string, write '\"accepted\"'; available: amount, order-id)" in result
 
 
 def test_nothing_is_said_where_any_field_may_be() -> None:
@@ -65,8 +67,8 @@ def test_nothing_is_said_where_any_field_may_be() -> None:
 
 def test_expressions_over_an_answer_are_not_taken_for_ones_over_the_document() -> None:
     get = "{id: a, type: http.paginate, connection: desk, items: orders, path: '/${amont}'}"
-    (told,) = lint_warnings(f"- {get}")
-    assert "no test case or earlier step provides the field amont" in told
+    (result,) = lint_warnings(f"- {get}")
+    assert "no test case or earlier step provides the field amont" in result
 
 
 @pytest.mark.parametrize("match", ["type: lookup", "type: join, on: made_by"])
@@ -105,8 +107,8 @@ def test_what_a_path_of_parallel_found_is_gone_behind_it() -> None:
     two: [{id: b, type: map, to: {left: amount}}]
 - {id: end, type: map, to: {all: price, same: amount}}
 """
-    (told,) = lint_warnings(steps)
-    assert "provides the field price, so this expression returns nothing" in told
+    (result,) = lint_warnings(steps)
+    assert "provides the field price, so this expression returns nothing" in result
 
 
 def test_a_minus_in_the_name_of_a_field_is_a_subtraction() -> None:
@@ -118,7 +120,7 @@ def test_a_minus_in_the_name_of_a_field_is_a_subtraction() -> None:
 
 def test_an_effect_wants_a_timeout_and_a_verify() -> None:
     step = "- {id: tell, type: http.request, connection: desk, method: POST%s}"
-    assert [told.split(" (")[0] for told in lint_warnings(step % "")] == [
+    assert [result.split(" (")[0] for result in lint_warnings(step % "")] == [
         (
             "5:3 this step has effect once but no `verify`, so an unknown outcome must be "
             "resolved by an operator"
@@ -166,16 +168,16 @@ def test_what_a_step_takes_no_notice_of_is_told() -> None:
 
 def test_a_post_that_only_asks_wants_its_answer_to_go_somewhere() -> None:
     step = "- {id: ask, type: http.request, connection: desk, method: POST, effect: pure%s}"
-    (told,) = lint_warnings(step % "")
-    assert told.startswith(
+    (result,) = lint_warnings(step % "")
+    assert result.startswith(
         "5:3 this step only reads data, but its result is discarded (set `output"
     )
     assert lint_warnings(step % ", output: replace") == []
 
 
 def test_dedup_wants_to_know_what_becomes_of_the_second_while_the_first_may_fail() -> None:
-    (told,) = lint_warnings("- {id: once, type: dedup, key: amount}")
-    assert told.startswith(
+    (result,) = lint_warnings("- {id: once, type: dedup, key: amount}")
+    assert result.startswith(
         "5:3 a duplicate that arrives while the first execution is running is dropped"
     )
     assert lint_warnings("- {id: once, type: dedup, key: amount, under_way: duplicate}") == []
@@ -214,8 +216,8 @@ def test_a_secret_in_an_environment_is_told_and_not_repeated(text: str, *, is_se
         processes=f"{HEAD}steps: [{{id: a, type: stop}}]",
         environments=f"environment: d\nconnections:\n  x:\n    {text}\n",
     )
-    told = [one.what for one in found.warnings]
-    assert any("secret" in what for what in told) == is_secret
+    result = [one.what for one in found.warnings]
+    assert any("secret" in what for what in result) == is_secret
     assert "hunter2" not in str(found.warnings)
 
 
@@ -224,14 +226,14 @@ def test_an_address_in_a_process_is_told_and_the_name_of_a_schema_is_not() -> No
 - {id: a, type: http.request, connection: desk, path: "/x", headers: {to: "https://a.example.com"}}
 - {id: b, type: validate, schema: {$schema: "http://json-schema.org/draft-07/schema#"}}
 """
-    (told,) = lint_warnings(steps)
-    assert told.startswith("5:75 this address is outside environments/")
+    (result,) = lint_warnings(steps)
+    assert result.startswith("5:75 this address is outside environments/")
 
 
 def test_a_file_that_nobody_reads_is_told() -> None:
     files = {"processes/a.yaml": f"{HEAD}steps: [{{id: a, type: stop}}]".encode()}
-    (told,) = lint({**files, "tests/a.yml": b""}, REGISTRY, Limits()).warnings
-    assert str(told) == (
+    (result,) = lint({**files, "tests/a.yml": b""}, REGISTRY, Limits()).warnings
+    assert str(result) == (
         "tests/a.yml:1:1 this file is ignored because its extension is .yml (rename it to "
         "end in .yaml)"
     )
@@ -265,8 +267,8 @@ def test_the_field_of_a_decision_is_known_behind_it() -> None:
 - {id: ok, type: approval, show: {what: amount}}
 - {id: a, type: map, to: {all: decision, none: decide}}
 """
-    (told,) = lint_warnings(steps)
-    assert "provides the field decide" in told
+    (result,) = lint_warnings(steps)
+    assert "provides the field decide" in result
 
 
 @pytest.mark.parametrize(
@@ -284,12 +286,12 @@ def test_a_try_for_several_documents_wants_to_know_whether_each_is_caught_alone(
 ) -> None:
     safe = "{id: t, type: try, %sbody: [{id: a, type: raise, code: X}], catch: [{steps: %s}]}"
     safe %= (each, "[{id: l, type: log, message: no}]")
-    told = [
+    result = [
         one
         for one in lint_warnings(f"- {before}\n- {safe}")
         if "all documents go to `catch`" in one
     ]
-    assert bool(told) is is_asked
+    assert bool(result) is is_asked
     inside = f"- {before}\n- {{id: f, type: foreach, steps: [{safe}]}}"
     assert not any("all documents go to `catch`" in one for one in lint_warnings(inside))
 
@@ -343,8 +345,8 @@ def test_the_name_of_an_xml_namespace_is_no_address() -> None:
 
 def test_a_secret_is_told_wherever_it_stands() -> None:
     head = f'{HEAD}description: "https://ann:hunter2@crm.example.com"\n'
-    (told,) = lint_warnings("- {id: a, type: stop}", head=head)
-    assert told.startswith("4:14 this value looks like a plaintext secret")
+    (result,) = lint_warnings("- {id: a, type: stop}", head=head)
+    assert result.startswith("4:14 this value looks like a plaintext secret")
 
 
 def test_a_case_without_documents_says_nothing_of_their_fields() -> None:

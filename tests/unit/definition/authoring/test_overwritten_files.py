@@ -30,9 +30,11 @@ def is_warned_about(steps: str, trigger: str = "trigger: {type: manual}\n") -> b
     text = f"molecule: 1\nprocess: p\nowner: me\n{trigger}steps:\n{steps}"
     found = lint({**FILES, "processes/p.yaml": text.encode()}, REGISTRY, Limits())
     assert found.faults == ()
-    told = [one.what for one in found.warnings]
-    assert set(told) <= {"every document is written to the same file, so only the last one is kept"}
-    return bool(told)
+    result = [one.what for one in found.warnings]
+    assert set(result) <= {
+        "every document is written to the same file, so only the last one is kept"
+    }
+    return bool(result)
 
 
 @pytest.mark.parametrize("path", ["out.csv", "${$trigger.date}/${$environment.values.desk}.csv"])

@@ -34,8 +34,8 @@ def test_its_timeout_is_that_of_the_list_and_not_of_a_request() -> None:
     ],
 )
 def test_it_stands_among_the_steps_of_the_process(steps: str) -> None:
-    told = " ".join(str(finding) for finding in parsed(steps).findings)
-    assert "collect must be a top-level step of the process" in told
+    result = " ".join(str(finding) for finding in parsed(steps).findings)
+    assert "collect must be a top-level step of the process" in result
 
 
 @pytest.mark.parametrize("overlap", ["skip", "replace"])

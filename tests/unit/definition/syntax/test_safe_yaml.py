@@ -83,8 +83,8 @@ def test_what_is_refused_says_why(text: str | bytes, what: str) -> None:
 
 
 def test_an_expression_without_quotes_is_told_to_need_them() -> None:
-    (told,) = load_errors('to: {price: $add(price, "1")}')
-    assert (told.line, told.hint) == (
+    (result,) = load_errors('to: {price: $add(price, "1")}')
+    assert (result.line, result.hint) == (
         1,
         "check the indentation, and put quotes around strings that contain , : # [ ] { or }",
     )
@@ -103,8 +103,8 @@ def test_an_expression_without_quotes_is_told_to_need_them() -> None:
 def test_characters_that_yaml_refuses_are_told_with_their_place_and_what_to_do(
     text: str, place: tuple[int, int], hint: str
 ) -> None:
-    (told,) = load_errors(text)
-    assert ((told.line, told.column), told.hint) == (place, hint)
+    (result,) = load_errors(text)
+    assert ((result.line, result.column), result.hint) == (place, hint)
 
 
 def test_size_and_events_are_bounded() -> None:

@@ -24,21 +24,21 @@ steps:
 
 def test_a_document_that_no_position_named_for_a_while_is_stored_again() -> None:
     """What nothing refers to is let go, so it counts only until the next checkpoint."""
-    said: list[Checkpoint] = []
+    recorded: list[Checkpoint] = []
 
     def listen(point: str, instruction: Instruction) -> bool:
         if point == "after" and isinstance(instruction, Commit):
-            said.append(instruction.checkpoint)
+            recorded.append(instruction.checkpoint)
         return False
 
     given = documents({"text": "a" * 5_000})
     Execution(a_process(THERE_AND_BACK), given, crash=listen).run()
     there: set[Digest] = set()
-    for checkpoint in said:
+    for checkpoint in recorded:
         named = {reference.digest for reference in checkpoint.refers_to}
         assert named <= there | {blob.digest for blob in checkpoint.blobs}
         there = named
-    assert len(said) == 3
+    assert len(recorded) == 3
 
 
 def test_a_list_of_large_documents_is_kept_in_pieces_that_a_store_takes() -> None:

@@ -146,11 +146,11 @@ steps:
 """)
     execution = Execution(process, documents({"n": 1}, {"n": 2}))
     execution.run()
-    told = [
+    result = [
         (note.step, note.type, note.documents_in, note.documents_out, note.detail)
         for note in execution.kept.notes
     ]
-    assert told == [("kept", "filter", 2, 1, ""), ("put", "target.put", 1, 1, "taken")]
+    assert result == [("kept", "filter", 2, 1, ""), ("put", "target.put", 1, 1, "taken")]
 
 
 def test_the_timeline_is_bounded() -> None:

@@ -75,8 +75,8 @@ def test_too_many_rounds_are_an_error_that_can_be_caught() -> None:
     finish = execution.run()
     assert finish.state is FAILED
     assert finish.failure is not None
-    told = (finish.failure.error_class, finish.failure.code, finish.failure.step)
-    assert told == (ErrorClass.LIMIT, "repeat_max", "poll")
+    result = (finish.failure.error_class, finish.failure.code, finish.failure.step)
+    assert result == (ErrorClass.LIMIT, "repeat_max", "poll")
     assert execution.target.reads == 2
     steps = """
   - id: safe
@@ -221,8 +221,8 @@ def test_a_document_in_doubt_goes_on_in_its_round_alone() -> None:
     assert execution.run().state is ExecutionState.IN_DOUBT
     execution.answer("e1/poll/tell/0~1", "done")
     assert [d.value["n"] for d in execution.run().documents] == [1, 2]
-    told = [f"e1/poll/tell/{at}~{n}" for at in (0, 1) for n in (1, 2)]
-    assert sorted(target.keys()) == [*told, "e1/put/0", "e1/put/1"]
+    result = [f"e1/poll/tell/{at}~{n}" for at in (0, 1) for n in (1, 2)]
+    assert sorted(target.keys()) == [*result, "e1/put/0", "e1/put/1"]
 
 
 VERIFY = "verify: {steps: [{id: ask-%s, type: target.ask, of: %s}], done_if: count > 0,"

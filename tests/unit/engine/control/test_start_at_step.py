@@ -100,8 +100,8 @@ def test_a_block_that_failed_keeps_the_document_that_it_got() -> None:
       - {id: bad, type: target.tell}
 """
     execution = failed_once(steps + CATCH)
-    told = [(one.document.value, one.stood_at, one.failure.step) for one in execution.letters]
-    assert told == [({"n": 1}, "safe", "safe/bad"), ({"n": 2}, "safe", "safe/bad")]
+    result = [(one.document.value, one.stood_at, one.failure.step) for one in execution.letters]
+    assert result == [({"n": 1}, "safe", "safe/bad"), ({"n": 2}, "safe", "safe/bad")]
 
 
 def test_what_a_document_was_split_from_is_not_taken_for_nothing() -> None:

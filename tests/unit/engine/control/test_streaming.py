@@ -31,9 +31,9 @@ def test_a_bad_record_is_kept_apart_with_file_line_and_column() -> None:
     ended = execution.run()
     assert ended.state is ExecutionState.FAILED
     assert ended.reason == "max_failed"
-    told = [(letter.failure.message.split(": ")[0], letter.document.id, letter.stood_at)
+    result = [(letter.failure.message.split(": ")[0], letter.document.id, letter.stood_at)
             for letter in execution.letters]  # fmt: skip
-    assert told == [("rows.csv:3", "0.1", "each"), ("rows.csv:4", "0.2", "each")]
+    assert result == [("rows.csv:3", "0.1", "each"), ("rows.csv:4", "0.2", "each")]
     assert [letter.document.value for letter in execution.letters] == [b"3\n", b'"4,5\n']
     assert execution.target.keys() == ["e1/each/put/0.0", "e1/each/put/0.3"]
 
@@ -75,11 +75,11 @@ def test_positions_do_not_grow_with_the_file() -> None:
 
 
 def test_other_steps_refuse_stored_bytes_and_say_what_to_do() -> None:
-    told = {
+    fields = {
         "{id: rows, type: split, format: csv}": "can only be split directly before a foreach",
         "{id: rows, type: map, to: {n: a}}": "too large to use in an expression; split it first",
     }
-    for step, message in told.items():
+    for step, message in fields.items():
         ended = stored(f"steps: [{step}]", "a\n1\n").run()
         assert ended.failure is not None
         assert message in ended.failure.message

@@ -188,8 +188,8 @@ steps: [{id: parts, type: split, path: of}]
         documents({"of": [1, 2]}, {"of": []}, {"of": [3]}),
     )
     assert execution.run().state is COMPLETED
-    told = [value["parts"] for value in values(execution) if isinstance(value, dict)]
-    assert told == [[1, 2], None, 3]
+    result = [value["parts"] for value in values(execution) if isinstance(value, dict)]
+    assert result == [[1, 2], None, 3]
 
 
 def test_what_is_refused_before_a_call_goes_on_as_on_error_says() -> None:

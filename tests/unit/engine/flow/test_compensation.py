@@ -129,8 +129,8 @@ def test_a_guard_decides_nothing_about_what_is_undone() -> None:
 """
     execution = an_execution(guarded, {"n": 1}, {"n": 2}, {"n": 3})
     assert execution.run().state is S.COMPLETED
-    told = [key.removeprefix("e1/safe/") for key in execution.target.keys()[3:]]
-    assert told == ["few/hotel/unhotel/1", "caught/1"]
+    result = [key.removeprefix("e1/safe/") for key in execution.target.keys()[3:]]
+    assert result == ["few/hotel/unhotel/1", "caught/1"]
 
 
 def test_what_paths_that_are_left_did_is_undone_with_the_rest() -> None:
@@ -414,8 +414,8 @@ def test_an_undo_that_could_not_run_is_refused(steps: str, options: str, fault: 
 def test_the_timeline_tells_what_was_taken_back() -> None:
     execution = an_execution(BOOK)
     execution.run()
-    told = {note.step: note.detail for note in execution.kept.notes if "/un" in note.step}
-    assert told == {
+    result = {note.step: note.detail for note in execution.kept.notes if "/un" in note.step}
+    assert result == {
         "flight/unflight": "takes back flight\ntaken",
         "hotel/unhotel": "takes back hotel\ntaken",
     }
@@ -425,5 +425,5 @@ def test_what_was_undone_is_told_also_behind_a_full_timeline() -> None:
     limits = LIMITS.model_copy(update={"timeline_rows_per_execution_max": 1})
     execution = an_execution(BOOK, limits=limits)
     execution.run()
-    told = [note.step for note in execution.kept.notes]
-    assert told == ["flight", "hotel/unhotel", "flight/unflight"]
+    result = [note.step for note in execution.kept.notes]
+    assert result == ["flight", "hotel/unhotel", "flight/unflight"]

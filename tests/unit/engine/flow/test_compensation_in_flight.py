@@ -17,12 +17,12 @@ S = ExecutionState
 
 
 def test_what_is_cancelled_while_its_first_effect_is_under_way_is_undone() -> None:
-    told = []
+    recorded = []
 
     def crash(point: str, instruction: Instruction) -> bool:
         is_sent = isinstance(instruction, PerformRequest) and instruction.step.path == "flight"
         if is_sent:
-            told.append(execution.undo)
+            recorded.append(execution.undo)
         return is_sent and point == "after"
 
     execution = an_execution(
@@ -30,7 +30,7 @@ def test_what_is_cancelled_while_its_first_effect_is_under_way_is_undone() -> No
     )
     with pytest.raises(Crashed):
         execution.attempt()
-    assert told == ["registered"] * 2, "else the cluster ends it at once, whatever it did"
+    assert recorded == ["registered"] * 2, "else the cluster ends it at once, whatever it did"
     execution.is_cancelled = True
     assert execution.run().state is S.CANCELLED
     assert received_effects(execution) == ["flight", "flight/unflight"]

@@ -81,8 +81,8 @@ def test_an_error_that_no_catch_names_ends_as_on_error_says_for_its_document_alo
 """)
     assert values(execution.run()) == [{"n": 1}, {"caught": 2, "code": "X"}]
     assert execution.kept.dead_letters == [({"n": 3}, "Y")]
-    told = dict(execution.target.received)
-    assert [told[f"e1/safe/end/{n}"] for n in range(3)] == [b"false", b"false", b"true"]
+    result = dict(execution.target.received)
+    assert [result[f"e1/safe/end/{n}"] for n in range(3)] == [b"false", b"false", b"true"]
 
 
 def test_an_error_that_nobody_handles_fails_the_execution() -> None:
@@ -204,8 +204,8 @@ def test_killed_at_every_single_point_it_comes_to_the_same(seed: int) -> None:
         execution = an_execution(steps, seed=seed, crash=at_points({point}))
         assert values(execution.run()) == [{"n": 1}, {"caught": 2, "code": "X"}, {"n": 3}]
         keys = execution.target.keys()
-        told = [key for key in keys if "/tell/" in key]
-        assert len(set(told)) == len(told) >= 2, "the failed one may have been told or not"
+        result = [key for key in keys if "/tell/" in key]
+        assert len(set(result)) == len(result) >= 2, "the failed one may have been told or not"
         if execution.attempts == 1:
             break
     else:

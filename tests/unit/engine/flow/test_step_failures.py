@@ -62,8 +62,8 @@ def test_drop_forgets_it() -> None:
 def test_continue_hands_the_document_on_with_its_error() -> None:
     execution, state, values = outcome("continue")
     assert (state, values) == (COMPLETED, [{"n": 1}, {"n": 2}, {"n": 3}])
-    told = execution.finishes[0].documents[1].properties["error"]
-    assert (told["class"], told["step"]) == ("data", "bad")
+    result = execution.finishes[0].documents[1].properties["error"]
+    assert (result["class"], result["step"]) == ("data", "bad")
 
 
 def test_inside_foreach_a_failed_document_fails_alone() -> None:

@@ -47,8 +47,8 @@ def run_until_approval(execution: Execution) -> Finish:
 def decide(execution: Execution, finish: Finish, *choices: str) -> None:
     """A person decides each thing that is asked, in order."""
     for one, choice in zip(finish.awaited, choices, strict=True):
-        told = {"choice": choice, "by": "user:ann", "comment": "fine"}
-        execution.signal(one.name, told, correlation=one.correlation)
+        fields = {"choice": choice, "by": "user:ann", "comment": "fine"}
+        execution.signal(one.name, fields, correlation=one.correlation)
 
 
 def test_the_question_stands_in_the_position_and_the_decision_goes_into_the_document() -> None:
@@ -61,8 +61,8 @@ def test_the_question_stands_in_the_position_and_the_decision_goes_into_the_docu
     assert one.question.choices == ("approve", "reject")
     assert one.until_ms - one.since_ms == 24 * HOUR_MS
     decide(execution, finish, "approve")
-    told = {"choice": "approve", "by": "user:ann", "at": shown(0), "comment": "fine"}
-    assert execution.run().documents[0].value == {"n": 1, "decision": told}
+    fields = {"choice": "approve", "by": "user:ann", "at": shown(0), "comment": "fine"}
+    assert execution.run().documents[0].value == {"n": 1, "decision": fields}
 
 
 def test_output_may_put_the_decision_elsewhere() -> None:
@@ -88,8 +88,8 @@ def test_without_a_decision_in_time_a_choice_may_count_and_the_timeline_says_so(
     finish = execution.run()
     due_ms = execution.finishes[0].wait_until_ms
     assert due_ms >= NOW_MS + HOUR_MS
-    told = {"choice": "reject", "by": "timeout", "at": shown(due_ms), "comment": ""}
-    assert finish.documents[0].value == {"n": 1, "decision": told}
+    fields = {"choice": "reject", "by": "timeout", "at": shown(due_ms), "comment": ""}
+    assert finish.documents[0].value == {"n": 1, "decision": fields}
     assert execution.kept.notes[0].detail == "the approval timed out: reject"
 
 
@@ -146,8 +146,8 @@ def test_each_owner_says_by_which_route_people_hear_of_what_still_waits() -> Non
     execution = an_execution(ASK % ", notify: desk", {"n": 1}, {"n": 2})
     first = execution.run()
     assert [one.notify for one in first.awaited] == ["desk", "desk"]
-    told = {"choice": "approve", "by": "user:ann", "comment": ""}
-    execution.signal(first.awaited[0].name, told, correlation=first.awaited[0].correlation)
+    fields = {"choice": "approve", "by": "user:ann", "comment": ""}
+    execution.signal(first.awaited[0].name, fields, correlation=first.awaited[0].correlation)
     second = execution.run()
     assert [(one.correlation, one.notify) for one in second.awaited] == [
         (first.awaited[1].correlation, "desk")

@@ -9,11 +9,11 @@ WRITTEN = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
 
 def test_a_header_is_read_kept_and_written_again() -> None:
-    told = trace_context.parse_header(f" {WRITTEN} ")
-    assert told is not None
-    assert len(told.packed) == 25
-    kept = trace_context.unpack(told.packed)
-    assert kept == told
+    result = trace_context.parse_header(f" {WRITTEN} ")
+    assert result is not None
+    assert len(result.packed) == 25
+    kept = trace_context.unpack(result.packed)
+    assert kept == result
     assert kept.header == WRITTEN
     unsampled = trace_context.parse_header(WRITTEN[:-1] + "0")
     assert unsampled is not None

@@ -73,9 +73,9 @@ def test_it_lists_what_was_active_and_which_times_fell_into_the_gap(
     schedule: str, count: int
 ) -> None:
     _, actions = restored(schedule)
-    told = actions.held(ADMIN)
-    assert told["gap_to_ms"] - told["gap_from_ms"] == 3 * HOUR_MS
-    hourly, orders = told["items"]
+    result = actions.held(ADMIN)
+    assert result["gap_to_ms"] - result["gap_from_ms"] == 3 * HOUR_MS
+    hourly, orders = result["items"]
     assert (hourly["process"], len(hourly["missed"]), hourly["trigger_on"]) == (
         "hourly",
         count,
@@ -92,6 +92,6 @@ async def test_who_may_not_release_learns_nothing_and_too_early_is_told() -> Non
     with pytest.raises(Conflict, match="may still be in flight"):
         await actions.release(ADMIN, "orders", {"assume": "repeat"}, within_s=1)
     replica.at_ms += HOUR_MS
-    told = await actions.release(ADMIN, "orders", {"assume": "repeat"}, within_s=1)
-    assert told["released"] == 1
+    result = await actions.release(ADMIN, "orders", {"assume": "repeat"}, within_s=1)
+    assert result["released"] == 1
     assert actions.held(ADMIN)["items"][1]["count"] == 0

@@ -23,9 +23,9 @@ def test_a_plan_to_resolve_names_the_processes_whose_targets_can_be_asked() -> N
 
 
 def test_a_plan_to_resolve_says_when_no_target_can_be_asked() -> None:
-    told = describe_consequences("resolve", Selection(in_doubt=3), {"answer": "ask"})
+    result = describe_consequences("resolve", Selection(in_doubt=3), {"answer": "ask"})
 
-    assert told[1] == "none of them has a `verify`: check their target systems manually"
+    assert result[1] == "none of them has a `verify`: check their target systems manually"
 
 
 async def test_empty_filter_is_refused_and_finds_nothing() -> None:

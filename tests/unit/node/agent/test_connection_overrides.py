@@ -9,8 +9,8 @@ from tests.unit.node.leader.test_core import a_leader, hear
 def test_each_node_hears_of_which_connections_calls_have_to_ask() -> None:
     replica = Replica()
     replica.deploy("desk", gates=[c.GatePolicy(connection="crm"), c.GatePolicy(connection="b")])
-    said = c.SteerConnection(environment="test", connection="crm", lever="pause")
-    replica.say(steer_connection=said)
+    result = c.SteerConnection(environment="test", connection="crm", lever="pause")
+    replica.say(steer_connection=result)
     (answer,) = hear(a_leader(), replica).messages
     assert [(one.connection, one.held) for one in answer.heartbeat.steered] == [("test/crm", True)]
 
@@ -20,9 +20,9 @@ def test_workers_hear_with_their_lease_which_connections_people_have_steered() -
     agent.worker_ready("w1", now_us=0)
     reply = a_reply(beat(agent, 1_000_000))
     reply.heartbeat.steered.add(connection="test/crm", held=True)
-    said = [
+    result = [
         order.lease for _, order in agent.handle_leader_message(reply, now_us=1_100_000).to_workers
     ]
-    assert [one.connection for lease in said for one in lease.steered] == ["test/crm"]
+    assert [one.connection for lease in result for one in lease.steered] == ["test/crm"]
     (_, late), *_ = agent.worker_ready("w2", now_us=1_200_000).to_workers
-    assert late.lease.steered == said[0].steered
+    assert late.lease.steered == result[0].steered

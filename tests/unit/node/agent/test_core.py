@@ -165,8 +165,8 @@ def last_word(execution: str, token: int = 1) -> p.ToAgent:
 
 
 def ends(out: AgentOutbox) -> list[tuple[str, int, str]]:
-    said = [command.end_attempt for group in out.groups for command in group]
-    return [(end.execution, end.token, end.state) for end in said]
+    result = [command.end_attempt for group in out.groups for command in group]
+    return [(end.execution, end.token, end.state) for end in result]
 
 
 def test_for_whose_key_others_wait_is_held_until_its_worker_said_the_last_word() -> None:

@@ -24,8 +24,8 @@ def test_a_worker_that_starts_while_nobody_leads_waits_for_the_next_lease() -> N
 
     renewed = agent.handle_leader_message(a_reply(beat(agent, now_us)), now_us=now_us + 2)
 
-    told = [(worker, message.WhichOneof("kind")) for worker, message in renewed.to_workers]
-    assert told == [("w1", "lease"), ("w1", "run_trigger")]
+    result = [(worker, message.WhichOneof("kind")) for worker, message in renewed.to_workers]
+    assert result == [("w1", "lease"), ("w1", "run_trigger")]
 
 
 def test_an_execution_waits_at_its_node_while_nobody_leads() -> None:

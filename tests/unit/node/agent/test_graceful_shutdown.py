@@ -49,10 +49,10 @@ async def test_a_node_that_the_log_knows_to_be_free_waits_for_no_word_of_the_lea
     held: int | None, asked: list[bool]
 ) -> None:
     """When all nodes of a cluster stop, the last leader is gone before it can say that word."""
-    told = []
+    recorded = []
 
     async def emptied(*, is_free: bool) -> None:
-        told.append(is_free)
+        recorded.append(is_free)
 
     ending = GracefulShutdown(
         node="n1",
@@ -63,7 +63,7 @@ async def test_a_node_that_the_log_knows_to_be_free_waits_for_no_word_of_the_lea
         limits=Limits(),
     )
     await ending.run()
-    assert told == asked
+    assert recorded == asked
 
 
 @pytest.mark.parametrize(
@@ -89,10 +89,10 @@ async def test_a_busy_leader_is_asked_again_and_a_dead_one_is_not(
                 raise OutcomeUnknown("it may have been committed; ask again with the same key")
             return await super().propose_with_retry(commands, within_s=within_s)
 
-    told = []
+    recorded = []
 
     async def emptied(*, is_free: bool) -> None:
-        told.append(is_free)
+        recorded.append(is_free)
 
     ending = GracefulShutdown(
         node="n1",
@@ -103,7 +103,7 @@ async def test_a_busy_leader_is_asked_again_and_a_dead_one_is_not(
         limits=Limits(),
     )
     await ending.run()
-    assert told == asked
+    assert recorded == asked
 
 
 async def test_a_long_drain_ends_before_the_supervisor_ends_it(

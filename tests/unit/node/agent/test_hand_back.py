@@ -13,11 +13,11 @@ def test_what_is_stopped_at_once_is_told_so_once() -> None:
         p.ToAgent(stop=w.StopExecution(execution="e1", token=1, gives_back=True, at_once=at_once))
         for at_once in (False, True)
     )
-    told = [
+    result = [
         [
             order.hand_back.at_once
             for _, order in agent.handle_leader_message(stop, now_us=3).to_workers
         ]
         for stop in (soon, soon, now, now, soon)
     ]
-    assert told == [[False], [False], [True], [], []], "a second one would cut off its last word"
+    assert result == [[False], [False], [True], [], []], "a second one would cut off its last word"

@@ -40,8 +40,8 @@ def test_a_trigger_is_begun_and_stopped_by_its_newest_token_only() -> None:
     def told(kind: str, token: int) -> list[tuple[str, int]]:
         run = w.RunTrigger(environment="test", process="orders", token=token)
         stop = w.StopTrigger(environment="test", process="orders", token=token)
-        said = p.ToAgent(stop_trigger=stop) if kind == "stop" else p.ToAgent(run_trigger=run)
-        out = agent.handle_leader_message(said, now_us=1)
+        result = p.ToAgent(stop_trigger=stop) if kind == "stop" else p.ToAgent(run_trigger=run)
+        out = agent.handle_leader_message(result, now_us=1)
         kinds = [(str(m.WhichOneof("kind")), m) for _, m in out.to_workers]
         return [(kind, getattr(m, kind).token) for kind, m in kinds]
 

@@ -153,8 +153,12 @@ def test_a_worker_over_its_memory_is_killed_once_and_alone(message: p.ToAgent, l
     ((command,),) = agent.worker_died(
         "w1", evidence="SIGKILL", counts_as_crash=True, now_us=6
     ).groups
-    told = command.report_worker_death
-    assert (told.cause, told.memory_bytes, told.held[0].running_step) == ("memory", limit + 2, "s")
+    result = command.report_worker_death
+    assert (result.cause, result.memory_bytes, result.held[0].running_step) == (
+        "memory",
+        limit + 2,
+        "s",
+    )
 
 
 def test_memory_of_a_worker_that_is_not_there_is_nobodys() -> None:

@@ -118,9 +118,9 @@ async def test_every_voter_is_asked_and_the_silent_ones_are_named() -> None:
         missing_here=missing_here,
         referenced=lambda: (7, 2),
     )
-    told = await asked.query()
-    assert (told.missing["n1"], told.missing["n2"].index) == (
+    result = await asked.query()
+    assert (result.missing["n1"], result.missing["n2"].index) == (
         MissingDocuments(1, frozenset({"a"}), 7),
         7,
     )
-    assert told.unresponsive == ["n3"]
+    assert result.unresponsive == ["n3"]

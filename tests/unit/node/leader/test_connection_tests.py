@@ -84,7 +84,7 @@ async def test_the_leader_is_asked_wherever_it_is() -> None:
 
 
 def delivering(tests: ConnectionTestCoordinator, **says: w.ConnectionTested) -> dict[NodeId, Node]:
-    return {NodeId(name): Node(tests, name, told) for name, told in says.items()}
+    return {NodeId(name): Node(tests, name, result) for name, result in says.items()}
 
 
 async def test_a_delivery_is_made_by_one_node_the_leader_first() -> None:

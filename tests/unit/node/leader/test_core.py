@@ -39,8 +39,8 @@ def delivery(execution: str, token: int) -> Delivery:
 
 def test_heartbeat_of_the_registered_life_is_answered_with_its_incarnation() -> None:
     replica = Replica()
-    (said,) = hear(a_leader(), replica, make_heartbeat(7)).messages
-    assert said.heartbeat == p.HeartbeatReply(
+    (result,) = hear(a_leader(), replica, make_heartbeat(7)).messages
+    assert result.heartbeat == p.HeartbeatReply(
         number=7,
         epoch=1,
         incarnation=replica.state.nodes[N1].incarnation,
@@ -65,7 +65,7 @@ def test_heartbeat_of_an_unknown_life_gets_no_incarnation_and_keeps_nobody_alive
     replica, leader = Replica(), a_leader()
     replica.start("e1")
     answer = hear(leader, replica, make_heartbeat(life="stranger"))
-    assert [said.heartbeat.incarnation for said in answer.messages] == [0]
+    assert [result.heartbeat.incarnation for result in answer.messages] == [0]
     assert answer.deliver == []
     assert leader.liveness.heartbeats == {}
 
@@ -111,8 +111,8 @@ def test_a_node_may_be_forgotten_while_its_end_finds_no_way_into_the_log() -> No
 def test_heartbeat_of_a_replaced_life_learns_that_it_is_superseded() -> None:
     replica = Replica()
     replica.register("n1", life="2")
-    (said,) = hear(a_leader(), replica, make_heartbeat(life="1")).messages
-    assert (said.heartbeat.superseded, said.heartbeat.incarnation) == (True, 0)
+    (result,) = hear(a_leader(), replica, make_heartbeat(life="1")).messages
+    assert (result.heartbeat.superseded, result.heartbeat.incarnation) == (True, 0)
 
 
 def test_heartbeat_counts_for_liveness_from_its_arrival() -> None:
@@ -209,9 +209,9 @@ def test_new_assignment_is_delivered_and_asks_for_a_plan() -> None:
             epoch=1, execution="e1", node="n1", incarnation=node.incarnation
         )
     )
-    told = a_leader().handle_entry(replica.state, result.changes)
-    assert told.plan_now
-    assert told.deliver == [delivery("e1", replica.execution("e1").token)]
+    actual = a_leader().handle_entry(replica.state, result.changes)
+    assert actual.plan_now
+    assert actual.deliver == [delivery("e1", replica.execution("e1").token)]
 
 
 @pytest.mark.parametrize(("target", "stops"), [("cancelled", 1), ("completed", 0)])
@@ -227,8 +227,8 @@ def test_holder_is_stopped_when_its_work_is_taken_not_when_it_ended_it(
         )
     else:
         result = replica.end("e1", token)
-    told = leader.handle_entry(replica.state, result.changes)
-    assert [(node, said.stop.token) for node, said in told.stops] == [(N1, token)] * stops
+    actual = leader.handle_entry(replica.state, result.changes)
+    assert [(node, said.stop.token) for node, said in actual.stops] == [(N1, token)] * stops
 
 
 def test_holder_that_was_never_told_of_its_work_is_not_stopped() -> None:
@@ -239,8 +239,8 @@ def test_holder_that_was_never_told_of_its_work_is_not_stopped() -> None:
 
 
 def stops(messages: Iterable[p.ToAgent]) -> list[tuple[str, int, bool]]:
-    said = [message.stop for message in messages if message.HasField("stop")]
-    return [(stop.execution, stop.token, stop.key_waits) for stop in said]
+    result = [message.stop for message in messages if message.HasField("stop")]
+    return [(stop.execution, stop.token, stop.key_waits) for stop in result]
 
 
 def test_for_a_key_the_last_word_is_asked_for_until_it_is_said_whatever_was_delivered() -> None:
@@ -248,9 +248,9 @@ def test_for_a_key_the_last_word_is_asked_for_until_it_is_said_whatever_was_deli
     token = replica.start("e1", concurrency_key="k")
     result = replica.result(cancel_execution=c.CancelExecution(execution="e1"))
     asked = [("e1", token, True)]
-    told = leader.handle_entry(replica.state, result.changes)
-    assert [node for node, _ in told.stops] == [N1]
-    assert stops(message for _, message in told.stops) == asked
+    actual = leader.handle_entry(replica.state, result.changes)
+    assert [node for node, _ in actual.stops] == [N1]
+    assert stops(message for _, message in actual.stops) == asked
     assert stops(hear(a_leader(), replica).messages) == asked
     assert stops(hear(a_leader(), replica, make_heartbeat(held={"e1": token})).messages) == asked
     replica.end("e1", token, "PENDING")
@@ -283,8 +283,8 @@ def test_holders_of_a_frozen_process_are_asked_at_once_and_with_each_heartbeat(
     token = replica.start("e1")
     replica.deploy("other")
     other = replica.start("e2", process="other")
-    said = c.PauseProcess(environment="test", process="orders", paused=True, mode=mode)
-    changes = replica.result(pause_process=said).changes
+    result = c.PauseProcess(environment="test", process="orders", paused=True, mode=mode)
+    changes = replica.result(pause_process=result).changes
     ((node, asked),) = leader.handle_entry(replica.state, changes).stops
     assert (node, asked.stop.execution, asked.stop.token) == (N1, "e1", token)
     assert (asked.stop.gives_back, asked.stop.at_once) == (True, at_once)

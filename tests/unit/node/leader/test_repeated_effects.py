@@ -16,10 +16,10 @@ def may_repeat(replica: PayloadReplica, name: str = "e1") -> bool:
     execution = replica.execution(name)
     if execution.state == "WAITING" and execution.progress is not None:
         replica.at_ms = execution.wait_until_ms
-        said = c.ReleaseExecution(
+        result = c.ReleaseExecution(
             epoch=replica.state.epoch, execution=name, wait_number=execution.progress.wait_number
         )
-        assert isinstance(replica.say(release_execution=said), Applied)
+        assert isinstance(replica.say(release_execution=result), Applied)
     held(replica, name)
     # As a voter tells it that has started anew.
     state = state_decoder.load_state(

@@ -48,14 +48,14 @@ def test_a_failing_trigger_is_shown_with_its_last_error() -> None:
 
 
 def test_the_lag_of_a_trigger_is_shown_as_far_as_somebody_knows_it() -> None:
-    faring = TriggerHealthTracker(error_length_max=9)
+    health = TriggerHealthTracker(error_length_max=9)
     assert (
-        trigger_health.health_fields(a_deployment(), heard(health=faring.snapshot()))["trigger_lag"]
+        trigger_health.health_fields(a_deployment(), heard(health=health.snapshot()))["trigger_lag"]
         is None
     )
-    faring.record_lag(0, now_ms=1)
+    health.record_lag(0, now_ms=1)
     assert (
-        trigger_health.health_fields(a_deployment(), heard(health=faring.snapshot()))["trigger_lag"]
+        trigger_health.health_fields(a_deployment(), heard(health=health.snapshot()))["trigger_lag"]
         == 0
     )
 
@@ -77,8 +77,8 @@ def test_the_lag_of_a_trigger_is_shown_as_far_as_somebody_knows_it() -> None:
 def test_the_state_of_a_trigger(
     fields: dict[str, object], answer: p.TriggersReply | None, state: str
 ) -> None:
-    told = trigger_health.health_fields(a_deployment(**fields), answer)
-    assert (told["trigger_state"], told["trigger_failures"]) == (state, 0)
+    result = trigger_health.health_fields(a_deployment(**fields), answer)
+    assert (result["trigger_state"], result["trigger_failures"]) == (state, 0)
 
 
 async def test_any_voter_asks_the_leader() -> None:
@@ -89,16 +89,16 @@ async def test_any_voter_asks_the_leader() -> None:
         return heard()
 
     healths = TriggerHealthClient(me="n1", read_local=p.TriggersReply, ask=ask)
-    (told,) = await healths.add_to([a_deployment()], "n3")
-    assert (told["trigger_state"], told["process"], asked) == ("failing", "files", ["n3"])
+    (result,) = await healths.add_to([a_deployment()], "n3")
+    assert (result["trigger_state"], result["process"], asked) == ("failing", "files", ["n3"])
     (at_leader,) = await healths.add_to([a_deployment()], "n1")
     assert (at_leader["trigger_state"], asked) == ("starting", ["n3"])
 
 
 @pytest.mark.parametrize("leader", ["n3", None])
 async def test_without_a_leader_the_rest_is_shown(leader: str | None) -> None:
-    (told,) = await empty_trigger_health().add_to([a_deployment()], leader)
-    assert (told["trigger_state"], told["trigger_node"]) == ("unknown", "n2")
+    (result,) = await empty_trigger_health().add_to([a_deployment()], leader)
+    assert (result["trigger_state"], result["trigger_node"]) == ("unknown", "n2")
 
 
 async def test_nobody_is_asked_when_no_trigger_runs() -> None:
@@ -106,8 +106,8 @@ async def test_nobody_is_asked_when_no_trigger_runs() -> None:
         raise NoLeader("not to be asked")
 
     healths = TriggerHealthClient(me="n1", read_local=p.TriggersReply, ask=ask)
-    (told,) = await healths.add_to([a_deployment(trigger_on=False, trigger_node="")], "n3")
-    assert told["trigger_state"] == "off"
+    (result,) = await healths.add_to([a_deployment(trigger_on=False, trigger_node="")], "n3")
+    assert result["trigger_state"] == "off"
 
 
 # ---- on its way from the worker to the leader
@@ -160,26 +160,26 @@ def test_a_new_worker_does_not_forget_what_the_one_before_told() -> None:
 
 
 def test_failures_in_a_row_are_counted_until_something_is_accepted() -> None:
-    faring = TriggerHealthTracker(error_length_max=7)
+    health = TriggerHealthTracker(error_length_max=7)
     for now_ms in (1, 2):
-        faring.record_failure(OSError(), "no such folder", now_ms=now_ms)
-        faring.record_restart()
-    assert faring.snapshot() == w.TriggerHealth(failures=2, failed_at_ms=2, error="no such")
-    faring.record_success(now_ms=3)
-    assert faring.snapshot() == w.TriggerHealth(succeeded_at_ms=3, failed_at_ms=2, error="no such")
+        health.record_failure(OSError(), "no such folder", now_ms=now_ms)
+        health.record_restart()
+    assert health.snapshot() == w.TriggerHealth(failures=2, failed_at_ms=2, error="no such")
+    health.record_success(now_ms=3)
+    assert health.snapshot() == w.TriggerHealth(succeeded_at_ms=3, failed_at_ms=2, error="no such")
 
 
 def test_a_round_in_which_something_was_refused_is_no_success() -> None:
-    faring = TriggerHealthTracker(error_length_max=100)
-    faring.record_failure(OSError(), "refused", now_ms=1)
-    faring.end_poll(now_ms=2)
-    assert (faring.snapshot().failures, faring.snapshot().succeeded_at_ms) == (1, 0)
-    faring.end_poll(now_ms=3)
-    assert (faring.snapshot().failures, faring.snapshot().succeeded_at_ms) == (0, 3)
+    health = TriggerHealthTracker(error_length_max=100)
+    health.record_failure(OSError(), "refused", now_ms=1)
+    health.end_poll(now_ms=2)
+    assert (health.snapshot().failures, health.snapshot().succeeded_at_ms) == (1, 0)
+    health.end_poll(now_ms=3)
+    assert (health.snapshot().failures, health.snapshot().succeeded_at_ms) == (0, 3)
 
 
 def test_an_error_that_is_seen_twice_on_its_way_out_counts_once() -> None:
-    faring, error = TriggerHealthTracker(error_length_max=100), OSError()
-    faring.record_failure(error, "refused", now_ms=1)
-    faring.record_failure(error, "refused", now_ms=2)
-    assert (faring.snapshot().failures, faring.snapshot().failed_at_ms) == (1, 1)
+    health, error = TriggerHealthTracker(error_length_max=100), OSError()
+    health.record_failure(error, "refused", now_ms=1)
+    health.record_failure(error, "refused", now_ms=2)
+    assert (health.snapshot().failures, health.snapshot().failed_at_ms) == (1, 1)

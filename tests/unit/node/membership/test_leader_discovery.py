@@ -40,8 +40,10 @@ class Voters:
             raise Unavailable(f"{voter} is away")
         if leader == "frozen":
             await asyncio.Event().wait()
-        told = [p.MembersReply.Voter(node=node, address=f"b:{node}") for node in ("n1", "n2", "n3")]
-        return p.MembersReply(leader=leader, voters=told)
+        result = [
+            p.MembersReply.Voter(node=node, address=f"b:{node}") for node in ("n1", "n2", "n3")
+        ]
+        return p.MembersReply(leader=leader, voters=result)
 
     def notice(self) -> None:
         self.seen.append(self.watch.leader)

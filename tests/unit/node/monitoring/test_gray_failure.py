@@ -53,8 +53,8 @@ class Leading:
 
     def lines(self) -> list[tuple[str, str, str, str]]:
         happenings = self.replica.state.controls.history.values()
-        told = [(one.kind, one.subject, one.text, one.reason) for one in happenings]
-        return [line for line in told if line[0] in ("watchdog", "drain")]
+        result = [(one.kind, one.subject, one.text, one.reason) for one in happenings]
+        return [line for line in result if line[0] in ("watchdog", "drain")]
 
 
 async def test_a_slow_leader_writes_why_and_hands_over() -> None:

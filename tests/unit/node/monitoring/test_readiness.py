@@ -8,7 +8,7 @@ VOTER = {"role": "voter", "waits_because": ""}
 
 
 def test_node_is_ready_once_somebody_leads_and_knows_it() -> None:
-    told = readiness_report(
+    result = readiness_report(
         "n1",
         leader="n2",
         is_formed=True,
@@ -17,7 +17,7 @@ def test_node_is_ready_once_somebody_leads_and_knows_it() -> None:
         is_empty=False,
         **VOTER,
     )
-    assert told == {
+    assert result == {
         "ready": True,
         "started": True,
         "draining": False,
@@ -40,7 +40,7 @@ def test_node_is_ready_once_somebody_leads_and_knows_it() -> None:
 def test_node_that_is_not_ready_says_why(
     leader: str | None, is_formed: bool, is_registered: bool, reason: str
 ) -> None:
-    told = readiness_report(
+    result = readiness_report(
         "n1",
         leader=leader,
         is_formed=is_formed,
@@ -49,8 +49,8 @@ def test_node_that_is_not_ready_says_why(
         is_empty=False,
         **VOTER,
     )
-    assert not told["ready"]
-    assert [each for each in told["reasons"] if reason in each] == told["reasons"]
+    assert not result["ready"]
+    assert [each for each in result["reasons"] if reason in each] == result["reasons"]
 
 
 @pytest.mark.parametrize(("leader", "only_draining"), [("n2", True), (None, False)])
@@ -58,7 +58,7 @@ def test_node_that_drains_is_not_ready_and_says_so(
     leader: str | None,
     only_draining: bool,
 ) -> None:
-    told = readiness_report(
+    result = readiness_report(
         "n1",
         leader=leader,
         is_formed=True,
@@ -67,12 +67,12 @@ def test_node_that_drains_is_not_ready_and_says_so(
         is_empty=True,
         **VOTER,
     )
-    assert (told["ready"], told["draining"], told["empty"]) == (False, only_draining, True)
-    assert "draining" in told["reasons"][-1]
+    assert (result["ready"], result["draining"], result["empty"]) == (False, only_draining, True)
+    assert "draining" in result["reasons"][-1]
 
 
 def test_a_newcomer_says_why_it_is_not_let_in() -> None:
-    told = readiness_report(
+    result = readiness_report(
         "n4",
         leader=None,
         is_formed=False,
@@ -82,14 +82,14 @@ def test_a_newcomer_says_why_it_is_not_let_in() -> None:
         role="newcomer",
         waits_because="no token",
     )
-    assert "is waiting to join the cluster: no token" in told["reasons"][0]
+    assert "is waiting to join the cluster: no token" in result["reasons"][0]
 
 
 @pytest.mark.parametrize("leader", ["n2", None])
 def test_expired_certificates_are_told_first_where_nobody_leads_and_alone_make_no_node_unready(
     leader: str | None,
 ) -> None:
-    told = readiness_report(
+    result = readiness_report(
         "n1",
         leader=leader,
         is_formed=True,
@@ -99,5 +99,5 @@ def test_expired_certificates_are_told_first_where_nobody_leads_and_alone_make_n
         certificates="certificates_expired: do this",
         **VOTER,
     )
-    assert told["ready"] is (leader is not None)
-    assert told["reasons"][:1] == ([] if leader else ["certificates_expired: do this"])
+    assert result["ready"] is (leader is not None)
+    assert result["reasons"][:1] == ([] if leader else ["certificates_expired: do this"])

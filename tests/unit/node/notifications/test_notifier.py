@@ -274,8 +274,8 @@ async def test_the_end_of_more_alerts_than_are_remembered_is_told_of_each() -> N
     site.replica.say(record_alerts=c.RecordAlerts(epoch=epoch, began=began))
     for fired in list(state.alerts.fired.values()):
         await site.notifier.notify(notice_for_alert(fired))
-    told = [c.RecordAlerts.Told(id=id_, since_ms=NOW_MS, state="firing") for id_ in ids]
-    site.replica.say(record_alerts=c.RecordAlerts(epoch=epoch, told=told))
+    result = [c.RecordAlerts.Told(id=id_, since_ms=NOW_MS, state="firing") for id_ in ids]
+    site.replica.say(record_alerts=c.RecordAlerts(epoch=epoch, told=result))
     assert [len(one) for one in await site.round()] == [len(ids)]
     site.replica.at_ms += 10
     site.replica.say(record_alerts=c.RecordAlerts(epoch=epoch, over=ids))

@@ -156,8 +156,8 @@ def test_parts_are_found_by_their_execution_and_those_that_wait_for_people_alway
     replica = Replica()
     token = replica.start("e1")
     for effect in ("a", "b"):
-        said = wire.BeginPart(execution="e1", token=token, effect_key=effect, step="each")
-        replica.say(begin_part=said)
+        result = wire.BeginPart(execution="e1", token=token, effect_key=effect, step="each")
+        replica.say(begin_part=result)
     assert found(replica) == (["e1"], "ended:")
     assert found(replica, part_of="e1") == (["e1~2", "e1~1"], "ended:")
     assert a_search(part_of="e1").history_query == HistoryQuery(part_of="e1")

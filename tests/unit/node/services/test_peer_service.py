@@ -119,8 +119,8 @@ async def test_a_node_that_left_is_told_so_when_it_registers_and_sends_people_to
     """It would else ask for ever, and people who came to it would be refused for good."""
     parts = Leading()
     registers = c.Command(register_node=c.RegisterNode(node="n4", life="2"))
-    told = await service(parts, gone=True).propose(said(registers))
-    assert told.groups[0].outcomes[0].code == "removed"
+    result = await service(parts, gone=True).propose(said(registers))
+    assert result.groups[0].outcomes[0].code == "removed"
     with pytest.raises(Draining, match="use another node"):
         await service(parts, gone=True).propose(
             said(c.Command(cancel_execution=c.CancelExecution()))
@@ -277,7 +277,7 @@ async def test_what_is_told_of_a_volatile_execution_before_its_end_is_sent_first
 
     stream = Stream()
     await running(run).Volatile(p.VolatileRequest(at_once=True), stream)
-    assert [said.state for said in stream.written] == ["", "COMPLETED"]
+    assert [result.state for result in stream.written] == ["", "COMPLETED"]
     assert stream.written[0].answer.status == 202
 
 

@@ -118,8 +118,8 @@ async def test_a_failure_that_is_told_again_counts_once() -> None:
 async def test_a_failure_that_another_word_brought_along_counts_once() -> None:
     node = Node(CRM)
     node.forwarder.refuses = 1
-    told = (node.gates.report(a_failure(1)), node.gates.report(a_failure(2)))
-    ends = await asyncio.gather(*told, return_exceptions=True)
+    result = (node.gates.report(a_failure(1)), node.gates.report(a_failure(2)))
+    ends = await asyncio.gather(*result, return_exceptions=True)
     assert [type(end) for end in ends] == [NoLeader, type(None)]
     await node.gates.report(a_failure(1))
     assert sum(one.record_calls.failures for one in node.forwarder.commands) == 2
@@ -130,17 +130,17 @@ async def test_a_failure_that_another_word_brought_along_counts_once() -> None:
 async def test_failures_told_together_are_one_command_after_the_first() -> None:
     node = Node(CRM)
     await asyncio.gather(*(node.gates.report(a_failure(call)) for call in range(10)))
-    said = [command.record_calls.failures for command in node.forwarder.commands]
-    assert sum(said) == 10
-    assert len(said) <= 2
+    result = [command.record_calls.failures for command in node.forwarder.commands]
+    assert sum(result) == 10
+    assert len(result) <= 2
     assert crm(node.replica).trips == 1
 
 
 async def test_what_could_not_be_said_is_said_by_whoever_counted_on_it() -> None:
     node = Node(CRM)
     node.forwarder.refuses = 1
-    told = [node.gates.report(a_failure(call)) for call in range(3)]
-    ends = await asyncio.gather(*told, return_exceptions=True)
+    result = [node.gates.report(a_failure(call)) for call in range(3)]
+    ends = await asyncio.gather(*result, return_exceptions=True)
     assert [type(end) for end in ends] == [NoLeader, type(None), type(None)]
     assert crm(node.replica).trips == 1
 
@@ -230,12 +230,12 @@ async def test_a_node_without_a_copy_of_the_state_waits_by_itself_within_the_per
 async def test_a_person_holds_back_the_calls_of_a_connection_that_bounds_nothing() -> None:
     node = Node(wire.GatePolicy(connection="crm"))
     node.start("e1", "e2")
-    said = wire.SteerConnection(environment=ENVIRONMENT, connection="crm", lever="pause")
-    node.replica.say(steer_connection=said)
+    result = wire.SteerConnection(environment=ENVIRONMENT, connection="crm", lever="pause")
+    node.replica.say(steer_connection=result)
     assert (await node.ask("e1")).held == "connection_paused"
     hold(node.replica, "e1")
-    said.lever = "resume"
-    node.replica.say(steer_connection=said)
+    result.lever = "resume"
+    node.replica.say(steer_connection=result)
     assert go_on(node.replica) == ["e1"]
     assert (await node.ask("e1")).passed, "what becomes of it is to be told"
     assert (await node.ask("e2")).held == "breaker"

@@ -171,9 +171,9 @@ def test_a_single_voter_answers_at_once() -> None:
 
 def age(voters: Voters, name: str) -> float:
     voter = voters[name]
-    told = voter.replica.age(voters.now, voter.replica.commit_index)
-    assert told is not None
-    return told
+    result = voter.replica.age(voters.now, voter.replica.commit_index)
+    assert result is not None
+    return result
 
 
 def test_every_voter_that_hears_the_leader_is_as_old_as_its_last_keep_alive() -> None:

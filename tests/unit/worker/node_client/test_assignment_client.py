@@ -66,8 +66,8 @@ async def test_many_intents_with_long_addresses_fit_into_an_entry() -> None:
     await AssignmentClient(heard, "e1", 1, LIMITS).commit(word)
     assert heard.size_bytes < LIMITS.entry_bytes_max // 4
     await AssignmentClient(heard, "e1", 1, LIMITS).commit(replace(word, intents=tuple(planned[:1])))
-    (said,) = heard.word.commands[-1].record_intents.intents
-    assert said.target == target[: LIMITS.timeline_text_length_max]
+    (result,) = heard.word.commands[-1].record_intents.intents
+    assert result.target == target[: LIMITS.timeline_text_length_max]
 
 
 async def test_the_end_tells_how_many_documents_came_out() -> None:
@@ -164,6 +164,6 @@ async def test_bytes_that_a_library_kept_in_a_text_end_no_execution() -> None:
     failure = Failure(ErrorClass.DATA, "odd", text)
     end = Finish(ExecutionState.FAILED, (), None, (), (note,), (), failure=failure)
     await AssignmentClient(heard, "e1", 1, LIMITS).finish(end)
-    told = heard.word.commands[0].end_attempt
-    assert {told.error, told.steps[0].detail} == {r"250 f\udcfcr sp\udce4ter"}
-    assert orjson.loads(orjson.dumps(failure.to_dict()))["message"] == told.error
+    result = heard.word.commands[0].end_attempt
+    assert {result.error, result.steps[0].detail} == {r"250 f\udcfcr sp\udce4ter"}
+    assert orjson.loads(orjson.dumps(failure.to_dict()))["message"] == result.error

@@ -37,11 +37,11 @@ def redactor() -> Redactor:
     ],
 )
 def test_every_form_is_taken_out(redactor: Redactor, form: str) -> None:
-    told = redactor.text(f"refused: {form}, sorry")
-    assert "[credential crm-token]" in told
-    assert "p@ss" not in told
-    assert "%40ss" not in told
-    assert told.endswith("sorry")
+    result = redactor.text(f"refused: {form}, sorry")
+    assert "[credential crm-token]" in result
+    assert "p@ss" not in result
+    assert "%40ss" not in result
+    assert result.endswith("sorry")
 
 
 @pytest.mark.parametrize("user", ["", "m", "me", "bob"])
@@ -49,9 +49,9 @@ def test_every_form_is_taken_out(redactor: Redactor, form: str) -> None:
 def test_it_is_found_inside_of_a_longer_text_in_base64(
     redactor: Redactor, user: str, behind: str
 ) -> None:
-    told = redactor.text(base64.b64encode(f"{user}:{SECRET}{behind}".encode()).decode())
-    assert "[credential crm-token]" in told
-    assert len(told) < len("[credential crm-token]") + 14
+    result = redactor.text(base64.b64encode(f"{user}:{SECRET}{behind}".encode()).decode())
+    assert "[credential crm-token]" in result
+    assert len(result) < len("[credential crm-token]") + 14
 
 
 def test_each_line_of_a_key_is_a_secret() -> None:
@@ -75,8 +75,8 @@ def test_what_people_see_of_an_execution_is_clean(redactor: Redactor) -> None:
     document = Document(DocumentId("0"), echoed, properties={"seen": SECRET})
     (letter,) = redactor.dead_letters([FailedDocument(document, failure, "tell")])
     note = StepNote("tell", "http.request", 0, 0, 1, 0, error=SECRET, detail=f"got {SECRET}")
-    told = repr((letter, redactor.notes([note])))
-    assert "p@ss" not in told
+    result = repr((letter, redactor.notes([note])))
+    assert "p@ss" not in result
     assert letter.document.value["headers"]["x"][1:] == [1, None]
 
 
@@ -90,8 +90,8 @@ def test_a_stream_for_people_is_clean(redactor: Redactor) -> None:
 def test_a_secret_that_a_connector_has_cut_is_taken_out_too(left: int) -> None:
     redactor, secret = Redactor(), "tok-" + "0123456789" * 4
     redactor.learn("crm-token", secret)
-    told = redactor.text(f"desk -> 401 you sent {secret}"[: 21 + left])
-    assert told == "desk -> 401 you sent [credential crm-token]"
+    result = redactor.text(f"desk -> 401 you sent {secret}"[: 21 + left])
+    assert result == "desk -> 401 you sent [credential crm-token]"
     assert redactor.text("no tok-en") == "no tok-en"
 
 
@@ -122,7 +122,7 @@ async def test_long_texts_are_looked_through_beside_the_loop(
     (one,) = await redactor.dead_letters_async([letter])
     assert one.document.value == {"sent": "[credential crm-token]"}
     note = StepNote("a", "log", 1, 1, 1, 1, detail=SECRET + "x" * 100_000)
-    (told,) = await redactor.notes_async([note])
-    assert told.detail.startswith("[credential crm-token]x")
+    (result,) = await redactor.notes_async([note])
+    assert result.detail.startswith("[credential crm-token]x")
     assert threads
     assert threading.current_thread() not in threads
