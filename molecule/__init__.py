@@ -1,3 +1,3 @@
 """Molecule: a clustered integration runtime. Start reading at `docs/architecture.md`."""
 
-__version__ = "0.2.0.dev0"
+__version__ = "0.3.0.dev0"

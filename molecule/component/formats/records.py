@@ -1,7 +1,7 @@
 """The supported formats, the options for reading them and the record types returned."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Final
 
 from molecule.component.formats.layouts import Layout
@@ -31,11 +31,29 @@ SINGLE_RECORD_FORMATS: Final = frozenset({"json", "text", "bytes"})
 COMPRESSIONS: Final = ("none", "gzip", "bzip2", "zip")
 EXCERPT_BYTES: Final = 1024
 """The number of bytes of a bad record that are kept for diagnosis."""
+WARNINGS_MAX: Final = 20
 CHARSETS: Final = (
     "utf-8", "ascii", "iso-8859-1", "iso-8859-15", "windows-1252", "cp437", "cp850", "utf-16",
 )  # fmt: skip
 TRANSCODED_CHARSETS: Final = frozenset({"utf-16"})
 """Charsets that are transcoded to UTF-8 first. In all others, byte 10 always ends a line."""
+
+
+@dataclass(slots=True)
+class ReadReport:
+    """The findings of a reader about a whole input, filled in while its records are read."""
+
+    detected: dict[str, Any] = field(default_factory=dict)
+    """The `format`, `charset` and `compression`, where the content determined them."""
+    layout: dict[str, Any] = field(default_factory=dict)
+    """The layout settings that the content determined, such as `delimiter` and `first_row`."""
+    warnings: list[str] = field(default_factory=list)
+    """Reasons to doubt that the input was read as its author meant it, each with the fix."""
+
+    def warn(self, message: str) -> None:
+        """Add a warning, unless it is a repetition or there are already `WARNINGS_MAX`."""
+        if message not in self.warnings and len(self.warnings) < WARNINGS_MAX:
+            self.warnings.append(message)
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +69,8 @@ class ReadOptions:
     """True if the bytes were encoded from a string, so any charset they declare is obsolete."""
     is_middle: bool = False
     """True if the bytes start mid-file, so a leading byte order mark is ordinary content."""
+    report: ReadReport = field(default_factory=ReadReport, compare=False)
+    """Receives the reader's findings. To reuse options for another input, replace the report."""
 
     @property
     def codec(self) -> str:
