@@ -15,7 +15,7 @@ from typing import Any, Final
 from molecule.component.exact_numbers import decimal_of, document_value
 from molecule.component.formats.decompression import join_chunks
 from molecule.component.formats.excel_archive import has_formulas
-from molecule.component.formats.layouts import ExcelLayout
+from molecule.component.formats.excel_layout import ExcelLayout
 from molecule.component.formats.records import (
     EXCERPT_BYTES,
     BadRecord,

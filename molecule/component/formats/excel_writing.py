@@ -12,8 +12,8 @@ from io import BytesIO
 from typing import Any, Final
 
 from molecule.component.formats import decimal_strings
+from molecule.component.formats.excel_layout import ExcelLayout
 from molecule.component.formats.excel_reading import COLUMNS_MAX, ROWS_MAX, missing_library_error
-from molecule.component.formats.layouts import ExcelLayout
 from molecule.expression.expression import data_error
 
 _TEXT_LENGTH_MAX: Final = 32_767

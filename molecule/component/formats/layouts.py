@@ -3,22 +3,31 @@
 Invalid settings are rejected when the process is built, with their path inside the field.
 """
 
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from molecule.component.formats.edi_segments import Delimiters
-from molecule.component.formats.edi_standards import DELIMITERS, STANDARDS, Standard
-from molecule.component.formats.settings_reader import SettingsReader
-from molecule.component.formats.xml_names import XmlNames
+from molecule.component.formats.edi.layout import EdiLayout, edi_layout
+from molecule.component.formats.edi.standards import STANDARDS
+from molecule.component.formats.excel_layout import ExcelLayout, excel_layout
+from molecule.component.formats.settings_reader import SettingsReader, named_columns
+from molecule.component.formats.xml_layout import XmlLayout, xml_layout
 from molecule.component.sql_columns import TYPES
 from molecule.model.errors import InvalidConfig
 
+__all__ = [
+    "Column",
+    "CsvLayout",
+    "EdiLayout",
+    "ExcelLayout",
+    "FixedLayout",
+    "Layout",
+    "ParquetLayout",
+    "XmlLayout",
+    "read_layout",
+]
+
 _WIDTH_MAX: Final = 100_000
-_ROWS_MAX: Final = 1_048_576
-_SHEET: Final = re.compile(r"(?!')[^\[\]:*?/\\]{1,31}(?<!')")
-CELL_KINDS: Final = ("text", "number", "boolean", "date", "date_time")
 _LINE_ENDS: Final = {"lf": "\n", "crlf": "\r\n"}
 
 
@@ -69,42 +78,6 @@ class FixedLayout:
 
 
 @dataclass(frozen=True, slots=True)
-class EdiLayout:
-    """X12 and EDIFACT settings. `delimiters` applies only to writing; input declares its own."""
-
-    standard: Standard
-    delimiters: Delimiters
-    line_end: str = ""
-    """The line ending written after each segment."""
-    below: Mapping[str, frozenset[str]] = field(default_factory=dict)
-    """For each parent tag, the tags of the segments that nest under it."""
-
-
-@dataclass(frozen=True, slots=True)
-class XmlLayout:
-    """XML settings. `record` is the record element's path, or a name that matches at any depth."""
-
-    record: tuple[str, ...]
-    names: XmlNames = field(default_factory=XmlNames)
-    lists: frozenset[str] = frozenset()
-    """The elements that are always read as lists, even if they occur once."""
-    order: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The order in which children are written, by parent element name."""
-
-
-@dataclass(frozen=True, slots=True)
-class ExcelLayout:
-    """Excel settings. The table starts at `first_row` of `sheet` (default: the first sheet)."""
-
-    sheet: str = ""
-    columns: tuple[str, ...] = ()
-    has_header: bool = True
-    first_row: int = 1
-    kinds: Mapping[str, str] = field(default_factory=dict)
-    """The cell type of each column, by name. Each is one of `CELL_KINDS`."""
-
-
-@dataclass(frozen=True, slots=True)
 class ParquetLayout:
     """Parquet settings: the column types for writing. Input files declare their own."""
 
@@ -133,11 +106,13 @@ def read_layout(format_: str, value: Any) -> Layout | None:
                 "layout is missing: format xml requires layout.record, the name of the "
                 "record element"
             )
-        return _xml(SettingsReader(value, "layout"))
+        return xml_layout(SettingsReader(value, "layout"))
     if format_ in STANDARDS:
-        return _edi(SettingsReader({} if value is None else value, "layout"), STANDARDS[format_])
+        return edi_layout(
+            SettingsReader({} if value is None else value, "layout"), STANDARDS[format_]
+        )
     if format_ == "excel":
-        return _excel(SettingsReader({} if value is None else value, "layout"))
+        return excel_layout(SettingsReader({} if value is None else value, "layout"))
     if format_ == "parquet":
         return _parquet(SettingsReader({} if value is None else value, "layout"))
     if value is not None and not format_:
@@ -160,40 +135,9 @@ def _csv(settings: SettingsReader) -> CsvLayout:
             )
     if delimiter == quote:
         raise settings.error("quote", "must be different from the delimiter")
-    columns, has_header = _named_columns(settings)
+    columns, has_header = named_columns(settings)
     line_end = _LINE_ENDS[settings.choice("line_end", tuple(_LINE_ENDS), "crlf")]
     return CsvLayout(delimiter, quote, columns, has_header, line_end)
-
-
-def _named_columns(settings: SettingsReader) -> tuple[tuple[str, ...], bool]:
-    """Return the column names and whether the file has a header."""
-    columns = settings.texts("columns") if settings.has("columns") else ()
-    has_header = settings.boolean("header", default=True)
-    if not has_header and not columns:
-        raise settings.error("columns", "is required when `header` is false")
-    if not all(columns) or len(set(columns)) < len(columns):
-        raise settings.error("columns", "column names must be unique and non-empty")
-    return columns, has_header
-
-
-def _excel(settings: SettingsReader) -> ExcelLayout:
-    settings.reject_unknown("sheet", "header", "columns", "first_row", "kinds")
-    sheet = settings.text("sheet") if settings.has("sheet") else ""
-    if sheet and not _SHEET.fullmatch(sheet):
-        raise settings.error(
-            "sheet",
-            "invalid Excel sheet name: use at most 31 characters, none of [ ] : * ? / \\, "
-            "and no apostrophe at either end",
-        )
-    columns, has_header = _named_columns(settings)
-    first_row = settings.integer("first_row", minimum=1, maximum=_ROWS_MAX, default=1)
-    kinds = {}
-    if settings.has("kinds"):
-        inner = settings.nested("kinds")
-        kinds = {name: inner.choice(name, CELL_KINDS, "") for name in inner.names()}
-        if columns and (unknown := kinds.keys() - set(columns)):
-            raise inner.error(min(unknown), "this column is not listed in layout.columns")
-    return ExcelLayout(sheet, columns, has_header, first_row, kinds)
 
 
 def _parquet(settings: SettingsReader) -> ParquetLayout:
@@ -289,49 +233,3 @@ def _check_codes(settings: SettingsReader, records: Mapping[str, tuple[Column, .
                 f"{column.name}"
             )
             raise settings.error(f"records.{code}", message)
-
-
-def _edi(settings: SettingsReader, standard: Standard) -> EdiLayout:
-    defaults = DELIMITERS[standard.name]
-    names = ["element", "component", "repetition", "segment"]
-    if defaults.release:
-        names += ["release", "decimal"]
-    settings.reject_unknown(*names, "line_end", "below")
-    characters = {name: settings.character(name, getattr(defaults, name, ".")) for name in names}
-    for at, (name, character) in enumerate(characters.items()):
-        if not character.isascii() or character.isalnum() or character in " \t":
-            raise settings.error(
-                name, "must be an ASCII character other than a letter, digit, space or tab"
-            )
-        if name != "decimal" and character in list(characters.values())[:at]:
-            raise settings.error(name, f"{character} is already used as another delimiter")
-    line_ends = {"none": "", **_LINE_ENDS}
-    line_end = line_ends[settings.choice("line_end", tuple(line_ends), "none")]
-    return EdiLayout(standard, Delimiters(**characters), line_end, _below(settings))
-
-
-def _below(settings: SettingsReader) -> dict[str, frozenset[str]]:
-    if not settings.has("below"):
-        return {}
-    inner = settings.nested("below")
-    return {tag: frozenset(inner.texts(tag)) for tag in inner.names()}
-
-
-def _xml(settings: SettingsReader) -> XmlLayout:
-    settings.reject_unknown("record", "lists", "namespace", "namespaces", "order")
-    record = tuple(settings.text("record").split("/"))
-    if not all(record):
-        raise settings.error(
-            "record", "must be an element name, or a path from the root such as orders/order"
-        )
-    namespaces = {}
-    if settings.has("namespaces"):
-        inner = settings.nested("namespaces")
-        namespaces = {prefix: inner.text(prefix) for prefix in inner.names()}
-    default = settings.text("namespace") if settings.has("namespace") else ""
-    order = {}
-    if settings.has("order"):
-        inner = settings.nested("order")
-        order = {name: inner.texts(name) for name in inner.names()}
-    lists = frozenset(settings.texts("lists") if settings.has("lists") else ())
-    return XmlLayout(record, XmlNames(namespaces, default), lists, order)

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from molecule.component.formats.csv_reading import csv_records
 from molecule.component.formats.decompression import decompress
-from molecule.component.formats.edi_reading import edi_records
+from molecule.component.formats.edi.reading import edi_records
 from molecule.component.formats.excel_reading import excel_records
 from molecule.component.formats.fixed_width import fixed_width_records
 from molecule.component.formats.layouts import (

@@ -107,3 +107,14 @@ def _preview(value: Any) -> str:
         return "nothing"
     text = repr(value)
     return text if len(text) <= _PREVIEW_LENGTH else f"{text[:_PREVIEW_LENGTH]}..."
+
+
+def named_columns(settings: SettingsReader) -> tuple[tuple[str, ...], bool]:
+    """Return the column names and whether the file has a header."""
+    columns = settings.texts("columns") if settings.has("columns") else ()
+    has_header = settings.boolean("header", default=True)
+    if not has_header and not columns:
+        raise settings.error("columns", "is required when `header` is false")
+    if not all(columns) or len(set(columns)) < len(columns):
+        raise settings.error("columns", "column names must be unique and non-empty")
+    return columns, has_header

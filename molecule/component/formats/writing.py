@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.component.formats.edi_writing import format_edi
+from molecule.component.formats.edi.writing import format_edi
 from molecule.component.formats.excel_writing import excel_bytes
 from molecule.component.formats.fixed_width import format_fixed_width
 from molecule.component.formats.layouts import (

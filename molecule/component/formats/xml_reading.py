@@ -10,7 +10,6 @@ from the tree, so only one record is held in memory.
 from collections.abc import Iterable, Iterator
 from typing import Any, Final
 
-from molecule.component.formats.layouts import XmlLayout
 from molecule.component.formats.records import (
     EXCERPT_BYTES,
     BadRecord,
@@ -19,6 +18,7 @@ from molecule.component.formats.records import (
     Record,
     UnreadableInput,
 )
+from molecule.component.formats.xml_layout import XmlLayout
 from molecule.component.formats.xml_names import TEXT, import_etree
 
 _FEED_BYTES: Final = 32 * 1024

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from molecule.component.formats import decimal_strings
-from molecule.component.formats.layouts import XmlLayout
+from molecule.component.formats.xml_layout import XmlLayout
 from molecule.component.formats.xml_names import TEXT, import_etree
 from molecule.expression.expression import data_error
 

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final, Literal
 
-from molecule.component.formats.edi_segments import (
+from molecule.component.formats.edi.segments import (
     Delimiters,
     Segment,
     SegmentScanner,

@@ -9,13 +9,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import groupby
 from typing import Any, Final
 
-from molecule.component.formats.edi_segments import (
+from molecule.component.formats.edi.layout import EdiLayout
+from molecule.component.formats.edi.segments import (
     UnwritableSegment,
     format_segment,
     simple_element,
 )
-from molecule.component.formats.edi_standards import X12, EnvelopeLevel, format_interchange_header
-from molecule.component.formats.layouts import EdiLayout
+from molecule.component.formats.edi.standards import X12, EnvelopeLevel, format_interchange_header
 from molecule.expression.expression import data_error
 
 _MESSAGE_KEYS: Final = frozenset({"interchange", "group", "message", "segments"})

@@ -9,13 +9,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from molecule.component.formats.edi_segments import (
+from molecule.component.formats.edi.segments import (
     RawSegment,
     Segment,
     SegmentScanner,
     parse_segment,
 )
-from molecule.component.formats.edi_standards import (
+from molecule.component.formats.edi.standards import (
     DELIMITERS,
     X12,
     EnvelopeLevel,

@@ -1,0 +1,46 @@
+"""Parse the `layout` field of the X12 and EDIFACT formats."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from molecule.component.formats.edi.segments import Delimiters
+from molecule.component.formats.edi.standards import DELIMITERS, Standard
+from molecule.component.formats.settings_reader import SettingsReader
+
+
+@dataclass(frozen=True, slots=True)
+class EdiLayout:
+    """X12 and EDIFACT settings. `delimiters` applies only to writing; input declares its own."""
+
+    standard: Standard
+    delimiters: Delimiters
+    line_end: str = ""
+    """The line ending written after each segment."""
+    below: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    """For each parent tag, the tags of the segments that nest under it."""
+
+
+def edi_layout(settings: SettingsReader, standard: Standard) -> EdiLayout:
+    defaults = DELIMITERS[standard.name]
+    names = ["element", "component", "repetition", "segment"]
+    if defaults.release:
+        names += ["release", "decimal"]
+    settings.reject_unknown(*names, "line_end", "below")
+    characters = {name: settings.character(name, getattr(defaults, name, ".")) for name in names}
+    for at, (name, character) in enumerate(characters.items()):
+        if not character.isascii() or character.isalnum() or character in " \t":
+            raise settings.error(
+                name, "must be an ASCII character other than a letter, digit, space or tab"
+            )
+        if name != "decimal" and character in list(characters.values())[:at]:
+            raise settings.error(name, f"{character} is already used as another delimiter")
+    line_ends = {"none": "", "lf": "\n", "crlf": "\r\n"}
+    line_end = line_ends[settings.choice("line_end", tuple(line_ends), "none")]
+    return EdiLayout(standard, Delimiters(**characters), line_end, _below(settings))
+
+
+def _below(settings: SettingsReader) -> dict[str, frozenset[str]]:
+    if not settings.has("below"):
+        return {}
+    inner = settings.nested("below")
+    return {tag: frozenset(inner.texts(tag)) for tag in inner.names()}
