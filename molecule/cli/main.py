@@ -64,6 +64,16 @@ _COMMANDS: Final = (
         ),
         _LOCAL,
     ),
+    (
+        "preview",
+        "molecule.cli.authoring.preview:preview",
+        (
+            "Show the records that a process would read from a file.\n\n"
+            "Needs no cluster. Also prints the rejected records and the settings to paste "
+            "into a process. Exits with 1 if the file is unreadable."
+        ),
+        _LOCAL,
+    ),
     ("pod", "molecule.cli.install.pod:app", "Run the Helm chart's tasks inside a pod.", _LOCAL),
     (
         "version",

@@ -1,0 +1,220 @@
+"""The `molecule preview` command, which reads a file as a process would and needs no cluster."""
+
+import base64
+import json
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Annotated, Any, Final
+
+from cyclopts import Parameter
+
+from molecule.cli.client import output
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.component.formats.decompression import decompress
+from molecule.component.formats.format_detection import detect_compression, detect_format
+from molecule.component.formats.layouts import read_layout
+from molecule.component.formats.reading import read_all
+from molecule.component.formats.records import (
+    CHARSETS,
+    COMPRESSIONS,
+    FORMATS,
+    SINGLE_RECORD_FORMATS,
+    BadRecord,
+    ReadOptions,
+    UnreadableInput,
+)
+from molecule.model.errors import InvalidConfig
+
+_CHUNK_BYTES: Final = 256 * 1024
+_RECORD_BYTES_MAX: Final = 1024 * 1024
+_FILE_BYTES_MAX: Final = 64 * 1024 * 1024
+_ROWS_SHOWN: Final = 10
+_COLUMNS_SHOWN: Final = 12
+_CELL_LENGTH_MAX: Final = 60
+
+
+@dataclass(slots=True)
+class Preview:
+    """The result of reading a file. The last four fields are the settings for a process."""
+
+    records: list[Any] = field(default_factory=list)
+    rejected: list[dict[str, Any]] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+    format: str = ""
+    charset: str = ""
+    compression: str = ""
+    layout: dict[str, Any] = field(default_factory=dict)
+
+
+def preview(
+    file: Annotated[Path, Parameter(help="File to read.")],
+    /,
+    *,
+    format_: Annotated[
+        str | None,
+        Parameter(name="--format", help=f"One of {', '.join(FORMATS)}. Default: detected."),
+    ] = None,
+    layout: Annotated[
+        str | None, Parameter(help='Layout settings as JSON, such as \'{"delimiter": ";"}\'.')
+    ] = None,
+    charset: Annotated[
+        str, Parameter(help=f"One of {', '.join(CHARSETS)}. Default: utf-8.")
+    ] = "utf-8",
+    compression: Annotated[
+        str | None, Parameter(help=f"One of {', '.join(COMPRESSIONS)}. Default: detected.")
+    ] = None,
+    record_bytes_max: Annotated[
+        int | None,
+        Parameter(help="Size limit of one record, as on a connection. Default: 1048576."),
+    ] = None,
+    form: Annotated[
+        output.OutputFormat,
+        Parameter(name=["--output", "-o"], help="Output format: table (default), json or yaml."),
+    ] = "table",
+) -> None:
+    """Show the records that a process would read from a file. No cluster is needed."""
+    _check_choice("--format", format_, FORMATS)
+    _check_choice("--charset", charset, CHARSETS)
+    _check_choice("--compression", compression, COMPRESSIONS)
+    try:
+        result = read_file(
+            file, format_, _parse_layout(layout), charset, compression, record_bytes_max
+        )
+    except InvalidConfig as error:
+        raise Failure("invalid --layout", why=error.message, code=ExitCode.WRONG_USAGE) from None
+    except UnreadableInput as error:
+        raise Failure(f"cannot read {file}", why=str(error)) from None
+    if form == "table":
+        _print_table(result, file)
+    else:
+        output.show({name: getattr(result, name) for name in Preview.__slots__}, form=form)
+
+
+def read_file(
+    path: Path,
+    format_: str | None = None,
+    layout: dict[str, Any] | None = None,
+    charset: str = "utf-8",
+    compression: str | None = None,
+    record_bytes_max: int | None = None,
+) -> Preview:
+    """Read all records of a file. Raises `UnreadableInput`, `InvalidConfig` or `OSError`."""
+    with path.open("rb") as file:
+        beginning = file.read(_CHUNK_BYTES)
+
+        def chunks() -> Iterator[bytes]:
+            yield beginning
+            yield from iter(lambda: file.read(_CHUNK_BYTES), b"")
+
+        is_raw = format_ == "bytes"
+        compression = compression or (
+            "none" if is_raw else detect_compression(path.name, beginning)
+        )
+        if format_ is None:
+            plain = (
+                next(iter(decompress(_chunks_of(path), compression)), b"")
+                if compression != "none"
+                else beginning
+            )
+            format_ = detect_format(path.name, plain)
+        is_single = format_ in SINGLE_RECORD_FORMATS
+        options = ReadOptions(
+            format_,
+            charset,
+            compression,
+            record_bytes_max or (_FILE_BYTES_MAX if is_single else _RECORD_BYTES_MAX),
+            read_layout(format_, layout),
+        )
+        result = Preview(format=format_, compression=compression)
+        for record in read_all(chunks(), options):
+            if isinstance(record, BadRecord):
+                result.rejected.append(_rejection(record))
+            elif isinstance(record.value, bytes):
+                result.records.append(base64.b64encode(record.value).decode())
+            elif format_ == "json" and isinstance(record.value, list):
+                result.records += record.value
+            else:
+                result.records.append(record.value)
+    if is_single and result.rejected:
+        raise UnreadableInput(f"line {result.rejected[0]['line']}: {result.rejected[0]['reason']}")
+    report = options.report
+    result.charset = report.detected.get("charset", charset)
+    result.layout = {**report.layout, **(layout or {})}
+    result.warnings = report.warnings
+    return result
+
+
+def _chunks_of(path: Path) -> Iterator[bytes]:
+    with path.open("rb") as file:
+        yield from iter(lambda: file.read(_CHUNK_BYTES), b"")
+
+
+def _check_choice(option: str, value: str | None, choices: tuple[str, ...]) -> None:
+    if value is not None and value not in choices:
+        raise Failure(
+            f"{option} {value} is not supported",
+            hint=f"use one of {', '.join(choices)}",
+            code=ExitCode.WRONG_USAGE,
+        )
+
+
+def _parse_layout(text: str | None) -> Any:
+    try:
+        return None if text is None else json.loads(text)
+    except ValueError as error:
+        raise InvalidConfig(f"layout: not valid JSON: {error}") from None
+
+
+def _rejection(record: BadRecord) -> dict[str, Any]:
+    return {
+        "number": record.number,
+        "line": record.line,
+        "position": record.place,
+        "reason": record.reason,
+        "content": record.content.decode(errors="replace"),
+    }
+
+
+def _print_table(result: Preview, file: Path) -> None:
+    from rich.box import SIMPLE_HEAD
+    from rich.table import Table
+
+    rows = [
+        record if isinstance(record, Mapping) else {"value": record}
+        for record in result.records[:_ROWS_SHOWN]
+    ]
+    names = list(dict.fromkeys(name for row in rows for name in row))
+    if names:
+        table = Table(box=SIMPLE_HEAD, pad_edge=False, show_edge=False)
+        for name in names[:_COLUMNS_SHOWN]:
+            table.add_column(_cell(name), overflow="fold")
+        for row in rows:
+            table.add_row(*(_cell(row.get(name, "")) for name in names[:_COLUMNS_SHOWN]))
+        output.console().print(table)
+        print()
+    summary = f"{output.pluralize(len(result.records), 'record')}, {len(result.rejected)} rejected"
+    if len(result.records) > _ROWS_SHOWN or len(names) > _COLUMNS_SHOWN:
+        summary += "; the table is shortened, and -o json prints everything"
+    lines = [
+        summary,
+        *(f"{file}:{bad['position']}: {bad['reason']}" for bad in result.rejected[:_ROWS_SHOWN]),
+        *(f"warning: {warning}" for warning in result.warnings),
+        "",
+        "Settings for a process:",
+        f"  format: {result.format}",
+    ]
+    if result.charset != "utf-8":
+        lines.append(f"  charset: {result.charset}")
+    if result.compression != "none":
+        lines.append(f"  compression: {result.compression}")
+    if result.layout:
+        lines.append(f"  layout: {json.dumps(result.layout, ensure_ascii=False)}")
+    print(output.escape_control_characters("\n".join(lines)))
+
+
+def _cell(value: Any) -> str:
+    text = value if isinstance(value, str) else output.json_line(value)
+    if len(text) > _CELL_LENGTH_MAX:
+        text = f"{text[:_CELL_LENGTH_MAX]}..."
+    return output.escape_control_characters(text)
