@@ -35,7 +35,7 @@ class FaultyProxy:
     delay_s: float = 0.0
     """The delay of each chunk from the server."""
     lost: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set when data from the server is dropped."""
+    """Set when data from the server, or on a silenced connection, is dropped."""
     harmed: int = 0
     """The number of chunks from the server that were delayed or dropped."""
     sent: bytearray = field(default_factory=bytearray)
@@ -44,6 +44,12 @@ class FaultyProxy:
     """Set to False in long runs, where recording would exhaust memory."""
     writers: set[asyncio.StreamWriter] = field(default_factory=set)
     """Both ends of every open connection."""
+
+    silenced: set[asyncio.StreamWriter] = field(default_factory=set)
+
+    def silence(self) -> None:
+        """Drop all traffic of the open connections without closing them. New connections work."""
+        self.silenced |= self.writers
 
     def cut(self) -> None:
         """Abort all connections."""
@@ -80,6 +86,9 @@ class FaultyProxy:
     ) -> None:
         with contextlib.suppress(OSError):
             while chunk := await reader.read(_CHUNK):
+                if writer in self.silenced:
+                    self.lost.set()
+                    continue
                 if answers and not await self._comes_through():
                     continue
                 if not answers and self.loses_calls:

@@ -12,7 +12,7 @@ import pytest_asyncio
 from molecule.connectors.kafka.connector import Kafka
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
-from tests.components.builders import Fence, performed
+from tests.components.builders import Fence, let_pass, performed
 from tests.connectors import certificates, kafka_auth_server, kafka_cluster, tcp_proxy
 from tests.connectors.kafka_cluster import PASSWORD, Cluster, opened
 from tests.connectors.programs import free_port
@@ -191,3 +191,27 @@ async def test_a_test_of_the_connection_tells_who_answers_or_why_nobody_does(
         await nobody.test()
     await nobody.close()
     assert raised.value.error_code == "refused"
+
+
+@pytest.mark.parametrize("topic", ["late", "not-used-before"])
+async def test_a_publish_replaces_a_silently_dropped_connection(
+    cluster: Cluster, topic: str
+) -> None:
+    async with tcp_proxy.proxy_to(cluster.port) as proxy:
+        cluster.advertise(proxy.port)
+        client = await opened(f"127.0.0.1:{proxy.port}")
+        await performed(client, SEND, ROW)
+        proxy.silence()
+        config = SEND.replace("late", topic)
+        sending = asyncio.create_task(performed(client, config, {"flight": "UA2"}, timeout_s=30))
+        await proxy.lost.wait()
+        let_pass(11)
+        await sending
+        await client.close()
+        assert [each.key for each in await cluster.messages(topic)].count(b"UA2") == 1
+
+
+async def test_an_idle_connection_is_closed_before_a_load_balancer_drops_it(client: Kafka) -> None:
+    await performed(client, SEND, ROW)
+    (connection,) = client._client._conns.values()
+    assert connection._max_idle_ms < 240_000

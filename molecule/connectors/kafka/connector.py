@@ -22,6 +22,7 @@ from molecule.connectors.kafka.producer import (
     Message,
     ProducerIdentity,
     new_identity,
+    response_timeout_s,
     topic_partitions,
 )
 from molecule.connectors.support import brokers
@@ -43,6 +44,11 @@ if TYPE_CHECKING:
 _MECHANISMS: Final = ("scram-sha-512", "scram-sha-256", "plain")
 _REQUEST_MS: Final = 30_000
 """The timeout of the library's own requests. The call's timeout limits the total."""
+_IDLE_MS: Final = 60_000
+"""How long an unused connection stays open. Azure Event Hubs and many NAT gateways silently drop
+idle connections after four minutes.
+"""
+_CLIENT_OPTIONS: Final = {"connections_max_idle_ms": _IDLE_MS, "metadata_max_age_ms": 180_000}
 _READ_TIMEOUT_S: Final = 10.0
 _CLOSE_TIMEOUT_S: Final = 5.0
 
@@ -131,7 +137,9 @@ class Kafka:
             ):
                 client = await self._ensure_connected()
                 identity = self._identities.pop() if self._identities else None
-                identity = identity or await new_identity(client)
+                identity = identity or await new_identity(
+                    client, response_timeout_s(call.timeout_s)
+                )
                 try:
                     return await delivery.deliver(client, identity)
                 finally:
@@ -144,9 +152,12 @@ class Kafka:
 
     async def partitions(self, topics: Sequence[str]) -> set["TopicPartition"]:
         """Return the known partitions of the topics. New ones appear within minutes."""
+        within_s = response_timeout_s(_READ_TIMEOUT_S)
         async with self._metadata_client() as client:
             return {
-                partition for topic in topics for partition in await topic_partitions(client, topic)
+                partition
+                for topic in topics
+                for partition in await topic_partitions(client, topic, within_s)
             }
 
     @asynccontextmanager
@@ -168,6 +179,7 @@ class Kafka:
             enable_auto_commit=False,
             auto_offset_reset="earliest",
             isolation_level="read_committed",
+            **_CLIENT_OPTIONS,
             **self._options,
         )
         try:
@@ -195,7 +207,7 @@ class Kafka:
 
     async def _ensure_connected(self) -> "AIOKafkaClient":
         # Known limit: the client reads `servers` only once. If all brokers change address within
-        # five minutes, publishing fails until the worker restarts. A new client would also need new
+        # three minutes, publishing fails until the worker restarts. A new client would also need new
         # producer IDs.
         async with self._connecting:
             if self._options is None:
@@ -207,7 +219,7 @@ class Kafka:
     async def _connect(self, options: dict[str, Any]) -> "AIOKafkaClient":
         from aiokafka.client import AIOKafkaClient
 
-        client = AIOKafkaClient(bootstrap_servers=self._addresses, **options)
+        client = AIOKafkaClient(bootstrap_servers=self._addresses, **_CLIENT_OPTIONS, **options)
         await self._connect_with_cause(client.bootstrap(), options)
         return client
 

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from molecule.component.contract import CallContext
+from molecule.connectors.kafka import timed_requests
 from molecule.connectors.support.target_errors import no_answer, refused
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
@@ -24,6 +25,8 @@ if TYPE_CHECKING:
 
 _PAUSE_S: Final = 0.1
 _TOPIC_ATTEMPTS: Final = 10
+_RESPONSE_TIMEOUT_MAX_S: Final = 10.0
+_RESPONSE_TIMEOUT_SHARE: Final = 1 / 3
 _ALL_REPLICAS: Final = -1
 _BATCH_VERSION: Final = 2
 """The record batch version that supports headers and sequence numbers."""
@@ -67,12 +70,17 @@ class ProducerIdentity:
     is_stale: bool = False
 
 
-async def new_identity(client: "AIOKafkaClient") -> ProducerIdentity:
+def response_timeout_s(total_s: float) -> float:
+    """Return how long to wait for a response, leaving enough of `total_s` to reconnect."""
+    return min(_RESPONSE_TIMEOUT_MAX_S, total_s * _RESPONSE_TIMEOUT_SHARE)
+
+
+async def new_identity(client: "AIOKafkaClient", within_s: float) -> ProducerIdentity:
     """Request a producer ID from any broker. Raises `StepError` or a library error."""
     from aiokafka.protocol.transaction import InitProducerIdRequest
 
     request = InitProducerIdRequest(transactional_id=None, transaction_timeout_ms=2**31 - 1)
-    response = await client.send(client.get_random_node(), request)
+    response = await timed_requests.send(client, client.get_random_node(), request, within_s)
     if response.error_code:
         reason = f"the cluster did not assign a producer ID: {_describe_code(response.error_code)}"
         if response.error_code in _RETRYABLE | _UNKNOWN:
@@ -87,6 +95,7 @@ class Delivery:
     def __init__(self, message: Message, call: CallContext) -> None:
         self._message = message
         self._call = call
+        self._within_s = response_timeout_s(call.timeout_s)
         self.is_in_doubt = False
         """Whether the message was sent and it is unknown if it was stored."""
 
@@ -141,7 +150,10 @@ class Delivery:
         self._call.before_send()
         self.is_in_doubt = True
         try:
-            response = await client.send(leader, request)
+            response = await timed_requests.send(client, leader, request, self._within_s)
+        except TimeoutError:
+            self._within_s *= 2  # The broker may be slow rather than disconnected.
+            return -1, -1
         except KafkaError:
             return -1, -1
         ((_, ((_, code, offset, *_),)),) = response.topics
@@ -155,7 +167,7 @@ class Delivery:
         message = self._message
         existing = [
             topic_partition.partition
-            for topic_partition in await topic_partitions(client, message.topic)
+            for topic_partition in await topic_partitions(client, message.topic, self._within_s)
         ]
         chosen = message.partition
         if chosen is None:
@@ -185,10 +197,13 @@ class Delivery:
         return bytes(builder.build())
 
 
-async def topic_partitions(client: "AIOKafkaClient", topic: str) -> list["TopicPartition"]:
+async def topic_partitions(
+    client: "AIOKafkaClient", topic: str, within_s: float
+) -> list["TopicPartition"]:
     """Return the partitions of a topic, waiting briefly in case it is auto-created.
 
-    Raises `StepError` if the topic does not exist or access is denied.
+    `within_s` limits the first metadata request. Raises `StepError` if the topic does not exist or
+    access is denied.
     """
     from aiokafka.structs import TopicPartition
 
@@ -199,7 +214,10 @@ async def topic_partitions(client: "AIOKafkaClient", topic: str) -> list["TopicP
         if topic in client.cluster.unauthorized_topics:
             raise refused(f"{topic}: access to this topic is denied", "not_allowed")
         client.add_topic(topic)
-        await client.force_metadata_update()
+        try:
+            await timed_requests.refresh_metadata(client, within_s)
+        except TimeoutError:
+            within_s *= 2
         await asyncio.sleep(_PAUSE_S)
     raise refused(f"{topic}: no such topic", "no_topic", ErrorClass.TRANSIENT_DEFINITE)
 
