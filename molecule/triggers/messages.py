@@ -155,9 +155,13 @@ class Intake:
         documents: list[Document] = []
         try:
             plain = _decompress(message.content, self._compression)
-            for record in read_all((plain,), self._declared):
+            declared = self._declared
+            if self._compression == "zip":
+                # The total size is within the limit. Each member is read as a file of its own.
+                plain, declared = message.content, replace(declared, compression="zip")
+            for record in read_all((plain,), declared):
                 if isinstance(record, records.BadRecord):
-                    return f"line {record.place}: {record.reason}"
+                    return f"{record.location}: {record.reason}"
                 documents.append(self._document(message, len(documents), record.value))
         except records.UnreadableInput as error:
             return str(error)

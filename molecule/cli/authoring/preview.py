@@ -2,10 +2,13 @@
 
 import base64
 import json
-from collections.abc import Iterator, Mapping
+import shutil
+import sys
+import tempfile
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Annotated, Any, Final
+from typing import IO, Annotated, Any, Final
 
 from cyclopts import Parameter
 
@@ -14,7 +17,7 @@ from molecule.cli.client.failures import ExitCode, Failure
 from molecule.component.formats.decompression import decompress
 from molecule.component.formats.format_detection import detect_compression, detect_format
 from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.reading import read_all
+from molecule.component.formats.reading import read, read_all
 from molecule.component.formats.records import (
     CHARSETS,
     COMPRESSIONS,
@@ -24,6 +27,7 @@ from molecule.component.formats.records import (
     ReadOptions,
     UnreadableInput,
 )
+from molecule.component.formats.zip_archives import zip_members
 from molecule.model.errors import InvalidConfig
 
 _CHUNK_BYTES: Final = 256 * 1024
@@ -64,6 +68,9 @@ def preview(
     compression: Annotated[
         str | None, Parameter(help=f"One of {', '.join(COMPRESSIONS)}. Default: detected.")
     ] = None,
+    members: Annotated[
+        str, Parameter(help="Name pattern of the files to read from a zip archive. Default: all.")
+    ] = "",
     record_bytes_max: Annotated[
         int | None,
         Parameter(help="Size limit of one record, as on a connection. Default: 1048576."),
@@ -77,18 +84,63 @@ def preview(
     _check_choice("--format", format_, FORMATS)
     _check_choice("--charset", charset, CHARSETS)
     _check_choice("--compression", compression, COMPRESSIONS)
-    try:
-        result = read_file(
-            file, format_, _parse_layout(layout), charset, compression, record_bytes_max
-        )
-    except InvalidConfig as error:
-        raise Failure("invalid --layout", why=error.message, code=ExitCode.WRONG_USAGE) from None
-    except UnreadableInput as error:
-        raise Failure(f"cannot read {file}", why=str(error)) from None
-    if form == "table":
-        _print_table(result, file)
-    else:
-        output.show({name: getattr(result, name) for name in Preview.__slots__}, form=form)
+    with tempfile.TemporaryFile("w+", encoding="utf-8") as spool:
+        records = _RecordSpool(spool if form == "json" else None)
+        try:
+            result = read_file(
+                file,
+                format_,
+                _parse_layout(layout),
+                charset,
+                compression,
+                record_bytes_max=record_bytes_max,
+                members=members,
+                on_record=None if form == "yaml" else records.add,
+            )
+        except InvalidConfig as error:
+            raise Failure(
+                "invalid --layout", why=error.message, code=ExitCode.WRONG_USAGE
+            ) from None
+        except UnreadableInput as error:
+            raise Failure(f"cannot read {file}", why=str(error)) from None
+        fields = {name: getattr(result, name) for name in Preview.__slots__}
+        if form == "table":
+            _print_table(result, records, file, members)
+        elif form == "json":
+            _print_json(fields, spool)
+        else:
+            output.show(fields, form=form)
+
+
+class _RecordSpool:
+    """Counts records, keeps the first ones, and writes all of them to `file` as JSON array items.
+
+    The temporary file keeps memory use constant, and a refused input prints no partial result.
+    """
+
+    def __init__(self, file: IO[str] | None) -> None:
+        self._file = file
+        self.first: list[Any] = []
+        self.count = 0
+
+    def add(self, value: Any) -> None:
+        """Add the next record."""
+        if self._file is not None:
+            self._file.write(f"{',' if self.count else ''}\n    {output.portable_json_line(value)}")
+        if self.count < _ROWS_SHOWN:
+            self.first.append(value)
+        self.count += 1
+
+
+def _print_json(fields: Mapping[str, Any], records: IO[str]) -> None:
+    print('{\n  "records": [', end="")
+    records.seek(0)
+    shutil.copyfileobj(records, sys.stdout)
+    print("\n  ]", end="")
+    for name, value in fields.items():
+        if name != "records":
+            print(f',\n  "{name}": {output.portable_json_line(value)}', end="")
+    print("\n}")
 
 
 def read_file(
@@ -97,9 +149,15 @@ def read_file(
     layout: dict[str, Any] | None = None,
     charset: str = "utf-8",
     compression: str | None = None,
+    *,
     record_bytes_max: int | None = None,
+    members: str = "",
+    on_record: Callable[[Any], None] | None = None,
 ) -> Preview:
-    """Read all records of a file. Raises `UnreadableInput`, `InvalidConfig` or `OSError`."""
+    """Read all records of a file. Raises `UnreadableInput`, `InvalidConfig` or `OSError`.
+
+    If `on_record` is set, it receives the valid records, and the result does not hold them.
+    """
     with path.open("rb") as file:
         beginning = file.read(_CHUNK_BYTES)
 
@@ -112,12 +170,7 @@ def read_file(
             "none" if is_raw else detect_compression(path.name, beginning)
         )
         if format_ is None:
-            plain = (
-                next(iter(decompress(_chunks_of(path), compression)), b"")
-                if compression != "none"
-                else beginning
-            )
-            format_ = detect_format(path.name, plain)
+            format_ = _detect_format(path, compression, members)
         is_single = format_ in SINGLE_RECORD_FORMATS
         options = ReadOptions(
             format_,
@@ -125,24 +178,35 @@ def read_file(
             compression,
             record_bytes_max or (_FILE_BYTES_MAX if is_single else _RECORD_BYTES_MAX),
             read_layout(format_, layout),
+            members=members,
         )
         result = Preview(format=format_, compression=compression)
-        for record in read_all(chunks(), options):
+        add = on_record or result.records.append
+        for record in (read if on_record else read_all)(chunks(), options):
             if isinstance(record, BadRecord):
                 result.rejected.append(_rejection(record))
             elif isinstance(record.value, bytes):
-                result.records.append(base64.b64encode(record.value).decode())
+                add(base64.b64encode(record.value).decode())
             elif format_ == "json" and isinstance(record.value, list):
-                result.records += record.value
+                for item in record.value:
+                    add(item)
             else:
-                result.records.append(record.value)
-    if is_single and result.rejected:
+                add(record.value)
+    if is_single and result.rejected and compression != "zip":
         raise UnreadableInput(f"line {result.rejected[0]['line']}: {result.rejected[0]['reason']}")
     report = options.report
     result.charset = report.detected.get("charset", charset)
     result.layout = {**report.layout, **(layout or {})}
     result.warnings = report.warnings
     return result
+
+
+def _detect_format(path: Path, compression: str, members: str) -> str:
+    if compression == "zip":
+        name, content = next(zip_members(_chunks_of(path), members))
+    else:
+        name, content = path.name, iter(decompress(_chunks_of(path), compression))
+    return detect_format(name, next(content, b""))
 
 
 def _chunks_of(path: Path) -> Iterator[bytes]:
@@ -176,13 +240,12 @@ def _rejection(record: BadRecord) -> dict[str, Any]:
     }
 
 
-def _print_table(result: Preview, file: Path) -> None:
+def _print_table(result: Preview, records: _RecordSpool, file: Path, members: str) -> None:
     from rich.box import SIMPLE_HEAD
     from rich.table import Table
 
     rows = [
-        record if isinstance(record, Mapping) else {"value": record}
-        for record in result.records[:_ROWS_SHOWN]
+        record if isinstance(record, Mapping) else {"value": record} for record in records.first
     ]
     names = list(dict.fromkeys(name for row in rows for name in row))
     if names:
@@ -193,8 +256,8 @@ def _print_table(result: Preview, file: Path) -> None:
             table.add_row(*(_cell(row.get(name, "")) for name in names[:_COLUMNS_SHOWN]))
         output.console().print(table)
         print()
-    summary = f"{output.pluralize(len(result.records), 'record')}, {len(result.rejected)} rejected"
-    if len(result.records) > _ROWS_SHOWN or len(names) > _COLUMNS_SHOWN:
+    summary = f"{output.pluralize(records.count, 'record')}, {len(result.rejected)} rejected"
+    if records.count > _ROWS_SHOWN or len(names) > _COLUMNS_SHOWN:
         summary += "; the table is shortened, and -o json prints everything"
     lines = [
         summary,
@@ -208,6 +271,8 @@ def _print_table(result: Preview, file: Path) -> None:
         lines.append(f"  charset: {result.charset}")
     if result.compression != "none":
         lines.append(f"  compression: {result.compression}")
+    if members:
+        lines.append(f"  members: {json.dumps(members, ensure_ascii=False)}")
     if result.layout:
         lines.append(f"  layout: {json.dumps(result.layout, ensure_ascii=False)}")
     print(output.escape_control_characters("\n".join(lines)))

@@ -44,7 +44,7 @@ def show_stream_item(value: Any, *, form: OutputFormat) -> None:
     if form == "yaml":
         _print_yaml([value])
     else:
-        print(json_line(value) if _stdout_is_unicode() else json.dumps(value), flush=True)
+        print(portable_json_line(value), flush=True)
 
 
 def print_table(rows: Sequence[Mapping[str, Any]], columns: Sequence[str]) -> None:
@@ -161,6 +161,11 @@ def json_line(value: Any) -> str:
     import orjson
 
     return orjson.dumps(value).decode()
+
+
+def portable_json_line(value: Any) -> str:
+    """Serialize a value as single-line JSON, escaping what the standard output cannot encode."""
+    return json_line(value) if _stdout_is_unicode() else json.dumps(value)
 
 
 def console(*, pipe_width: int = _PIPE_WIDTH) -> Any:

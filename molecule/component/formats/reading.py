@@ -37,12 +37,17 @@ from molecule.component.formats.records import (
     UnreadableInput,
 )
 from molecule.component.formats.xml_reading import xml_records
+from molecule.component.formats.zip_archives import zip_records
 from molecule.model.encoding import lossless_json
 
 _EXACT_MAX: Final = 2**53 - 1
-_RECORD_BYTES: Final = 600
+_RECORD_BYTES: Final = 440
+_OBJECT_BYTES: Final = 160
 _FIELD_BYTES: Final = 100
-"""The estimated memory overhead of a document and of a field, excluding their text."""
+_LIST_BYTES: Final = 80
+_ITEM_BYTES: Final = 40
+"""The estimated memory overhead of a document and of its parts, excluding their text."""
+_CONTAINERS: Final = (dict, list)
 
 
 class MemoryLimit:
@@ -61,6 +66,8 @@ MEMORY_LIMIT: Final = MemoryLimit()
 
 def read(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
     """Return an iterator over the records in the input. Raises `UnreadableInput`."""
+    if options.compression == "zip":
+        return zip_records(chunks, options, read)
     plain = decompress(chunks, options.compression)
     layout = options.layout
     if isinstance(layout, XmlLayout):
@@ -127,13 +134,27 @@ def read_all(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResu
         if isinstance(record, BadRecord):
             left -= len(record.content) + _RECORD_BYTES
         else:
-            fields = len(record.value) if isinstance(record.value, dict) else 1
-            left -= record.size_bytes + fields * _FIELD_BYTES + _RECORD_BYTES
+            left -= record.size_bytes + _overhead_bytes(record.value) + _RECORD_BYTES
         if left < 0:
             raise UnreadableInput(
-                f"the file has too many records to fit in {budget} bytes of memory"
+                f"the file has too many records to fit in {budget} bytes of memory; stream it "
+                "with `large: true` and `split`, or watch it with `per: document`"
             )
         yield record
+
+
+def _overhead_bytes(value: Any) -> int:
+    """Estimate the memory that a value uses in addition to its text, at every nesting level."""
+    total, pending = 0, [value]
+    while pending:
+        item = pending.pop()
+        if isinstance(item, dict):
+            total += _OBJECT_BYTES + len(item) * _FIELD_BYTES
+            pending += [inner for inner in item.values() if isinstance(inner, _CONTAINERS)]
+        elif isinstance(item, list):
+            total += _LIST_BYTES + len(item) * _ITEM_BYTES
+            pending += [inner for inner in item if isinstance(inner, _CONTAINERS)]
+    return total
 
 
 def transcode_to_utf8(chunks: Iterable[bytes], charset: str) -> Iterator[bytes]:

@@ -71,6 +71,8 @@ class ReadOptions:
     """True if the bytes start mid-file, so a leading byte order mark is ordinary content."""
     report: ReadReport = field(default_factory=ReadReport, compare=False)
     """Receives the reader's findings. To reuse options for another input, replace the report."""
+    members: str = ""
+    """The name pattern of the files to read from a zip archive. Empty selects all of them."""
 
     @property
     def codec(self) -> str:
@@ -90,6 +92,8 @@ class Record:
     line: int
     value: Any
     size_bytes: int = 0
+    member: str = ""
+    """The name of the archive member that holds the record, if the input is an archive."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,13 +107,22 @@ class BadRecord:
     column: int = 0
     cell: str = ""
     """The cell reference for Excel input, such as `Sheet!C5`."""
+    member: str = ""
+    """The name of the archive member that holds the record, if the input is an archive."""
 
     @property
     def place(self) -> str:
-        """The position as `LINE` or `LINE:COLUMN` (1-based), or the Excel cell reference."""
-        if self.cell:
-            return self.cell
-        return f"{self.line}:{self.column}" if self.column else str(self.line)
+        """The position as `LINE` or `LINE:COLUMN` (1-based), or the Excel cell reference.
+
+        In an archive, the position starts with `MEMBER:`.
+        """
+        position = self.cell or (f"{self.line}:{self.column}" if self.column else str(self.line))
+        return f"{self.member}:{position}" if self.member else position
+
+    @property
+    def location(self) -> str:
+        """The position for a message that does not name a file, such as `line 3`."""
+        return self.place if self.cell or self.member else f"line {self.place}"
 
 
 class UnreadableInput(Exception):

@@ -19,6 +19,7 @@ from molecule.component.formats.records import (
     ReadOptions,
     UnreadableInput,
 )
+from molecule.component.formats.zip_archives import MEMBERS, members_pattern
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.file.connector import (
@@ -47,6 +48,7 @@ FIELDS: Final[Mapping[str, Field]] = {
         "Character encoding of the file. Ignored for JSON.", CHARSETS, default="utf-8"
     ),
     "compression": Field.choice("Compression of the file.", COMPRESSIONS, default="none"),
+    "members": MEMBERS,
     "layout": Field.layout(),
     "large": Field.boolean(
         "Store the file in the cluster instead of memory, so that a `split` step "
@@ -69,6 +71,7 @@ class BaseRead:
         self._format = config.text("format")
         self._charset = config.text("charset")
         self._compression = config.text("compression")
+        self._members = members_pattern(config)
         self._layout = read_layout(self._format, config.anything("layout"))
         self.is_large = config.boolean("large")
         if self.is_large and (self._format, self._compression) != ("bytes", "none"):
@@ -99,6 +102,7 @@ class BaseRead:
             self._compression,
             record_bytes_max=bytes_max,
             layout=self._layout,
+            members=self._members,
         )
         try:
             values = tuple(_record_value(record, name) for record in read_all(chunks, declared))

@@ -19,6 +19,7 @@ from molecule.component.formats.records import (
     ReadOptions,
     UnreadableInput,
 )
+from molecule.component.formats.zip_archives import MEMBERS, members_pattern
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.streaming_split import part_of
@@ -55,6 +56,7 @@ _LINE_END: Final = re.compile(r"\r\n|\r|\n")
             "compression": Field.choice(
                 "Compression of a bytes document.", COMPRESSIONS, default="none"
             ),
+            "members": MEMBERS,
             "layout": Field.layout(),
             "max": Field.integer(
                 "Maximum number of parts per document. Exceeding it is a `limit` error.",
@@ -84,6 +86,7 @@ class Split:
         self._format = config.optional_text("format")
         self._charset = config.text("charset")
         self._compression = config.text("compression")
+        self._members = members_pattern(config)
         self._layout = read_layout(self._format or "", config.anything("layout"))
         self._max = config.integer("max")
         if (self._path is None) == (self._format is None):
@@ -111,6 +114,7 @@ class Split:
             self._compression,
             record_bytes_max=_RECORD_BYTES_MAX,
             layout=self._layout,
+            members=self._members,
         )
 
     def _items(self, document: Document, context: StepContext) -> Iterator[Any]:
@@ -134,8 +138,7 @@ class Split:
         try:
             for record in read_all([content], declared):
                 if isinstance(record, BadRecord):
-                    location = record.cell or f"line {record.place}"
-                    raise data_error(f"{location}: {record.reason}", field="format")
+                    raise data_error(f"{record.location}: {record.reason}", field="format")
                 yield from _split_lines(record.value) if is_lines else [record.value]
         except UnreadableInput as error:
             raise data_error(f"format: {error}", field="format") from None

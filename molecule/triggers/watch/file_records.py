@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
+from itertools import count
 from typing import Any, Final
 
 from molecule.component.formats import records
@@ -88,6 +89,8 @@ class FileProgress:
             "record": record.number,
             "line": record.line,
         }
+        if record.member:
+            facts["member"] = record.member
         media_type = "application/json"
         if isinstance(record.value, bytes):
             media_type = "application/octet-stream"
@@ -113,12 +116,13 @@ class FileProgress:
 
 def flatten_arrays(parsed: Iterator[records.ReadResult]) -> Iterator[records.ReadResult]:
     """Yield each element of a JSON array as a separate record."""
+    numbers = count()  # Record numbers are idempotency keys, so they span an archive's members.
     for record in parsed:
         if isinstance(record, records.Record) and isinstance(record.value, list):
-            for number, value in enumerate(record.value):
-                yield records.Record(number, 1, value)
+            for value in record.value:
+                yield records.Record(next(numbers), 1, value, member=record.member)
         else:
-            yield record
+            yield replace(record, number=next(numbers))
 
 
 def describe_earlier_failures(executions: Sequence[str]) -> str:

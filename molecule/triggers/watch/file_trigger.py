@@ -21,6 +21,7 @@ from molecule.component.config import Config
 from molecule.component.formats import records
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read, read_all
+from molecule.component.formats.zip_archives import MEMBERS, members_pattern
 from molecule.component.spec import Field
 from molecule.component.triggering import (
     TRIGGER_PROPERTY,
@@ -80,6 +81,7 @@ FIELDS: Final[Mapping[str, Field]] = {
         "Character encoding of the files. Ignored for JSON.", records.CHARSETS, default="utf-8"
     ),
     "compression": Field.choice("Compression of the files.", records.COMPRESSIONS, default="none"),
+    "members": MEMBERS,
     "layout": Field.layout(),
     "per": Field.choice(
         "Whether to start one execution per record (`document`) or one per file (`event`).",
@@ -115,6 +117,7 @@ class FileTrigger(ABC):
         self._format = config.text("format")
         self._charset = config.text("charset")
         self._compression = config.text("compression")
+        self._members = members_pattern(config)
         self._layout = read_layout(self._format, config.anything("layout"))
         self._per_document = config.text("per") == "document"
         self._stable_ms = config.duration_ms("stable_for")
@@ -293,6 +296,7 @@ class FileTrigger(ABC):
             self._compression,
             record_bytes_max=client.file_bytes_max if whole else client.record_bytes_max,
             layout=self._layout,
+            members=self._members,
         )
 
     async def _submit_records(

@@ -127,15 +127,28 @@ def test_files_of_several_parts_are_unpacked_whole() -> None:
             refused(f"decompress, as: {form}", damaged, f"not valid {form}")
 
 
-def test_a_zip_has_one_file() -> None:
+def test_the_files_of_a_zip_are_selected_or_output_with_their_names() -> None:
     packed = io.BytesIO()
     with zipfile.ZipFile(packed, "w") as archive:
         archive.writestr("folder/", "")
         archive.writestr("folder/a.txt", "a")
+        archive.writestr("__MACOSX/folder/._a.txt", "metadata")
     assert made("decompress, as: zip, charset: utf-8", packed.getvalue()) == "a"
     with zipfile.ZipFile(packed, "a") as archive:
         archive.writestr("b.txt", "b")
     refused("decompress, as: zip", packed.getvalue(), "the archive contains 2 files instead of one")
+    assert made("decompress, as: zip, members: 'b*'", packed.getvalue()) == b"b"
+    refused(
+        "decompress, as: zip, members: '*.csv'", packed.getvalue(), "contains folder/a.txt, b.txt"
+    )
+    each = "{type: data.decompress, as: zip, with_names: true, charset: utf-8, bytes_max: %d}"
+    files = a_step(each % 2).component.process(a_document(packed.getvalue()), a_context())
+    assert [file.document.value for file in files] == [
+        {"name": "folder/a.txt", "content": "a"},
+        {"name": "b.txt", "content": "b"},
+    ]
+    with pytest.raises(StepError, match="more than 1 bytes"):
+        a_step(each % 1).component.process(a_document(packed.getvalue()), a_context())
     named = a_step("{type: data.compress, as: zip, name: '${n}.txt', from: t}").component
     for name in ("../a", "a/../../b", "..\\a"):
         with pytest.raises(StepError, match="is not a valid file name"):

@@ -49,7 +49,9 @@ def test_what_was_packed_comes_back_in_any_pieces(content: bytes, size: int) -> 
     assert plain(bz2.compress(content) + bz2.compress(b"more"), "bzip2", size) == content + b"more"
     for streamed in (False, True):
         assert plain(zipped(content, streamed=streamed), "zip", size) == content
-    assert plain(zipped(content, method=zipfile.ZIP_STORED), "zip", size) == content
+        for tail in (b"", b"PK\7\x08" + bytes(20)):
+            stored = zipped(content + tail, method=zipfile.ZIP_STORED, streamed=streamed)
+            assert plain(stored, "zip", size) == content + tail
     assert plain(large_zipped(content), "zip", size) == content
 
 
@@ -82,8 +84,6 @@ def changed(packed: bytes, at: int, to: int) -> bytes:
 @pytest.mark.parametrize(
     ("packed", "reason"),
     [
-        (zipped(b"a", b"b"), "must contain exactly one file"),
-        (zipped(b"a", b"b", streamed=True), "must contain exactly one file"),
         (zipped(), "not a zip archive, or the archive is empty"),
         (b"hello" * 20, "not a zip archive, or the archive is empty"),
         (changed(zipped(b"a"), 6, 1), "encrypted zip archives are not supported"),
@@ -93,12 +93,12 @@ def changed(packed: bytes, at: int, to: int) -> bytes:
         ),
         (
             changed(zipped(b"a", method=zipfile.ZIP_STORED), 6, 8),
-            "unsupported compression method or variant .method 0",
+            "the zip archive is truncated",
         ),
         (changed(zipped(b"abc", method=zipfile.ZIP_STORED), 36, 0), "corrupt"),
     ],
 )
-def test_another_archive_than_one_packed_file_is_told(packed: bytes, reason: str) -> None:
+def test_an_unreadable_archive_is_explained(packed: bytes, reason: str) -> None:
     with pytest.raises(UnreadableInput, match=reason):
         plain(packed, "zip")
 
