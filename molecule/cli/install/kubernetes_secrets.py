@@ -53,9 +53,12 @@ class KubernetesClient:
     """A Kubernetes API client that uses the pod's service account. Use as a context manager."""
 
     def __init__(self, url: str, *, token: str, ca: Path) -> None:
+        trust = ssl.create_default_context(cafile=str(ca))
+        # Python 3.13 enables strict X.509 checks, which the CAs of older clusters fail.
+        trust.verify_flags &= ~ssl.VERIFY_X509_STRICT
         self._client = httpx2.Client(
             base_url=url,
-            verify=ssl.create_default_context(cafile=str(ca)),
+            verify=trust,
             trust_env=False,
             timeout=_TIMEOUT_S,
             headers={"authorization": f"Bearer {token}"},

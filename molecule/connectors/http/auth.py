@@ -102,9 +102,7 @@ def create_tls_context(ca_file: str | None, certificate: str | None) -> ssl.SSLC
 
     `certificate` contains the certificate and its key in one PEM string. Blocks on file reads.
     """
-    context = ssl.create_default_context()
-    if ca_file:
-        context.load_verify_locations(tls.check_ca_path(ca_file))
+    context = tls.create_context(ca_file, with_system_cas=True)
     if certificate is not None:
         _load_client_certificate(context, certificate)
     return context

@@ -6,6 +6,7 @@ was not sent.
 """
 
 import asyncio
+import functools
 import ssl
 import time
 from collections.abc import Awaitable, Callable, Mapping
@@ -19,7 +20,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
-from molecule.connectors.http import url_checks
+from molecule.connectors.http import proxies, url_checks
 from molecule.connectors.http.auth import (
     OAUTH2,
     auth_headers,
@@ -45,6 +46,8 @@ _KEEP_ALIVE_S: Final = 4
 _CONNECTIONS_MAX: Final = 1_000
 _BODY_MAX: Final = 64 * 1024 * 1024
 SAFE_METHODS: Final = frozenset({"GET", "HEAD", "OPTIONS"})
+_HEADER_BYTES_MAX: Final = 256 * 1024
+_HEADERS_MAX: Final = 256
 _TEST_TIMEOUT_S: Final = 10
 _NOT_READY: Final = (502, 503, 504)
 
@@ -61,6 +64,8 @@ class _RequestState:
     """The name of the credential header, which must not be sent to another origin."""
     sent: tuple[str, Any] | None = None
     """The method and URL last sent. A redirect changes them."""
+    status: int = 0
+    """The status of the response, once its headers have arrived."""
 
 
 class _TokenRejected(Exception):
@@ -109,6 +114,7 @@ _REQUEST_STATE: ContextVar[_RequestState] = ContextVar("molecule_http_sending")
                 ("verify", "off"),
                 required=False,
             ),
+            **proxies.FIELDS,
             "treat_503_as_definite": Field.boolean(
                 "Treat every 503, even from a proxy, as proof that the request had no "
                 "effect. If false, a write that gets a 503 without `Retry-After` is in "
@@ -122,7 +128,15 @@ _REQUEST_STATE: ContextVar[_RequestState] = ContextVar("molecule_http_sending")
             ),
         },
         libraries=("aiohttp",),
-        addresses=("base_url", "credential", "token_url", "certificate", "ca", "ca_file"),
+        addresses=(
+            "base_url",
+            "credential",
+            "token_url",
+            "certificate",
+            "ca",
+            "ca_file",
+            *proxies.FIELDS,
+        ),
         cautions=url_checks.cautions,
         example=Example(config='{base_url: "https://desk.example.com/v1", pool: 10}'),
     ),
@@ -148,7 +162,9 @@ class Http:
         )
         self._certificate = settings.optional_text("certificate")
         self._tokens: TokenCache | None = None
+        self._settings = settings
         self._credential = credential
+        self._proxies = proxies.Proxies()
         self._credential_header = ""
         self._sign: Callable[[Mapping[str, Any], str], dict[str, str]] = lambda _, _path: {}
         self._session: ClientSession | None = None
@@ -160,16 +176,20 @@ class Http:
         except ImportError:
             raise missing_library("http", "aiohttp") from None
 
-        tls_context: ssl.SSLContext | bool = True
         if self._ca_file or self._certificate:
             client_certificate = self._credential(self._certificate) if self._certificate else None
             tls_context = await asyncio.to_thread(
                 create_tls_context, self._ca_file, client_certificate
             )
+        else:
+            tls_context = await asyncio.to_thread(_shared_tls_context)
+        self._proxies = proxies.Proxies.configured(self._settings, self._credential)
         if self._auth and self._credential_reference:
             self._configure_auth(
                 self._auth, self._credential(self._credential_reference), tls_context
             )
+        options = self._proxies.session_options()
+        options["request_class"] = _fenced(options["request_class"])
         self._session = aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(
                 limit=self._pool, ssl=tls_context, keepalive_timeout=_KEEP_ALIVE_S
@@ -178,15 +198,18 @@ class Http:
             headers=self._headers,
             timeout=aiohttp.ClientTimeout(total=None),
             auto_decompress=True,
-            request_class=_fenced_request_class(),
+            max_line_size=_HEADER_BYTES_MAX,
+            max_field_size=_HEADER_BYTES_MAX,
+            max_headers=_HEADERS_MAX,
+            **options,
         )
 
     def _configure_auth(
-        self, auth: Mapping[str, str], secret: str, tls_context: "ssl.SSLContext | bool"
+        self, auth: Mapping[str, str], secret: str, tls_context: ssl.SSLContext
     ) -> None:
         if auth["type"] == OAUTH2 and self._token_url:
             self._tokens = TokenCache(self._token_url, auth, secret)
-            self._tokens.open(tls_context)
+            self._tokens.open(tls_context, self._proxies)
             self._credential_header = "Authorization"
             return
         if auth["type"] == "hmac":
@@ -215,14 +238,24 @@ class Http:
 
     async def test(self) -> str:
         """Send HEAD to the base URL. Any response but 401, 502, 503 or 504 is a success."""
+        try:
+            return await self._test("HEAD")
+        except StepError as error:
+            if error.error_code != "unreadable_response":
+                raise
+        return await self._test("GET")  # Some proxies and servers respond to HEAD with a body.
+
+    async def _test(self, method: str) -> str:
         now = asyncio.get_running_loop().time()
         call = CallContext(EffectKey("test"), _TEST_TIMEOUT_S, now + _TEST_TIMEOUT_S, lambda: None)
-        request: dict[str, Any] = {"method": "HEAD", "path": "", "redirects": False}
+        request: dict[str, Any] = {"method": method, "path": "", "redirects": False}
         request |= {"content": None, "headers": {}}
         host = urlsplit(self.base_url).netloc
         try:
             status, _, _ = await self.send(request, call)
         except StepError as error:
+            if error.error_code == "proxy":
+                raise
             raise unreachable(error, host) from None
         if status == HTTPStatus.UNAUTHORIZED:
             reason = (
@@ -241,7 +274,7 @@ class Http:
                 error_class=ErrorClass.TRANSIENT_DEFINITE,
                 error_code="not_ready",
             )
-        return f"responded with {status} to HEAD {self.base_url}"
+        return f"responded with {status} to {method} {self.base_url}"
 
     async def send(
         self, body: Mapping[str, Any], call: CallContext
@@ -338,6 +371,7 @@ class Http:
                     allow_redirects=body["redirects"],
                 ) as response,
             ):
+                state.status = response.status
                 if may_renew and response.status == 401 and not response.history:
                     raise _TokenRejected
                 headers = {
@@ -361,8 +395,7 @@ class Http:
         except aiohttp.TooManyRedirects:
             raise _not_sent_error("too many redirects", state) from None
         except (aiohttp.ClientError, OSError) as error:
-            message = str(error) or type(error).__name__
-            raise _no_response_error("connection_failed", message, state) from None
+            raise _transport_error(error, state) from None
 
     async def _read_body(self, response: "ClientResponse") -> bytes | None:
         content = bytearray()
@@ -374,10 +407,16 @@ class Http:
         return bytes(content)
 
 
-def _fenced_request_class() -> type[Any]:
+@functools.cache
+def _shared_tls_context() -> ssl.SSLContext:
+    """Return one context for all connections without a CA, because loading the CAs is slow."""
+    return create_tls_context(None, None)
+
+
+def _fenced(request_class: type[Any]) -> type[Any]:
     import aiohttp
 
-    class FencedRequest(aiohttp.ClientRequest):
+    class FencedRequest(request_class):  # type: ignore[misc]  # aiohttp is imported lazily
         """Runs the fencing check after connecting, immediately before the first byte is sent."""
 
         async def send(self, *args: Any, **kwargs: Any) -> Any:
@@ -396,6 +435,30 @@ def _fenced_request_class() -> type[Any]:
             return await super().send(*args, **kwargs)
 
     return FencedRequest
+
+
+def _transport_error(error: Exception, state: _RequestState) -> StepError:
+    """Return the error for a failed proxy or connection, or a response that cannot be read."""
+    import aiohttp
+
+    if refusal := proxies.proxy_error(error):
+        return (
+            _not_sent_error(refusal.message, state) if state.sent and not state.is_safe else refusal
+        )
+    if isinstance(error, aiohttp.ClientResponseError):
+        # The parser's message quotes the response, and its `400` is not the server's status.
+        is_large = "more than" in error.message or "Too many headers" in error.message
+        reason = (
+            f"it has a header over {_HEADER_BYTES_MAX} bytes or more than {_HEADERS_MAX} headers"
+            if is_large
+            else f"it is not valid HTTP ({' '.join(error.message.split(':')[0].split())[:80]})"
+        )
+        message = f"the server responded, but the response cannot be read: {reason}"
+        return _no_response_error("unreadable_response", message, state)
+    message = str(error) or type(error).__name__
+    if state.status:
+        message = f"the server responded with {state.status}, but the body is unreadable: {message}"
+    return _no_response_error("connection_failed", message, state)
 
 
 def _not_sent_error(

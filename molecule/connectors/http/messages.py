@@ -29,6 +29,7 @@ REQUEST_HEAD_FIELDS: Final = {
     "headers": Field.template("Request headers, as a map of names to strings.", default={}),
 }
 """The fields that `RequestHead` reads."""
+_FORBIDDEN: Final = 403
 _TOO_MANY_REQUESTS: Final = 429
 _UNAVAILABLE: Final = 503
 _REQUEST_TIMEOUT: Final = 408
@@ -93,7 +94,11 @@ def status_error(
     # A proxy also returns 503 if the target received the request and then disconnected. A
     # `Retry-After` header shows that the responder rejected the request itself.
     is_definite = treat_503_as_definite or not is_write or "retry-after" in headers
-    if status == _TOO_MANY_REQUESTS or (status == _UNAVAILABLE and is_definite):
+    # Some APIs, such as GitHub's, throttle with 403.
+    is_throttled = status == _TOO_MANY_REQUESTS or (
+        status == _FORBIDDEN and "retry-after" in headers
+    )
+    if is_throttled or (status == _UNAVAILABLE and is_definite):
         error_class = ErrorClass.TRANSIENT_DEFINITE
     elif (
         status == _REQUEST_TIMEOUT

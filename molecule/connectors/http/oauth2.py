@@ -15,6 +15,7 @@ from urllib.parse import quote_plus, urlsplit
 import orjson
 
 from molecule.connectors.http.auth import basic_authorization
+from molecule.connectors.http.proxies import Proxies, proxy_error
 from molecule.connectors.support.unreachable import unreachable
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
@@ -62,7 +63,7 @@ class TokenCache:
         self._lock = asyncio.Lock()
         self._session: ClientSession | None = None
 
-    def open(self, tls_context: ssl.SSLContext | bool) -> None:  # noqa: FBT001 - the library's type
+    def open(self, tls_context: ssl.SSLContext, proxies: Proxies) -> None:
         """Create the session without sending any request."""
         import aiohttp
 
@@ -70,6 +71,7 @@ class TokenCache:
             connector=aiohttp.TCPConnector(limit=1, ssl=tls_context),
             cookie_jar=aiohttp.DummyCookieJar(),
             timeout=aiohttp.ClientTimeout(total=_RESPONSE_TIMEOUT_S),
+            **proxies.session_options(),
         )
 
     async def close(self) -> None:
@@ -123,7 +125,7 @@ class TokenCache:
                 payload = _parse_object(await _read_body(response))
                 status = response.status
         except (aiohttp.ClientError, OSError) as error:  # Includes timeouts.
-            raise unreachable(error, self._host) from None
+            raise proxy_error(error) or unreachable(error, self._host) from None
         text = payload.get("access_token")
         if status not in range(200, 300) or not isinstance(text, str) or not _TOKEN.fullmatch(text):
             raise self._token_error(status, payload)

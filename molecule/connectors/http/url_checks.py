@@ -4,6 +4,7 @@ import re
 from typing import Final
 
 from molecule.component.config import Config
+from molecule.connectors.http import proxies
 from molecule.connectors.support import tls
 from molecule.model.errors import InvalidConfig
 
@@ -14,6 +15,7 @@ _PLAIN_SCHEME: Final = "http://"
 
 def check(settings: Config) -> None:
     """Raise `InvalidConfig` for a URL that is malformed, has a secret or violates `tls`."""
+    proxies.check(settings)
     if settings.has("ca") and settings.has("ca_file"):
         raise InvalidConfig("ca_file: is the former name of ca; set only ca")
     tls = settings.optional_text("tls")

@@ -7,6 +7,7 @@ ready, immediately before the command is written. A connection that fails midway
 import asyncio
 import contextlib
 import re
+import ssl
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final, Protocol
@@ -94,7 +95,8 @@ class Redis:
         address = self._address
         reference = self._settings.optional_text("password")
         tls_options: dict[str, Any] = {
-            "ssl_ca_certs": await asyncio.to_thread(tls.check_ca_path, address.ca)
+            "ssl_ca_certs": await asyncio.to_thread(tls.check_ca_path, address.ca),
+            "ssl_exclude_verify_flags": [ssl.VERIFY_X509_STRICT],  # See `tls.create_context`.
         }
         self._pool = BlockingConnectionPool(
             self._settings.integer("pool"),

@@ -42,13 +42,22 @@ def check_ca_path(ca: str | None) -> str | None:
         raise InvalidConfig(f"ca: {ca} {error.strerror}") from None
 
 
-def create_context(ca: str | None) -> ssl.SSLContext:
+def create_context(ca: str | None, *, with_system_cas: bool = False) -> ssl.SSLContext:
     """Return a TLS context that trusts the PEM file `ca`, or else the system trust store.
 
-    The context verifies the certificate and the host name. Blocks while it reads files. Raises
-    `InvalidConfig` if the file is missing or contains no certificates.
+    With `with_system_cas`, the context trusts both. It verifies the certificate and the host name.
+    Blocks while it reads files. Raises `InvalidConfig` if the file is missing or contains no
+    certificates.
     """
+    path = check_ca_path(ca)
     try:
-        return ssl.create_default_context(cafile=check_ca_path(ca))
+        context = ssl.create_default_context(cafile=None if with_system_cas else path)
+        if path and with_system_cas:
+            context.load_verify_locations(path)
     except OSError as error:
-        raise InvalidConfig(f"ca: {ca} cannot be read: {error}") from None
+        reason = "it contains no PEM certificate" if isinstance(error, ssl.SSLError) else error
+        raise InvalidConfig(f"ca: {ca} cannot be read: {reason}") from None
+    # Python 3.13 enables strict X.509 checks, which reject the many private CAs that have no key
+    # identifiers.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    return context

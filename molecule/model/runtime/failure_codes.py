@@ -203,6 +203,14 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         _RETRY,
     ),
     "timed_out": ("the target system did not respond within the step's timeout", _RETRY),
+    "proxy": (
+        "the forward proxy could not be reached, or it refused to forward the request",
+        "check the connection's `proxy` and `proxy_credential`, or the node's proxy variables",
+    ),
+    "unreadable_response": (
+        "the HTTP server responded, but the response is malformed or its headers are too large",
+        "a write may have taken effect; read the error message, and fix the server or its gateway",
+    ),
     "redirected": (
         "the HTTP server redirected a write request, and following the redirect failed",
         "the write may have taken effect; add `verify`, or disable following redirects",

@@ -1,0 +1,191 @@
+"""Choose the forward proxy of each request, from a connection's settings or the node's environment.
+
+aiohttp's own support for proxy variables is not used, because it also sends `.netrc` passwords.
+
+Invariant: no message contains a proxy's password.
+"""
+
+import base64
+import ipaddress
+import re
+import urllib.request
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any, Final
+from urllib.parse import unquote, urlsplit
+
+from molecule.component.config import Config
+from molecule.component.spec import Field
+from molecule.connectors.support.unreachable import unreachable
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import InvalidConfig, StepError
+
+if TYPE_CHECKING:
+    from aiohttp import ClientResponse
+    from yarl import URL
+
+FIELDS: Final = {
+    "proxy": Field.text(
+        "Forward proxy as `http://[user@]host:port`, or `none` to connect directly. Defaults to "
+        "the node's `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` variables.",
+        required=False,
+    ),
+    "proxy_credential": Field.credential("Password of the user named in `proxy`."),
+}
+_NONE: Final = "none"
+_SETTING: Final = re.compile(r"https?://([^/\s@:?#]+@)?[^/\s@?#]+/?")
+_FORM: Final = "http(s)://[user@]host[:port]"
+
+
+@dataclass(frozen=True, slots=True)
+class Proxy:
+    """A proxy's URL without credentials, and the value of `Proxy-Authorization`, if any."""
+
+    url: str
+    authorization: str = field(default="", repr=False)
+
+    @classmethod
+    def parse(cls, address: str, password: str | None = None) -> "Proxy":
+        """Parse a proxy URL, whose scheme may be omitted. Raises `ValueError`."""
+        parts = urlsplit(address if "://" in address else f"http://{address}")
+        if parts.scheme not in ("http", "https") or not parts.hostname or parts.port == 0:
+            raise ValueError(_FORM)
+        url = f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}"
+        if parts.username is None:
+            return cls(url)
+        pair = f"{unquote(parts.username)}:{password or unquote(parts.password or '')}"
+        return cls(url, f"Basic {base64.b64encode(pair.encode()).decode()}")
+
+
+def check(settings: Config) -> None:
+    """Raise `InvalidConfig` if `proxy` is malformed or does not agree with `proxy_credential`."""
+    address = settings.optional_text("proxy") or _NONE
+    if address != _NONE:
+        try:
+            is_valid = _SETTING.fullmatch(address) and Proxy.parse(address)
+        except ValueError:
+            is_valid = None
+        if not is_valid:
+            raise InvalidConfig(
+                f"proxy: must be {_FORM} or none; a password belongs in proxy_credential"
+            )
+    if settings.has("proxy_credential") and "@" not in address:
+        raise InvalidConfig("proxy_credential: requires a user in proxy, as in http://user@host")
+
+
+class Proxies:
+    """The proxies of one connection. Without arguments, all requests are direct."""
+
+    def __init__(
+        self, explicit: Proxy | None = None, variables: Mapping[str, str] | None = None
+    ) -> None:
+        """`variables` maps `http`, `https` and `no` to the values of the `*_PROXY` variables."""
+        self._explicit = explicit
+        self._variables = dict(variables or {})
+
+    @classmethod
+    def configured(cls, settings: Config, credential: Callable[[str], str]) -> "Proxies":
+        """Return the proxy that the connection sets, or else those of this process's variables."""
+        address = settings.optional_text("proxy")
+        if address is None:
+            return cls(variables=urllib.request.getproxies_environment())
+        if address == _NONE:
+            return cls()
+        reference = settings.optional_text("proxy_credential")
+        return cls(Proxy.parse(address, credential(reference) if reference else None))
+
+    def select(self, url: "URL") -> Proxy | None:
+        """Return the proxy for `url`, or None. Raises `StepError` for a malformed variable."""
+        address = self._variables.get(url.scheme)
+        if not address or self._is_exempt(url):
+            return self._explicit
+        try:
+            return Proxy.parse(address.strip())
+        except ValueError:
+            raise StepError(
+                f"the node's {url.scheme.upper()}_PROXY variable must be "
+                "http(s)://[user:password@]host[:port]; fix it, or set `proxy` on the connection",
+                error_class=ErrorClass.PERMANENT,
+                error_code="proxy",
+            ) from None
+
+    def _is_exempt(self, url: "URL") -> bool:
+        host = url.host or ""
+        exempt = self._variables.get("no", "")
+        try:
+            address = ipaddress.ip_address(host)
+        except ValueError:
+            exempt = f"localhost,{exempt}".replace("*.", ".") if exempt != "*" else exempt
+        else:
+            if address.is_loopback or any(_contains(item, address) for item in exempt.split(",")):
+                return True
+        bypass = urllib.request.proxy_bypass_environment  # type: ignore[attr-defined]
+        return bool(bypass(f"{host}:{url.port}", {"no": exempt}))
+
+    def session_options(self) -> dict[str, Any]:
+        """Return the arguments that make an aiohttp session use these proxies.
+
+        The proxy is chosen again for each redirect. A request raises `StepError` if a proxy demands
+        a login instead of forwarding it. Pass other errors to `proxy_error`.
+        """
+        import aiohttp
+        from yarl import URL
+
+        select = self.select
+
+        class ProxiedRequest(aiohttp.ClientRequest):
+            def __init__(self, method: str, url: URL, **options: Any) -> None:
+                proxy = select(url)
+                login = {}
+                if proxy is not None:
+                    if proxy.authorization:
+                        login["Proxy-Authorization"] = proxy.authorization
+                    options |= {"proxy": URL(proxy.url), "proxy_headers": dict(login)}
+                super().__init__(method, url, **options)
+                if not self.is_ssl():  # Headers inside a tunnel would reach the target.
+                    self.headers.update(login)
+
+        return {"request_class": ProxiedRequest, "raise_for_status": self._check_response}
+
+    async def _check_response(self, response: "ClientResponse") -> None:
+        is_login = response.status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED
+        # After a redirect, the first request did reach its target.
+        is_first_and_plain = response.url.scheme == "http" and not response.history
+        if is_login and is_first_and_plain and (proxy := self.select(response.url)):
+            response.close()
+            raise _refusal(proxy.url, response.status, response.reason or "")
+
+
+def proxy_error(error: BaseException) -> StepError | None:
+    """Return the definite error for a proxy that is unreachable or refused a tunnel, or None."""
+    import aiohttp
+
+    if isinstance(error, aiohttp.ClientHttpProxyError):
+        return _refusal(str(error.request_info.real_url.origin()), error.status, error.message)
+    if isinstance(error, aiohttp.ClientProxyConnectionError):
+        cause = unreachable(error, f"the proxy {error.host}:{error.port}")
+        return StepError(cause.message, error_class=cause.error_class, error_code="proxy")
+    return None
+
+
+def _refusal(proxy: str, status: int, reason: str) -> StepError:
+    is_transient = status in (408, 429) or status >= HTTPStatus.INTERNAL_SERVER_ERROR
+    if status in (401, 407):
+        advice = "check the proxy's user and password"
+    elif is_transient:
+        advice = "check that the proxy can reach the target"
+    else:
+        advice = "allow the target on the proxy, or set `proxy: none`"
+    return StepError(
+        f"the proxy {proxy} did not forward the request ({status} {reason[:100]}); {advice}",
+        error_class=ErrorClass.TRANSIENT_DEFINITE if is_transient else ErrorClass.PERMANENT,
+        error_code="proxy",
+    )
+
+
+def _contains(network: str, address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> bool:
+    try:
+        return address in ipaddress.ip_network(network.strip(), strict=False)
+    except ValueError:
+        return False
