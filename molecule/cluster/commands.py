@@ -35,6 +35,7 @@ from molecule.cluster.handlers import (
     submission_commands,
     table_commands,
     timeout_commands,
+    token_commands,
     trigger_commands,
     volatile_execution_commands,
 )
@@ -319,6 +320,8 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         Sender.MEMBER,
         history=change_history_wording.credential_deletion,
     ),
+    "lock_tokens": define(wire.LockTokens, token_commands.lock_tokens, Sender.ANY_NODE, since=7),
+    "store_tokens": define(wire.StoreTokens, token_commands.store_tokens, Sender.ANY_NODE, since=7),
     "judge_deadline": define(wire.JudgeDeadline, deadline_breaches.judge_deadline, Sender.LEADER),
     "record_alerts": define(
         wire.RecordAlerts, alert_commands.record_alerts, Sender.LEADER, since=6

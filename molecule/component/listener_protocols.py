@@ -30,6 +30,8 @@ class ListenerSettings:
     """Requests allowed per `rate_per_ms` at each gateway; 0 means unlimited."""
     rate_each: int = 0
     """Requests allowed per `rate_per_ms` from one client address; 0 means unlimited."""
+    body: str = ""
+    """`raw` or `both` if the process gets the bytes of the body; empty if it is only parsed."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -37,6 +37,7 @@ class ListenerRoute:
     rate_per_ms: int = 0
     rate_limit: int = 0
     rate_each: int = 0
+    body: str = ""
 
 
 class RouteTable:

@@ -38,6 +38,7 @@ FIELDS: Final[dict[str, int]] = {
     "Deadline.notify": 6,
     "Awaited.notify": 6,
     "RegisterNode.follows": 6,
+    "Listener.body": 7,
 }
 """The rules version that added each field to an existing protobuf message, keyed by
 `Message.field`. A test detects omissions.

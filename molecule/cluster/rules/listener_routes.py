@@ -46,6 +46,7 @@ def decode(message: wire.Listener) -> Listener:
         rate_per_ms=message.rate_per_ms,
         rate_limit=message.rate_limit,
         rate_each=message.rate_each,
+        body=message.body,
     )
 
 
@@ -64,6 +65,7 @@ def encode(listener: Listener | None) -> wire.Listener | None:
         rate_per_ms=listener.rate_per_ms,
         rate_limit=listener.rate_limit,
         rate_each=listener.rate_each,
+        body=listener.body,
     )
 
 
@@ -114,6 +116,7 @@ def gateway_views(state: ClusterState) -> list[dict[str, Any]]:
             "rate_per_ms": listener.rate_per_ms,
             "rate_limit": listener.rate_limit,
             "rate_each": listener.rate_each,
+            "body": listener.body,
         }
         for deployment, listener in active(state)
     ]

@@ -2,7 +2,7 @@
 
 from molecule.cluster.state import row_codec
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.credential import Credential, CredentialName
+from molecule.cluster.state.credential import Credential, CredentialName, SharedTokens
 from molecule.wire.v1 import commands_pb2, state_pb2
 
 
@@ -19,6 +19,10 @@ def encode(state: ClusterState, key: str) -> bytes | None:
         sealed=encrypted_value(credential),
         set_at_ms=credential.set_at_ms,
         actor=credential.actor,
+        tokens_serial=credential.tokens.serial,
+        tokens=credential.tokens.encrypted,
+        tokens_holder=credential.tokens.holder,
+        tokens_locked_until_ms=credential.tokens.locked_until_ms,
     ).SerializeToString(deterministic=True)
 
 
@@ -32,6 +36,9 @@ def restore(state: ClusterState, _key: str, value: bytes) -> None:
         value=row.sealed.value,
         set_at_ms=row.set_at_ms,
         actor=row.actor,
+        tokens=SharedTokens(
+            row.tokens_serial, row.tokens, row.tokens_holder, row.tokens_locked_until_ms
+        ),
     )
 
 

@@ -15,6 +15,19 @@ class CredentialName(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
+class SharedTokens:
+    """The latest OAuth2 tokens that descend from a refresh token credential."""
+
+    serial: int = 0
+    """The number of refreshes since the credential was set."""
+    encrypted: bytes = b""
+    """The tokens, encrypted with the credential's data key; empty before the first refresh."""
+    holder: str = ""
+    """The id of the refresh that holds the lock until `locked_until_ms`."""
+    locked_until_ms: int = 0
+
+
+@dataclass(frozen=True, slots=True)
 class Credential:
     """The latest encrypted value of a credential. Earlier values are not stored."""
 
@@ -26,6 +39,7 @@ class Credential:
     value: bytes
     set_at_ms: int
     actor: str
+    tokens: SharedTokens = SharedTokens()
 
     @property
     def size_bytes(self) -> int:

@@ -62,6 +62,8 @@ WORKER_COMMANDS = frozenset(
         "begin_part",
         "take_place",
         "give_place",
+        "lock_tokens",
+        "store_tokens",
     }
 )
 """The kinds of command that a worker may send."""

@@ -116,6 +116,8 @@ class Command(_message.Message):
     SET_CREDENTIAL_FIELD_NUMBER: _builtins.int
     WRAP_CREDENTIAL_FIELD_NUMBER: _builtins.int
     DELETE_CREDENTIAL_FIELD_NUMBER: _builtins.int
+    LOCK_TOKENS_FIELD_NUMBER: _builtins.int
+    STORE_TOKENS_FIELD_NUMBER: _builtins.int
     JUDGE_DEADLINE_FIELD_NUMBER: _builtins.int
     RECORD_ALERTS_FIELD_NUMBER: _builtins.int
     ACKNOWLEDGE_ALERT_FIELD_NUMBER: _builtins.int
@@ -280,6 +282,10 @@ class Command(_message.Message):
     @_builtins.property
     def delete_credential(self) -> Global___DeleteCredential: ...
     @_builtins.property
+    def lock_tokens(self) -> Global___LockTokens: ...
+    @_builtins.property
+    def store_tokens(self) -> Global___StoreTokens: ...
+    @_builtins.property
     def judge_deadline(self) -> Global___JudgeDeadline:
         """Process deadlines"""
 
@@ -403,6 +409,8 @@ class Command(_message.Message):
         set_credential: Global___SetCredential | None = ...,
         wrap_credential: Global___WrapCredential | None = ...,
         delete_credential: Global___DeleteCredential | None = ...,
+        lock_tokens: Global___LockTokens | None = ...,
+        store_tokens: Global___StoreTokens | None = ...,
         judge_deadline: Global___JudgeDeadline | None = ...,
         record_alerts: Global___RecordAlerts | None = ...,
         acknowledge_alert: Global___AcknowledgeAlert | None = ...,
@@ -429,11 +437,11 @@ class Command(_message.Message):
         record_notices: Global___RecordNotices | None = ...,
         send_notice: Global___SendNotice | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "activate_version", b"activate_version", "admit_node", b"admit_node", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "claim_key", b"claim_key", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "delete_credential", b"delete_credential", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "activate_version", b"activate_version", "admit_node", b"admit_node", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "claim_key", b"claim_key", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "delete_credential", b"delete_credential", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "activate_version", b"activate_version", "admit_node", b"admit_node", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "claim_key", b"claim_key", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "delete_credential", b"delete_credential", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "version", b"version", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "activate_version", b"activate_version", "admit_node", b"admit_node", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "claim_key", b"claim_key", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "delete_credential", b"delete_credential", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "version", b"version", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["claim_leadership", "register_node", "report_node_death", "expire_node", "report_worker_death", "drain_node", "undrain_node", "create_join_token", "admit_node", "forget_node", "put_version", "put_environment", "activate_version", "pause_process", "settle_key", "submit_execution", "assign_execution", "record_checkpoint", "record_intents", "confirm_effects", "end_attempt", "cancel_execution", "resolve_effects", "release_execution", "fail_execution", "release_parked", "fail_parked", "end_hold", "signal_execution", "release_key", "assign_trigger", "record_group", "settle_group", "use_table", "claim_key", "edit_table", "purge_ended", "record_calls", "take_permits", "take_place", "give_place", "steer_connection", "record_volatile", "discard_letter", "decide_approval", "dispatch_execution", "begin_part", "put_item", "take_items", "set_item_aside", "collect_document", "end_collection", "compare_set", "set_credential", "wrap_credential", "delete_credential", "judge_deadline", "record_alerts", "acknowledge_alert", "silence_alerts", "end_silence", "test_alert", "pause_trigger", "order_trigger", "pause_queue", "purge_queue", "begin_bulk", "work_bulk", "stop_bulk", "set_maintenance", "end_maintenance", "begin_generation", "release_process", "record_backup", "record_archived", "finalize_upgrade", "set_log_level", "note_watchdog", "tell_notices", "record_notices", "send_notice"]  # noqa: Y015
+    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["claim_leadership", "register_node", "report_node_death", "expire_node", "report_worker_death", "drain_node", "undrain_node", "create_join_token", "admit_node", "forget_node", "put_version", "put_environment", "activate_version", "pause_process", "settle_key", "submit_execution", "assign_execution", "record_checkpoint", "record_intents", "confirm_effects", "end_attempt", "cancel_execution", "resolve_effects", "release_execution", "fail_execution", "release_parked", "fail_parked", "end_hold", "signal_execution", "release_key", "assign_trigger", "record_group", "settle_group", "use_table", "claim_key", "edit_table", "purge_ended", "record_calls", "take_permits", "take_place", "give_place", "steer_connection", "record_volatile", "discard_letter", "decide_approval", "dispatch_execution", "begin_part", "put_item", "take_items", "set_item_aside", "collect_document", "end_collection", "compare_set", "set_credential", "wrap_credential", "delete_credential", "lock_tokens", "store_tokens", "judge_deadline", "record_alerts", "acknowledge_alert", "silence_alerts", "end_silence", "test_alert", "pause_trigger", "order_trigger", "pause_queue", "purge_queue", "begin_bulk", "work_bulk", "stop_bulk", "set_maintenance", "end_maintenance", "begin_generation", "release_process", "record_backup", "record_archived", "finalize_upgrade", "set_log_level", "note_watchdog", "tell_notices", "record_notices", "send_notice"]  # noqa: Y015
     _WhichOneofArgType_kind: _TypeAlias = _typing.Literal["kind", b"kind"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_kind) -> _WhichOneofReturnType_kind | None: ...
 
@@ -1629,6 +1637,7 @@ class Listener(_message.Message):
     RATE_PER_MS_FIELD_NUMBER: _builtins.int
     RATE_LIMIT_FIELD_NUMBER: _builtins.int
     RATE_EACH_FIELD_NUMBER: _builtins.int
+    BODY_FIELD_NUMBER: _builtins.int
     method: _builtins.str
     path: _builtins.str
     """For example /orders/{order}."""
@@ -1647,6 +1656,8 @@ class Listener(_message.Message):
     """Requests per interval at each gateway; 0: unlimited."""
     rate_each: _builtins.int
     """Requests per interval from one address; 0: unlimited."""
+    body: _builtins.str
+    """raw | both; empty: the body is parsed."""
     def __init__(
         self,
         *,
@@ -1660,10 +1671,11 @@ class Listener(_message.Message):
         rate_per_ms: _builtins.int = ...,
         rate_limit: _builtins.int = ...,
         rate_each: _builtins.int = ...,
+        body: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["auth", b"auth", "body_bytes_max", b"body_bytes_max", "checked", b"checked", "method", b"method", "path", b"path", "rate_each", b"rate_each", "rate_limit", b"rate_limit", "rate_per_ms", b"rate_per_ms", "reply", b"reply", "timeout_ms", b"timeout_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["auth", b"auth", "body", b"body", "body_bytes_max", b"body_bytes_max", "checked", b"checked", "method", b"method", "path", b"path", "rate_each", b"rate_each", "rate_limit", b"rate_limit", "rate_per_ms", b"rate_per_ms", "reply", b"reply", "timeout_ms", b"timeout_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -4189,6 +4201,84 @@ class DeleteCredential(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___DeleteCredential: _TypeAlias = DeleteCredential  # noqa: Y015
+
+@_typing.final
+class LockTokens(_message.Message):
+    """Reads the OAuth2 tokens of a refresh token credential, and locks them if the sender has seen the
+    latest ones.
+    """
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ENVIRONMENT_FIELD_NUMBER: _builtins.int
+    NAME_FIELD_NUMBER: _builtins.int
+    VERSION_FIELD_NUMBER: _builtins.int
+    SERIAL_FIELD_NUMBER: _builtins.int
+    HOLDER_FIELD_NUMBER: _builtins.int
+    LOCK_MS_FIELD_NUMBER: _builtins.int
+    environment: _builtins.str
+    name: _builtins.str
+    version: _builtins.int
+    """The credential version that the sender has seen; 0: none."""
+    serial: _builtins.int
+    """The serial of the tokens that the sender has seen."""
+    holder: _builtins.str
+    """A random id of this refresh."""
+    lock_ms: _builtins.int
+    def __init__(
+        self,
+        *,
+        environment: _builtins.str = ...,
+        name: _builtins.str = ...,
+        version: _builtins.int = ...,
+        serial: _builtins.int = ...,
+        holder: _builtins.str = ...,
+        lock_ms: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment", b"environment", "holder", b"holder", "lock_ms", b"lock_ms", "name", b"name", "serial", b"serial", "version", b"version"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___LockTokens: _TypeAlias = LockTokens  # noqa: Y015
+
+@_typing.final
+class StoreTokens(_message.Message):
+    """Ends a refresh that LockTokens started. The first five fields repeat those of that command."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ENVIRONMENT_FIELD_NUMBER: _builtins.int
+    NAME_FIELD_NUMBER: _builtins.int
+    VERSION_FIELD_NUMBER: _builtins.int
+    SERIAL_FIELD_NUMBER: _builtins.int
+    HOLDER_FIELD_NUMBER: _builtins.int
+    TOKENS_FIELD_NUMBER: _builtins.int
+    environment: _builtins.str
+    name: _builtins.str
+    version: _builtins.int
+    serial: _builtins.int
+    holder: _builtins.str
+    tokens: _builtins.bytes
+    """Encrypted with the credential's data key; empty: only release the lock."""
+    def __init__(
+        self,
+        *,
+        environment: _builtins.str = ...,
+        name: _builtins.str = ...,
+        version: _builtins.int = ...,
+        serial: _builtins.int = ...,
+        holder: _builtins.str = ...,
+        tokens: _builtins.bytes = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment", b"environment", "holder", b"holder", "name", b"name", "serial", b"serial", "tokens", b"tokens", "version", b"version"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___StoreTokens: _TypeAlias = StoreTokens  # noqa: Y015
 
 @_typing.final
 class PauseTrigger(_message.Message):

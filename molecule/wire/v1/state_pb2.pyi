@@ -2355,11 +2355,20 @@ class CredentialRow(_message.Message):
     SEALED_FIELD_NUMBER: _builtins.int
     SET_AT_MS_FIELD_NUMBER: _builtins.int
     ACTOR_FIELD_NUMBER: _builtins.int
+    TOKENS_SERIAL_FIELD_NUMBER: _builtins.int
+    TOKENS_FIELD_NUMBER: _builtins.int
+    TOKENS_HOLDER_FIELD_NUMBER: _builtins.int
+    TOKENS_LOCKED_UNTIL_MS_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     name: _builtins.str
     version: _builtins.int
     set_at_ms: _builtins.int
     actor: _builtins.str
+    tokens_serial: _builtins.int
+    """For an OAuth2 refresh token: the latest tokens, and the lock of a refresh in progress."""
+    tokens: _builtins.bytes
+    tokens_holder: _builtins.str
+    tokens_locked_until_ms: _builtins.int
     @_builtins.property
     def sealed(self) -> _commands_pb2.SealedValue: ...
     def __init__(
@@ -2371,10 +2380,14 @@ class CredentialRow(_message.Message):
         sealed: _commands_pb2.SealedValue | None = ...,
         set_at_ms: _builtins.int = ...,
         actor: _builtins.str = ...,
+        tokens_serial: _builtins.int = ...,
+        tokens: _builtins.bytes = ...,
+        tokens_holder: _builtins.str = ...,
+        tokens_locked_until_ms: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["sealed", b"sealed"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "environment", b"environment", "name", b"name", "sealed", b"sealed", "set_at_ms", b"set_at_ms", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "environment", b"environment", "name", b"name", "sealed", b"sealed", "set_at_ms", b"set_at_ms", "tokens", b"tokens", "tokens_holder", b"tokens_holder", "tokens_locked_until_ms", b"tokens_locked_until_ms", "tokens_serial", b"tokens_serial", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
