@@ -11,6 +11,7 @@ from decimal import Context, Decimal
 from fractions import Fraction
 from typing import Any, Final
 
+from molecule.expression import long_numbers
 from molecule.expression.custom_function import Function, function_error, reject_argument
 
 _DECIMAL_STRING: Final = re.compile(r"[+-]?[0-9]+(?:\.[0-9]+)?(?:[eE][+-]?[0-9]{1,3})?")
@@ -75,6 +76,7 @@ class _DecimalFunctions:
     def _parse_argument(self, name: str, position: int, value: Any) -> Decimal:
         if isinstance(value, bool):
             reject_argument(name, position, "a number or a decimal string", value)
+        value = long_numbers.original(value)
         if isinstance(value, float):
             # `repr` gives the shortest digits for this float, which are the ones in the JSON.
             value = int(value) if abs(value) <= _EXACT_MAX and value.is_integer() else repr(value)

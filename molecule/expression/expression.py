@@ -11,11 +11,13 @@ from typing import Any, Final, NoReturn
 
 import orjson
 
+from molecule.expression import long_numbers
 from molecule.expression.engine import Engine, ExpressionError, Program
 from molecule.expression.json_text import to_text
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import StepError
 
 _PREVIEW_LENGTH: Final = 120
@@ -57,10 +59,9 @@ class Expression:
     def of(self, value: Any, properties: Mapping[str, Any], names: Names) -> Any:
         """Evaluate against a plain value, such as a table row. Raises `StepError`."""
         try:
-            text = _run(self.program, value, properties, names)
+            return _run(self.program, value, properties, names)
         except ExpressionError as fault:
             refuse(fault, field=self.field, source=self.source)
-        return NOTHING if text is None else orjson.loads(text)
 
     def is_true(self, document: Document, names: Names) -> bool:
         """Evaluate a condition. Any result other than true or false is a data error."""
@@ -80,7 +81,7 @@ class Expression:
         """
         value = self.value(document, names)
         if isinstance(value, str) and value:
-            return value
+            return str(value)  # An `ExactNumber` becomes a plain string.
         if isinstance(value, bool):
             return "true" if value else "false"
         if isinstance(value, int):
@@ -131,10 +132,9 @@ class Expressions:
         if self.together is None or isinstance(value, list):
             return None
         try:
-            text = _run(self.together, value, properties, names)
+            results = _run(self.together, value, properties, names)
         except ExpressionError:
             return None
-        results = orjson.loads(text or "null")
         return results if isinstance(results, dict) else None
 
 
@@ -209,7 +209,7 @@ def format_value(value: Any) -> str:
     """Format a value for an error message, as truncated JSON or "nothing" for `NOTHING`."""
     if value is NOTHING:
         return "nothing"
-    text = orjson.dumps(value, default=str).decode()
+    text = lossless_json.dumps(value, default=str).decode()
     return text if len(text) <= _PREVIEW_LENGTH else f"{text[:_PREVIEW_LENGTH]}..."
 
 
@@ -217,7 +217,7 @@ told = format_value
 """The name of `format_value` in release 0.2.0, kept for compatibility."""
 
 
-def _run(program: Program, value: Any, properties: Mapping[str, Any], names: Names) -> str | None:
+def _run(program: Program, value: Any, properties: Mapping[str, Any], names: Names) -> Any:
     bindings: dict[str, Any] = {}
     if program.names:
         bindings = names.bound(program.names, properties)
@@ -227,9 +227,22 @@ def _run(program: Program, value: Any, properties: Mapping[str, Any], names: Nam
             variable = bindings.get(name)
             if isinstance(variable, dict):
                 bindings[name] = {field: variable[field] for field in fields if field in variable}
+    try:
+        return _evaluate(program, value, bindings, names)
+    except ExpressionError as error:
+        if error.code != long_numbers.FOUND:
+            raise
+    return long_numbers.evaluate(
+        lambda inputs: _evaluate(program, inputs[0], inputs[1], names), [value, bindings]
+    )
+
+
+def _evaluate(program: Program, value: Any, bindings: dict[str, Any], names: Names) -> Any:
+    if bindings:
         # A round trip through JSON gives variables the same checks as the document.
         bindings = orjson.loads(to_text(bindings))
-    return program.run(to_text(value), bindings, now_ms=names.now_ms, seed=names.seed)
+    text = program.run(to_text(value), bindings, now_ms=names.now_ms, seed=names.seed)
+    return NOTHING if text is None else orjson.loads(text)
 
 
 def _with_lists(items: Mapping[str, Expression], results: dict[str, Any]) -> dict[str, Any]:

@@ -1,8 +1,7 @@
 """Serialize document values to the JSON text that expression engines read.
 
-An integer beyond 2^53 is rejected instead of rounded, because JSONata cannot represent it. Bytes
-become base64 strings. Keys are sorted, as in checkpoints; otherwise `$serialize`, `$keys` and
-`$each` would return different results after a crash.
+Bytes become base64 strings. Keys are sorted, as in checkpoints; otherwise `$serialize`, `$keys`
+and `$each` would return different results after a crash.
 """
 
 import base64
@@ -10,29 +9,39 @@ from typing import Any
 
 import orjson
 
+from molecule.expression import long_numbers
 from molecule.expression.engine import ExpressionError
 from molecule.model.document import Stored
+from molecule.model.encoding import lossless_json
+from molecule.model.encoding.exact_number import ExactNumber
 
 
 def to_text(value: Any) -> str:
-    """Serialize a value. Raises `ExpressionError` (code `input`) if JSONata cannot represent it."""
+    """Serialize a value for an engine.
+
+    Raises `ExpressionError` with the code `long_numbers.FOUND` if a number would lose digits, or
+    with the code `input` if the value is not JSON.
+    """
     try:
-        option = orjson.OPT_STRICT_INTEGER | orjson.OPT_SORT_KEYS
-        return orjson.dumps(value, default=_serialize_non_json, option=option).decode()
+        option = orjson.OPT_STRICT_INTEGER | orjson.OPT_SORT_KEYS | orjson.OPT_PASSTHROUGH_SUBCLASS
+        return orjson.dumps(value, default=_serialize_for_engine, option=option).decode()
     except orjson.JSONEncodeError as error:
-        message = str(error)
-        if "53-bit" in message:
-            message = (
-                "an integer beyond 2^53 would lose digits in an expression; store it as a string"
-            )
-        elif error.__cause__ is not None:
-            message = str(error.__cause__)
+        if isinstance(error.__cause__, ExpressionError) or "-bit range" in str(error):
+            raise long_numbers.found() from None
+        message = str(error.__cause__ or error)
         raise ExpressionError(message, code="input", position=None, limit=False) from None
 
 
 def to_exact_text(value: Any) -> str:
-    """Serialize a value for a consumer that supports 64-bit integers. Raises `TypeError`."""
-    return orjson.dumps(value, default=_serialize_non_json, option=orjson.OPT_SORT_KEYS).decode()
+    """Serialize a value for a consumer that supports integers of any size. Raises `TypeError`."""
+    option = orjson.OPT_SORT_KEYS
+    return lossless_json.dumps(value, default=_serialize_non_json, option=option).decode()
+
+
+def _serialize_for_engine(value: Any) -> Any:
+    if isinstance(value, ExactNumber):
+        raise long_numbers.found()
+    return lossless_json.serializable(value, _serialize_non_json)
 
 
 def _serialize_non_json(value: Any) -> str:

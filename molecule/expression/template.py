@@ -208,6 +208,7 @@ def _parse_expression(
         code=first_error.code,
         position=begin + (first_error.position or 0),
         limit=first_error.limit,
+        hint=first_error.hint,
     )
 
 

@@ -8,11 +8,8 @@ import hashlib
 from functools import partial
 from typing import Any, Final, NoReturn
 
-import orjson
-
+from molecule.expression import long_numbers
 from molecule.expression.custom_function import Function, function_error, string_argument, too_large
-from molecule.expression.engine import ExpressionError
-from molecule.expression.json_text import to_text
 from molecule.model.encoding import lossless_json
 
 _LIST: Final = """
@@ -75,20 +72,17 @@ def _raise_missing(message: Any) -> NoReturn:
 def _parse(bytes_max: int, value: Any) -> dict[str, Any]:
     json_text = string_argument("parse", 1, value, bytes_max=bytes_max)
     try:
-        parsed = lossless_json.loads(json_text.encode(), lossless_json.reject_big_integer)
-        to_text(parsed)
+        parsed = lossless_json.loads(json_text)
     except (ValueError, RecursionError) as error:
         raise function_error(f"$parse: {error}") from None
-    except ExpressionError as problem:
-        raise function_error(f"$parse: {problem.message}") from None
-    return {"value": parsed}
+    return {"value": long_numbers.for_engine(parsed)}
 
 
 def _serialize(bytes_max: int, value: Any) -> str:
     if value is None or callable(value):
         raise function_error("$serialize: the argument is missing, null or a function")
     try:
-        encoded = orjson.dumps(value)
+        encoded = lossless_json.dumps(long_numbers.original(value))
     except TypeError as error:
         raise function_error(f"$serialize: {error}") from None
     if len(encoded) > bytes_max:

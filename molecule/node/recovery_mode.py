@@ -19,6 +19,7 @@ from molecule.access import policy
 from molecule.access.policy import Action
 from molecule.config import NodeConfig
 from molecule.model import operations
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import Conflict, InvalidConfig, NoLeader, ReadOnly
 from molecule.model.naming.ids import Digest
 from molecule.node.clocks.cluster_clock import wall_ms
@@ -151,7 +152,7 @@ class ReadOnlyGatewayService(door_pb2_grpc.DoorServicer):
             )
         view = await self._queries.read_resource(request.resource, request.id, dict(request.query))
         age_ms = max(0, wall_ms() - self._state.time_ms)
-        return d.ReadReply(json=orjson.dumps(view), age_ms=age_ms)
+        return d.ReadReply(json=lossless_json.dumps(view), age_ms=age_ms)
 
     def _health(self) -> Mapping[str, Any]:
         return {

@@ -9,6 +9,7 @@ import orjson
 
 from molecule.component.registry import discover
 from molecule.config import Limits
+from molecule.model.encoding import lossless_json
 from molecule.rehearsal import suite
 
 
@@ -25,7 +26,7 @@ def main() -> int:
             crash_everywhere=request.get("crash_everywhere", False),
         )
     )
-    sys.stdout.buffer.write(orjson.dumps(asdict(report)))
+    sys.stdout.buffer.write(lossless_json.dumps(asdict(report)))
     return 0
 
 

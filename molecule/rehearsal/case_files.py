@@ -8,8 +8,6 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-import orjson
-
 from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition.process.model import ProcessDefinition, StepNode
@@ -20,6 +18,7 @@ from molecule.definition.syntax.safe_yaml import YamlNode, load
 from molecule.definition.syntax.value_reader import ValueReader
 from molecule.model import instants
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import Finding
 from molecule.model.naming import queue_names
 from molecule.model.naming.ids import ProcessName
@@ -115,7 +114,7 @@ def read_run(
     findings = Findings("", limit=limits.findings_max)
     # Do not parse it as YAML, which treats numbers and line endings differently and rejects some
     # characters.
-    root = as_node(orjson.loads(content))
+    root = as_node(lossless_json.loads_stored(content))
     where = "dry_run"
     parser = _CaseParser("", ValueReader(findings, registry.expressions, limits), definition, where)
     if parser.reader.is_map(root, where):

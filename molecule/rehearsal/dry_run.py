@@ -22,7 +22,7 @@ from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest
 from molecule.model.effect import Effect, ErrorClass
-from molecule.model.encoding import payload
+from molecule.model.encoding import lossless_json, payload
 from molecule.model.errors import (
     CredentialUnavailable,
     InvalidInput,
@@ -165,7 +165,7 @@ async def run(order: w.DryRun, services: Services, registry: Registry) -> w.Work
             case_files.display_name(path, steps) for path in (*targets.assumed, *approvers.agreed)
         ]
         report = {"at_ms": at_ms, **_report(result, steps), "assumed": assumed}
-    content = orjson.dumps(report, option=orjson.OPT_NON_STR_KEYS)
+    content = lossless_json.dumps(report, option=orjson.OPT_NON_STR_KEYS)
     if len(content) > limits.volatile_bytes_max:
         limit = "volatile_bytes_max"
         raise LimitExceeded(limit=limit, allowed=limits.volatile_bytes_max, asked=len(content))
@@ -185,7 +185,9 @@ class _ClusterRows:
         answer = await self._calls.call(w.FromWorker(row_get=request))
         if not answer.done:
             raise MoleculeError(f"table {table} cannot be read at the moment: {answer.message}")
-        row: Mapping[str, Any] | None = orjson.loads(answer.content) if answer.content else None
+        row: Mapping[str, Any] | None = (
+            lossless_json.loads_stored(answer.content) if answer.content else None
+        )
         return row
 
 

@@ -122,7 +122,7 @@ def answer(response: Answer | None) -> Any:
         # A body declared as JSON may be invalid, like the empty body of a 204; it is then shown as
         # text.
         with suppress(orjson.JSONDecodeError):
-            body = orjson.loads(response.body)
+            body = lossless_json.loads_stored(response.body)
     return {"status": response.status, "headers": headers, "body": body}
 
 
@@ -177,4 +177,4 @@ def _lines(values: Any) -> list[str]:
 
 def _text(value: Any, *, indent: bool = False) -> str:
     option = orjson.OPT_SORT_KEYS | (orjson.OPT_INDENT_2 if indent else 0)
-    return orjson.dumps(lossless_json.normalize(value), option=option).decode()
+    return lossless_json.dumps(lossless_json.normalize(value), option=option).decode()

@@ -9,8 +9,6 @@ import hashlib
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, Final
 
-import orjson
-
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.cluster.state.command_outcome import Applied, Outcome
@@ -113,7 +111,7 @@ class InMemoryCluster:
         for name, values in queues.items():
             for place, value in enumerate(values):
                 effect = EffectKey(f"queued/{name}/{place}")
-                text = orjson.dumps(value).decode()
+                text = lossless_json.dumps(value).decode()
                 await self.calls.put_item(name, text, key="", delay_ms=0, effect_key=effect)
                 self.confirm((Confirmed(effect, "sent"),))
         for name, rows in tables.items():

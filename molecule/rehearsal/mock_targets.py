@@ -19,6 +19,7 @@ from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest, PlannedIntent
 from molecule.engine.state.document_lists import lineage
 from molecule.model.effect import Effect, ErrorClass
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId, EffectKey
 from molecule.rehearsal.fake_crypto_keys import FakeCryptoKeys
@@ -265,7 +266,7 @@ class MockHttpClient:
         call.before_send()
         _raise_error(answer)
         if not _is_http(answer):
-            encoded_answer = orjson.dumps(readable(answer)).decode()
+            encoded_answer = lossless_json.dumps(readable(answer)).decode()
             raise MissingAnswer(
                 f"an HTTP answer must have the form {{status, headers, body}}, "
                 f"but got {encoded_answer[:80]}"
@@ -276,7 +277,7 @@ class MockHttpClient:
             return int(answer["status"]), headers, b""
         headers.setdefault("content-type", _TEXT if isinstance(content, str) else _JSON)
         is_text = isinstance(content, str) and "json" not in headers["content-type"]
-        encoded = content.encode() if is_text else orjson.dumps(content)
+        encoded = content.encode() if is_text else lossless_json.dumps(content)
         return int(answer["status"]), headers, encoded
 
 
@@ -298,7 +299,9 @@ def _effect_of(item: PerformRequest) -> RecordedEffect:
     if step.type not in _STORING_STEPS:
         return RecordedEffect(step.path, request.target, request_content(request))
     body = request.body
-    return RecordedEffect(step.path, request.target, orjson.loads(body["value"]), key=body["key"])
+    return RecordedEffect(
+        step.path, request.target, lossless_json.loads_stored(body["value"]), key=body["key"]
+    )
 
 
 def request_content(request: Request) -> Any:
@@ -307,7 +310,11 @@ def request_content(request: Request) -> Any:
     if isinstance(body, dict) and "content" in body:
         content = body["content"]
         try:
-            return orjson.loads(content) if isinstance(content, bytes) else readable(content)
+            return (
+                lossless_json.loads_stored(content)
+                if isinstance(content, bytes)
+                else readable(content)
+            )
         except orjson.JSONDecodeError:
             return readable(content)
     return readable(body)

@@ -7,7 +7,6 @@ from collections.abc import Awaitable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeVar, cast
 
-import orjson
 from pydantic import BaseModel
 from starlette.requests import Request
 from starlette.responses import Response
@@ -19,6 +18,7 @@ from molecule.api.http.query_parameters import Parameter
 from molecule.api.http.retry import RetryTiming
 from molecule.api.http.tracing import request_trace_context
 from molecule.config import Limits
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import (
     DeadlineExceeded,
     MoleculeError,
@@ -180,7 +180,7 @@ def raw_json_response(payload: bytes, *, age_ms: int = 0) -> Response:
 def json_response(value: Any, *, status: int = 200, headers: Mapping[str, str]) -> Response:
     """Return a response with `value` serialized as JSON."""
     return Response(
-        orjson.dumps(value),
+        lossless_json.dumps(value),
         status_code=status,
         headers=dict(headers),
         media_type="application/json",

@@ -85,12 +85,7 @@ def parse(payload: bytes, expected: str = "a JSON object") -> Any:
     if not payload.strip():
         raise InvalidJson(f"the body is empty; send {expected}", line=1, column=1)
     try:
-        return lossless_json.loads(payload, lossless_json.reject_big_integer)
-    except lossless_json.IntegerTooLarge as error:
-        before = payload[: payload.find(error.digits.encode())]
-        line, column = before.count(b"\n") + 1, len(before) - before.rfind(b"\n")
-        message = f"invalid number in the body at line {line}, column {column}: {error}"
-        raise InvalidJson(message, line=line, column=column) from None
+        return lossless_json.loads(payload)
     except orjson.JSONDecodeError as error:
         message = (
             f"invalid JSON in the body at line {error.lineno}, column {error.colno}: {error.msg}"

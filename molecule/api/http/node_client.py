@@ -8,8 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
-import orjson
-
+from molecule.model.encoding import lossless_json
 from molecule.model.operations import ActionOperation, ArgumentsT, ReadOperation
 from molecule.wire.v1.door_pb2 import (
     ActRequest,
@@ -95,6 +94,6 @@ def build_act_request(
         credentials=caller.credentials(),
         action=operation.name,
         id=name,
-        json=b"" if arguments is None else orjson.dumps(arguments),
+        json=b"" if arguments is None else lossless_json.dumps(arguments),
         files=files,
     )

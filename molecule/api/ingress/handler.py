@@ -7,7 +7,6 @@ Invariant: an execution's error message is never returned to a listener's caller
 
 from typing import Any, Final
 
-import orjson
 from fastapi import APIRouter
 from starlette.requests import Request
 from starlette.responses import Response
@@ -29,6 +28,7 @@ from molecule.api.ingress.route_table import ListenerRoute, RouteTable
 from molecule.api.middleware.large_body_auth import LargeBodyAuthenticator
 from molecule.component.listener_protocols import CHECKED_AUTHS
 from molecule.model import operations
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import DeadlineExceeded, NotFound, Unavailable
 from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
 from molecule.wire.v1.door_pb2 import Submission, SubmitResult
@@ -173,7 +173,7 @@ def _problem_response(problem: Problem | None, *, request: str) -> Response:
 
 
 def _values(result: SubmitResult) -> list[Any]:
-    return [document["value"] for document in orjson.loads(result.result or b"[]")]
+    return [document["value"] for document in lossless_json.loads_stored(result.result or b"[]")]
 
 
 def _execution_problem(result: SubmitResult) -> Problem:

@@ -15,6 +15,7 @@ from molecule.cli.client.options import SHARED, CommonOptions, non_empty, parse_
 from molecule.config import Limits
 from molecule.definition.syntax import safe_yaml
 from molecule.definition.syntax.findings import Findings
+from molecule.model.encoding import lossless_json
 from molecule.model.runtime.execution_states import ExecutionState
 
 _REQUEST_KEY: Final = "asked"
@@ -164,10 +165,10 @@ def _diff_lines(value: Any) -> list[str]:
     """
     rendered: list[str] = []
     for item in value if isinstance(value, list) else [value]:
-        line = orjson.dumps(item, option=orjson.OPT_SORT_KEYS).decode()
+        line = lossless_json.dumps(item, option=orjson.OPT_SORT_KEYS).decode()
         if len(line) > _LINE_MAX:
             option = orjson.OPT_INDENT_2 | orjson.OPT_SORT_KEYS
-            rendered += orjson.dumps(item, option=option).decode().splitlines()
+            rendered += lossless_json.dumps(item, option=option).decode().splitlines()
         else:
             rendered.append(line)
     return rendered
@@ -223,6 +224,6 @@ def _load_saved(path: Path) -> dict[str, Any]:
 
 def _save(path: Path, result: Mapping[str, Any]) -> None:
     try:
-        path.write_bytes(orjson.dumps(result, option=orjson.OPT_INDENT_2) + b"\n")
+        path.write_bytes(lossless_json.dumps(result, option=orjson.OPT_INDENT_2) + b"\n")
     except OSError as error:
         raise Failure(f"cannot write {path}", why=error.strerror or str(error)) from None

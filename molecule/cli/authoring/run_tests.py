@@ -17,6 +17,7 @@ from cyclopts import Parameter
 
 from molecule.cli.client import output, repository_files
 from molecule.cli.client.failures import ExitCode, Failure
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import Finding
 
 _FIX_HINT: Final = "fix the listed errors and try again"
@@ -157,7 +158,7 @@ def _run_cases(request: Mapping[str, Any]) -> dict[str, Any]:
             why=" ".join(last) or f"exit code {completed.returncode}",
             hint="report the bug, and include the process and its test case",
         )
-    report: dict[str, Any] = orjson.loads(completed.stdout)
+    report: dict[str, Any] = lossless_json.loads_stored(completed.stdout)
     return report
 
 

@@ -17,6 +17,7 @@ import orjson
 from molecule.cli.client import output
 from molecule.cli.client.context_file import DEFAULT_CONTEXT_PATH, Context
 from molecule.cli.client.failures import ExitCode, Failure, from_problem
+from molecule.model.encoding import lossless_json
 
 _CONNECT_TIMEOUT_S: Final = 3.0
 _RESPONSE_TIMEOUT_S: Final = 30.0
@@ -161,12 +162,12 @@ class ClusterClient:
             call.method,
             f"{url}{quote(call.path, safe=_SAFE_PATH_CHARACTERS)}",
             params=dict(call.query),
-            content=orjson.dumps(call.body) if call.body is not None else None,
+            content=lossless_json.dumps(call.body) if call.body is not None else None,
             headers=headers,
             timeout=httpx2.Timeout(call.wait_s + _RESPONSE_TIMEOUT_S, connect=_CONNECT_TIMEOUT_S),
         )
         try:
-            value = orjson.loads(response.content)
+            value = lossless_json.loads_stored(response.content)
         except orjson.JSONDecodeError:
             value = None
         if not isinstance(value, dict):

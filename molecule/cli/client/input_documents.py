@@ -99,14 +99,7 @@ def _from_bytes(content: bytes, source: str, *, are_lines: bool) -> list[Any]:
 
 def _parse(content: bytes, source: str, *, first_line: int = 1) -> Any:
     try:
-        return lossless_json.loads(content, lossless_json.reject_big_integer)
-    except lossless_json.IntegerTooLarge as error:
-        raise Failure(
-            f"a number in {source} would lose precision",
-            why=str(error),
-            hint="put the number in double quotes to send it as a string",
-            code=ExitCode.WRONG_USAGE,
-        ) from None
+        return lossless_json.loads(content)
     except orjson.JSONDecodeError as error:
         line = first_line + error.lineno - 1
         raise Failure(

@@ -1,12 +1,12 @@
 """Build JSON views of key tables and pages of their rows, ordered by key."""
 
 import heapq
-import json
 from collections.abc import Mapping
 from typing import Any
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.key_table import KeyRow, KeyTable, TableName
+from molecule.model.encoding import lossless_json
 
 View = Mapping[str, Any]
 
@@ -43,7 +43,7 @@ def row_view(key: str, key_row: KeyRow) -> View:
     """Return the view of one row, including its value."""
     return {
         "key": key,
-        "value": json.loads(key_row.value),
+        "value": lossless_json.loads_stored(key_row.value),
         "unique": dict(key_row.unique),
         "changed_at_ms": key_row.changed_at_ms,
     }

@@ -1,6 +1,5 @@
 """Build JSON views of queues, collections and pages of their items."""
 
-import json
 from collections.abc import Mapping
 from itertools import islice
 from typing import Any
@@ -8,6 +7,7 @@ from typing import Any
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.queue_item import Item, ItemQueue, QueueName
 from molecule.cluster.views import override_views
+from molecule.model.encoding import lossless_json
 
 View = Mapping[str, Any]
 
@@ -57,7 +57,7 @@ def item_view(item: Item) -> View:
     """Return the view of one item, including its value."""
     return {
         "item": item.serial,
-        "value": json.loads(item.value),
+        "value": lossless_json.loads_stored(item.value),
         "key": item.key,
         "put_at_ms": item.put_at_ms,
         "due_at_ms": item.due_at_ms,

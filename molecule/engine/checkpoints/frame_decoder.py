@@ -7,8 +7,6 @@ default here.
 from collections.abc import Mapping
 from typing import Any
 
-import orjson
-
 from molecule.component.contract import Request
 from molecule.definition.process.model import StepNode
 from molecule.engine.checkpoints import effect_codec, paused_codec, stream_codec
@@ -30,7 +28,7 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.run_state import Run
 from molecule.engine.state.stream_frame import Streamed
 from molecule.model.document import Document
-from molecule.model.encoding import payload
+from molecule.model.encoding import lossless_json, payload
 from molecule.model.errors import DamagedData
 from molecule.model.naming.ids import Digest, DocumentId
 
@@ -182,7 +180,7 @@ class FrameDecoder:
 
     def _content(self, block: Mapping[str, Any]) -> bytes:
         if "inline" in block:
-            return orjson.dumps(block["inline"])
+            return lossless_json.dumps(block["inline"])
         try:
             return self._blobs[Digest(block["digest"])]
         except KeyError:

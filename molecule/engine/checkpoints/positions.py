@@ -39,6 +39,7 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.run_state import Run
 from molecule.engine.state.stream_frame import Streamed
 from molecule.model.document import Document, DocumentRef
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import DamagedData
 from molecule.model.naming.ids import Digest, DocumentId, EffectKey
 
@@ -95,7 +96,7 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         tree["may_repeat"] = True
     if run.lost:
         tree["lost"] = sorted(run.lost)
-    content = orjson.dumps(tree)
+    content = lossless_json.dumps(tree)
     return EncodedPosition(content, tuple(writer.blobs.values()), tuple(writer.names.values()))
 
 
@@ -182,7 +183,7 @@ def _is_open(inner: Inner | None) -> bool:
 
 def _parse(position: bytes) -> dict[str, Any]:
     try:
-        tree = orjson.loads(position)
+        tree = lossless_json.loads_stored(position)
         version = tree["version"]
     except (orjson.JSONDecodeError, KeyError, TypeError) as error:
         raise DamagedData(f"the checkpoint position cannot be parsed: {error}") from None

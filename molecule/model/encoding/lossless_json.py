@@ -1,49 +1,67 @@
-"""Parse JSON without losing integer precision, and serialize it canonically.
+"""Read and write JSON without changing the digits or the type of any number.
 
-`orjson` silently rounds integers of more than 64 bits to floats. It also parses deeper nesting than
-it can serialize. External input is therefore parsed with this module.
+`orjson` silently rounds long fractions and integers of more than 64 bits. It also parses deeper
+nesting than it can serialize. All JSON that can contain documents therefore goes through this
+module, which represents such numbers as `ExactNumber`.
 """
 
 import json
 import re
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any, Final
 
 import orjson
 
-_MAYBE_LONG: Final = re.compile(rb"[0-9]{19}")
-_INTEGER_MIN: Final = -(2**63)
-_INTEGER_MAX: Final = 2**64 - 1
-_SHOWN_DIGITS_MAX: Final = 40
+from molecule.model.encoding.exact_number import (
+    SAFE_INTEGER_MAX,
+    ExactNumber,
+    exact_fraction,
+    exact_integer,
+)
+
+_DIGITS_AS_ZEROS: Final = bytes.maketrans(b"123456789.", b"0" * 10)
+_LONG_RUN: Final = b"0" * 17
+"""The shortest run of digits and a point that a float may fail to hold."""
+_NUMBER: Final = re.compile(rb"[0-9.]+(?:[eE][-+]?[0-9]+)?")
+_BEFORE_NUMBER: Final = b":,[- \t\r\n"
 _DEPTH_MAX: Final = 200
-_EXACT_MAX: Final = 2**53
 _WRAPPER_DEPTH: Final = 54
 """Nesting levels reserved for the structures that wrap a value. `orjson` writes 254 in total."""
 
 
-def loads(content: bytes, on_big_integer: Callable[[str], Any]) -> Any:
-    """Parse JSON, passing the digits of each integer beyond 64 bits to `on_big_integer`.
+def loads(content: bytes | str, _unused: object = None) -> Any:
+    """Parse JSON from outside the cluster.
 
-    Raises `orjson.JSONDecodeError`, a `ValueError` with the position, for invalid JSON.
+    Raises `orjson.JSONDecodeError`, a `ValueError` with the position, if the JSON is invalid or
+    nested too deeply to be stored.
     """
+    content = _as_bytes(content)
     value = orjson.loads(content)
     if content.count(b"[") + content.count(b"{") > _DEPTH_MAX:
         _check_depth(value)
-    if _MAYBE_LONG.search(content) is None:
-        return value
+    return _parse_exactly(content) if _may_lose_digits(content) else value
 
-    def parse_integer(digits: str) -> Any:
-        if len(digits) > len(str(_INTEGER_MIN)):
-            return on_big_integer(digits)
-        number = int(digits)
-        return number if _INTEGER_MIN <= number <= _INTEGER_MAX else on_big_integer(digits)
 
-    return json.loads(content, parse_int=parse_integer)
+def loads_stored(content: bytes | str) -> Any:
+    """Parse JSON that Molecule wrote, which needs no depth check."""
+    content = _as_bytes(content)
+    value = orjson.loads(content)
+    return _parse_exactly(content) if _may_lose_digits(content) else value
+
+
+def dumps(value: Any, *, default: Callable[[Any], Any] | None = None, option: int = 0) -> bytes:
+    """Serialize like `orjson.dumps`, but write each `ExactNumber` as a number."""
+    return orjson.dumps(
+        value,
+        default=serializable if default is None else partial(serializable, default=default),
+        option=option | orjson.OPT_PASSTHROUGH_SUBCLASS,
+    )
 
 
 def normalize(value: Any) -> Any:
     """Return `value` normalized so that equal values serialize equally, such as 2.0 and 2."""
-    if isinstance(value, float) and value.is_integer() and abs(value) <= _EXACT_MAX:
+    if isinstance(value, float) and value.is_integer() and abs(value) <= SAFE_INTEGER_MAX + 1:
         return int(value)
     if isinstance(value, Mapping):
         return {str(name): normalize(item) for name, item in value.items()}
@@ -55,10 +73,57 @@ def canonical_json(value: Any) -> str:
 
     Raises `orjson.JSONEncodeError`.
     """
-    text = orjson.dumps(value, option=orjson.OPT_SORT_KEYS)
+    text = dumps(value, option=orjson.OPT_SORT_KEYS)
     if b".0" in text:  # Rare, and normalizing a large value is slow.
-        text = orjson.dumps(normalize(value), option=orjson.OPT_SORT_KEYS)
+        text = dumps(normalize(value), option=orjson.OPT_SORT_KEYS)
     return text.decode()
+
+
+def _as_bytes(content: bytes | str) -> bytes:
+    return content.encode(errors="surrogatepass") if isinstance(content, str) else bytes(content)
+
+
+def _may_lose_digits(content: bytes) -> bool:
+    """Return False if `orjson` certainly parses every number exactly.
+
+    The exact parser is several times slower, and a regular expression over the whole text would be
+    too. Only the long runs of digits are therefore examined.
+    """
+    zeros = content.translate(_DIGITS_AS_ZEROS)
+    start = zeros.find(_LONG_RUN)
+    while start >= 0 and (number := _NUMBER.match(content, start)):
+        if start == 0 or content[start - 1] in _BEFORE_NUMBER:
+            sign = "-" if content[start - 1 : start] == b"-" else ""
+            digits = sign + number[0].decode()
+            parse = exact_integer if number[0].isdigit() else exact_fraction
+            try:
+                if isinstance(parse(digits), ExactNumber):
+                    return True
+            except ValueError:
+                pass  # The run is part of a string, such as a version or a padded code.
+        start = zeros.find(_LONG_RUN, number.end())
+    return False
+
+
+def _parse_exactly(content: bytes) -> Any:
+    return json.loads(content, parse_int=exact_integer, parse_float=exact_fraction)
+
+
+def serializable(value: Any, default: Callable[[Any], Any] | None = None) -> Any:
+    """Convert an `ExactNumber`, and the other subclasses that `orjson` passes along with it."""
+    if isinstance(value, ExactNumber):
+        return orjson.Fragment(value.encode())
+    if isinstance(value, str):
+        return str.__str__(value)
+    if isinstance(value, int):
+        return int(value)
+    if isinstance(value, dict):
+        return dict(value)
+    if isinstance(value, list):
+        return list(value)
+    if default is None:
+        raise TypeError(f"a document cannot contain a value of type {type(value).__name__}")
+    return default(value)
 
 
 def _check_depth(value: Any) -> None:
@@ -69,19 +134,3 @@ def _check_depth(value: Any) -> None:
     except TypeError:
         message = f"nested more than {_DEPTH_MAX} levels deep"
         raise orjson.JSONDecodeError(message, "", 0) from None
-
-
-class IntegerTooLarge(ValueError):
-    """An integer of more than 64 bits was found where it is not supported."""
-
-    def __init__(self, digits: str) -> None:
-        excerpt = digits if len(digits) <= _SHOWN_DIGITS_MAX else f"{digits[:_SHOWN_DIGITS_MAX]}..."
-        super().__init__(
-            f"{excerpt} does not fit in 64 bits and would lose precision: send it as a string"
-        )
-        self.digits = digits
-
-
-def reject_big_integer(digits: str) -> Any:
-    """Raise `IntegerTooLarge`. Pass this function to `loads` to reject large integers."""
-    raise IntegerTooLarge(digits)

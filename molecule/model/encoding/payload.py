@@ -16,6 +16,7 @@ from typing import Any
 import orjson
 
 from molecule.model.document import Document, DocumentRef, Stored
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput
 from molecule.model.naming.ids import Digest, DocumentId
 
@@ -61,20 +62,20 @@ def encode_value(value: Any) -> bytes:
 
 def _encode(value: Any, option: int) -> bytes:
     try:
-        plain = orjson.dumps(value, option=option)
+        plain = lossless_json.dumps(value, option=option)
     except TypeError:
         pass  # The value contains bytes or an unsupported type.
     else:
         # Fast path: no key looks like a tag, so the value needs no tagging.
         if not _may_have_tags(plain):
             return plain
-    return orjson.dumps(_add_tags(value), option=option)
+    return lossless_json.dumps(_add_tags(value), option=option)
 
 
 def decode_value(payload: bytes) -> Any:
     """Decode the output of `encode_value`. Raises `InvalidInput` for any other bytes."""
     try:
-        value = orjson.loads(payload)
+        value = lossless_json.loads_stored(payload)
         # Walking the value takes ten times as long as parsing it and blocks the worker's event
         # loop.
         return _remove_tags(value) if _may_have_tags(payload) else value

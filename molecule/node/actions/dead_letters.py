@@ -12,8 +12,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
-import orjson
-
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.cluster.handlers import dead_letter_commands
@@ -21,7 +19,7 @@ from molecule.cluster.rules import dead_letter_resolution
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
 from molecule.model import operations
-from molecule.model.encoding import payload
+from molecule.model.encoding import lossless_json, payload
 from molecule.model.encoding.dead_letter_origin import decode_origin
 from molecule.model.errors import (
     Conflict,
@@ -195,7 +193,7 @@ class DeadLetterActions:
         if "document" not in fields:
             return original
         (document,) = payload.decode_documents(original)
-        value = payload.decode_value(orjson.dumps(fields["document"]))
+        value = payload.decode_value(lossless_json.dumps(fields["document"]))
         return payload.encode_documents([replace(document, value=value)])
 
     async def _fill_command(

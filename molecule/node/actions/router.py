@@ -3,9 +3,8 @@
 from collections.abc import Iterable
 from typing import Any, cast
 
-import orjson
-
 from molecule.access.policy import Actor
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput
 from molecule.model.operations import ActionOperation
 from molecule.node.operation_handlers import ActionCall, CatchUp, Read, View, find_handlers
@@ -26,7 +25,7 @@ class ActionRouter:
 
     async def act(self, actor: Actor, request: d.ActRequest) -> View:
         """Carry out the action and return a view of what it changed."""
-        arguments = orjson.loads(request.json) if request.json else {}
+        arguments = lossless_json.loads_stored(request.json) if request.json else {}
         handler = self.handlers.get(request.action)
         if handler is None or handler.catch_up is CatchUp.REQUIRED:
             await self.barrier.catch_up()

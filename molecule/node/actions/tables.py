@@ -3,8 +3,6 @@
 from collections.abc import Callable
 from typing import Any
 
-import orjson
-
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.cluster.state.cluster_state import ClusterState
@@ -66,7 +64,10 @@ class TableActions:
         text = lossless_json.canonical_json(value)
         table = self._state().key_tables.get(TableName(environment, change.table))
         row = table.rows.get(change.key) if table is not None else None
-        if row is None or lossless_json.canonical_json(orjson.loads(row.value)) != text:
+        if (
+            row is None
+            or lossless_json.canonical_json(lossless_json.loads_stored(row.value)) != text
+        ):
             return text
         return row.value
 

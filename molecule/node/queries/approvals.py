@@ -16,6 +16,7 @@ from molecule.cluster.state.execution import Execution
 from molecule.engine.checkpoints import approval_codec
 from molecule.engine.checkpoints.approval_codec import OpenApproval
 from molecule.model import operations
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming import approval_ids
 from molecule.model.naming.ids import ExecutionId, SignalId
@@ -154,7 +155,7 @@ def _view(execution: Execution, correlation: str, pending: OpenApproval) -> View
         "process": execution.process,
         "execution": execution.id,
         "step": pending.step,
-        "show": orjson.loads(pending.question.show),
+        "show": lossless_json.loads_stored(pending.question.show),
         "choices": list(pending.question.choices),
         "asked_at_ms": pending.since_ms,
         "wait_until_ms": pending.until_ms,

@@ -9,13 +9,12 @@ Invariant: a page that ends early still returns the cursor of the next page.
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
 
-import orjson
-
 from molecule.cluster.rules import dead_letter_resolution
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.dead_letter import DeadLetterRecord
 from molecule.model import operations
 from molecule.model.encoding import dead_letter_origin as letter_names
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming.ids import LetterId
 from molecule.node.documents.payload_store import PayloadStore
@@ -96,14 +95,16 @@ class DeadLetterQueries:
             dead_letter_resolution.payload_owner(LetterId(name)), dead_letter_resolution.EDIT
         )
         if edit is not None:
-            view["edited_documents"] = orjson.loads(await self._payloads.read_row(edit))
+            view["edited_documents"] = lossless_json.loads_stored(
+                await self._payloads.read_row(edit)
+            )
         return view
 
     async def documents(self, row: DeadLetterRow) -> list[Any]:
         """Return a dead letter's documents in their JSON form."""
         has_content = row.inline is not None or row.digest
         content = await self._payloads.read_row(row) if has_content else b""
-        documents: list[Any] = orjson.loads(content) if content else []
+        documents: list[Any] = lossless_json.loads_stored(content) if content else []
         return documents
 
     def _summary(self, row: DeadLetterRow) -> dict[str, Any]:

@@ -15,6 +15,7 @@ from molecule.access.policy import Action
 from molecule.cluster.rules import listener_routes
 from molecule.config import Limits
 from molecule.model import operations
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import (
     InMaintenance,
     MoleculeError,
@@ -231,7 +232,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
             # accepted.
             await self._barrier.catch_up_if_possible()
             view = await self._queries.read_resource(request.resource, request.id, query)
-        return d.ReadReply(json=orjson.dumps(view), age_ms=age_ms)
+        return d.ReadReply(json=lossless_json.dumps(view), age_ms=age_ms)
 
     def _age_ms(self) -> int:
         """Return an upper bound on how stale this node's replica is, in milliseconds.
@@ -250,7 +251,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
             await self._admit(request)
             return d.ReadReply()
         actor = self._authenticator.actor(request.credentials.bearer)
-        return d.ReadReply(json=orjson.dumps(await self._actions.act(actor, request)))
+        return d.ReadReply(json=lossless_json.dumps(await self._actions.act(actor, request)))
 
     async def _admit(self, request: d.ActRequest) -> None:
         try:

@@ -9,14 +9,12 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any
 
-import orjson
-
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.cluster.handlers import volatile_execution_commands
 from molecule.model import operations
 from molecule.model.document import Document
-from molecule.model.encoding import payload
+from molecule.model.encoding import lossless_json, payload
 from molecule.model.errors import InvalidInput, LimitExceeded, MoleculeError, NotFound, Unavailable
 from molecule.model.naming.ids import DocumentId
 from molecule.node.clocks.cluster_clock import wall_ms
@@ -78,7 +76,7 @@ class DryRuns:
             version=version.id,
             environment=deployment.environment,
             input=payload.encode_documents(documents),
-            given=orjson.dumps(inputs),
+            given=lossless_json.dumps(inputs),
             at_ms=self._cluster_time_ms(),
         )
         started_ns = time.monotonic_ns()
@@ -89,7 +87,7 @@ class DryRuns:
             raise InvalidInput(reply.message)
         if reply.code:
             raise MoleculeError(reply.message)
-        report: dict[str, Any] = orjson.loads(reply.dry_run)
+        report: dict[str, Any] = lossless_json.loads_stored(reply.dry_run)
         record = self._record(actor, dry_run, reply.volatile)
         record.effects = len(report["effects"])
         record.duration_us = (time.monotonic_ns() - started_ns) // 1_000

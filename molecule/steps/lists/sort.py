@@ -1,6 +1,7 @@
 """The `sort` step: sort the list of documents."""
 
 from collections.abc import Sequence
+from decimal import Decimal
 from typing import Any
 
 from molecule.component.config import Config
@@ -11,6 +12,7 @@ from molecule.component.sort_key import SortKey
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.model.document import Document
+from molecule.model.encoding.exact_number import ExactNumber
 
 
 @step(
@@ -96,7 +98,7 @@ def _to_comparable(key: SortKey, value: Any, document: Document) -> Any:
     """Return `value` in comparable form, converted if the key sets `as`."""
     if isinstance(value, str | int | float):
         if not key.kind:
-            return value
+            return Decimal(value) if isinstance(value, ExactNumber) else value
         if key.kind == "text":
             return value if isinstance(value, str) else format_value(value)
         if (number := decimal_of(value)) is not None:

@@ -3,8 +3,6 @@
 import re
 from typing import Any, Final
 
-import orjson
-
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.http_answer import Answer
@@ -12,6 +10,7 @@ from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import StepError
 
 BODY_BYTES_MAX: Final = 64 * 1024
@@ -103,7 +102,7 @@ def _parse_headers(raw_headers: Any) -> tuple[tuple[str, str], ...]:
     headers = []
     for name, value in raw_headers.items():
         key = str(name).lower()
-        text = value if isinstance(value, str) else orjson.dumps(value, default=str).decode()
+        text = value if isinstance(value, str) else lossless_json.dumps(value, default=str).decode()
         if not _NAME.fullmatch(key) or len(key) > _HEADER_LENGTH_MAX:
             raise _response_error(f"{key!r} is not a valid header name"[:200])
         if key in _RESERVED_HEADERS:
@@ -124,7 +123,7 @@ def _encode_body(value: Any) -> tuple[str, bytes]:
     if isinstance(value, str):
         return "text/plain; charset=utf-8", value.encode()
     try:
-        return "application/json", orjson.dumps(value)
+        return "application/json", lossless_json.dumps(value)
     except TypeError as error:
         raise _response_error(f"the body cannot be sent as JSON: {error}") from None
 

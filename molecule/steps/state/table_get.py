@@ -1,7 +1,5 @@
 """The `table.get` step: read a row of a replicated key table."""
 
-import orjson
-
 from molecule.component.config import Config
 from molecule.component.contract import (
     CallContext,
@@ -16,6 +14,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.encoding import lossless_json
 
 
 @operation(
@@ -77,7 +76,7 @@ class TableGet:
         call.before_send()
         result = await client.table(TableChange(**request.body), effect_key=call.effect_key)
         if result.answer == "done":
-            return Reply((orjson.loads(result.value),), request.target)
+            return Reply((lossless_json.loads_stored(result.value),), request.target)
         if self._missing == "null":
             return Reply((None,), f"{request.target}: no row")
         key = request.body["key"]

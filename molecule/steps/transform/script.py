@@ -1,12 +1,15 @@
 """The `script` step: transform documents with sandboxed Python."""
 
-from typing import Final
+from functools import partial
+from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.expression import long_numbers
 from molecule.expression.json_text import to_exact_text
+from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import lossless_json
@@ -61,13 +64,19 @@ class Script:
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with the value that the script returns."""
-        names = context.names
+        value = long_numbers.evaluate(
+            partial(self._run, names=context.names),
+            [document.value, document.properties],
+            has_integers=True,
+        )
+        return Emit(None, document.with_value(value))
+
+    def _run(self, inputs: list[Any], names: Names) -> Any:
         try:
-            input_json = to_exact_text([document.value, document.properties])
             result_json = SANDBOXES.run(
-                self._code, input_json, now_ms=names.now_ms, seed=names.seed
+                self._code, to_exact_text(inputs), now_ms=names.now_ms, seed=names.seed
             )
-            value = lossless_json.loads(result_json.encode(), lossless_json.reject_big_integer)
+            value = lossless_json.loads(result_json)
         except ScriptError as script_error:
             error_class = ErrorClass.LIMIT if script_error.is_limit else ErrorClass.DATA
             raise StepError(
@@ -86,7 +95,7 @@ class Script:
             raise _code_error(f"the return value is not a valid document: {error}") from None
         if result_json == _NULL:
             raise _code_error("the script returned None; return the new value")
-        return Emit(None, document.with_value(value))
+        return value
 
 
 def _format_error(script_error: ScriptError) -> str:

@@ -11,6 +11,7 @@ from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming.signal_names import is_signal_name
 
@@ -97,7 +98,7 @@ class Approval:
     def process(self, document: Document, context: StepContext) -> Question:
         """Return the approval request that the document waits for."""
         try:
-            text = orjson.dumps(self._show.values(document, context.names)).decode()
+            text = lossless_json.dumps(self._show.values(document, context.names)).decode()
         except orjson.JSONEncodeError as error:
             raise data_error(f"show: cannot be serialized as JSON: {error}", field="show") from None
         return Question(

@@ -12,13 +12,11 @@ from dataclasses import replace
 from itertools import chain
 from typing import Any, Final
 
-import orjson
-
 from molecule.component.contract import KeyAnswer, TableChange
 from molecule.component.queue_clients import CollectedDocument, TakenItems
 from molecule.model.document import Stored
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import payload
+from molecule.model.encoding import lossless_json, payload
 from molecule.model.errors import LimitExceeded, StepError
 from molecule.model.naming import queue_names
 from molecule.model.naming.ids import DocumentId, EffectKey
@@ -158,7 +156,7 @@ class ClusterOperations:
             return c.Command(version=1, take_items=body)
 
         answer = await self._apply(build_command)
-        values = tuple(orjson.loads(answer.value))
+        values = tuple(lossless_json.loads_stored(answer.value))
         return TakenItems(values, is_older=answer.answer == queue_names.TAKEN_OLDER)
 
     async def collect(self, added: CollectedDocument, *, effect_key: EffectKey) -> str:

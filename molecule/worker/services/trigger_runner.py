@@ -13,7 +13,6 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-import orjson
 import structlog
 
 from molecule.component.contract import Table
@@ -31,7 +30,7 @@ from molecule.component.triggering import (
 from molecule.engine.protocol.failures import escape_invalid
 from molecule.model import instants
 from molecule.model.document import Document
-from molecule.model.encoding import payload, trace_context
+from molecule.model.encoding import lossless_json, payload, trace_context
 from molecule.model.errors import LimitExceeded, MoleculeError, Overlap, Overloaded, StorageFull
 from molecule.model.naming import queue_names
 from molecule.model.runtime.execution_states import ExecutionState
@@ -264,7 +263,7 @@ class TriggerRunner(TriggerContext):
         )
         answer = await self._call_with_retry(w.FromWorker(group_get=request))
         return [
-            QueuedItem(one.serial, orjson.loads(one.value), one.key, one.put_at_ms)
+            QueuedItem(one.serial, lossless_json.loads_stored(one.value), one.key, one.put_at_ms)
             for one in answer.group.items
         ]
 
