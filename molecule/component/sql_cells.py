@@ -11,8 +11,8 @@ from decimal import Decimal
 from typing import Any, Final
 
 from molecule.model.encoding import lossless_json
+from molecule.model.encoding.exact_number import exact_integer
 
-_EXACT_MAX: Final = 2**53 - 1
 _LOSSLESS_TYPES: Final = frozenset(
     {
         "boolean", "tinyint", "smallint", "integer", "bigint", "hugeint", "bignum",
@@ -43,7 +43,7 @@ def _or_null(read: CellReader) -> CellReader:
 
 def _reader(name: str, kind: Any) -> CellReader:
     if str(kind) == "JSON":
-        return lambda cell: _to_document_value(name, lossless_json.loads(cell.encode(), str))
+        return lambda cell: _to_document_value(name, lossless_json.loads(cell))
     if kind.id in _LOSSLESS_TYPES:
         return lambda cell: _to_document_value(name, cell)
     if kind.id in {"list", "array"}:
@@ -67,7 +67,7 @@ def _to_document_value(name: str, cell: Any) -> Any:
         case None | bool() | str():
             return cell
         case int():
-            return cell if abs(cell) <= _EXACT_MAX else str(cell)
+            return exact_integer(cell)
         case float() if math.isfinite(cell):
             return cell
         case float():

@@ -10,10 +10,9 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any, Final
 
-import orjson
-
 from molecule.component.exact_numbers import decimal_of
 from molecule.expression.expression import data_error, format_value
+from molecule.model.encoding import lossless_json
 
 TYPES: Final = re.compile(
     r"BOOLEAN|INTEGER|BIGINT|HUGEINT|DOUBLE|VARCHAR|DATE|TIME|TIMESTAMP|TIMESTAMPTZ|UUID|JSON"
@@ -134,7 +133,7 @@ def _text(value: Any) -> str:
 
 
 def _json(value: Any) -> str:
-    return orjson.dumps(value, default=_in_json).decode()
+    return lossless_json.dumps(value, default=_in_json).decode()
 
 
 def _in_json(value: Any) -> str:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, Annotated, Any, Final
 
+import orjson
 from cyclopts import Parameter
 
 from molecule.cli.client import output
@@ -126,7 +127,9 @@ class _RecordSpool:
     def add(self, value: Any) -> None:
         """Add the next record."""
         if self._file is not None:
-            self._file.write(f"{',' if self.count else ''}\n    {output.portable_json_line(value)}")
+            # Plain `orjson` quotes the numbers that the reader of this output would round.
+            line = output.portable_json_line(orjson.Fragment(orjson.dumps(value)))
+            self._file.write(f"{',' if self.count else ''}\n    {line}")
         if self.count < _ROWS_SHOWN:
             self.first.append(value)
         self.count += 1

@@ -158,14 +158,14 @@ def print_status(text: str) -> None:
 
 def json_line(value: Any) -> str:
     """Serialize a value as single-line JSON."""
-    import orjson
+    from molecule.model.encoding import lossless_json
 
-    return orjson.dumps(value).decode()
+    return lossless_json.dumps(value).decode()
 
 
 def portable_json_line(value: Any) -> str:
     """Serialize a value as single-line JSON, escaping what the standard output cannot encode."""
-    return json_line(value) if _stdout_is_unicode() else json.dumps(value)
+    return _printable_json(json_line(value))
 
 
 def console(*, pipe_width: int = _PIPE_WIDTH) -> Any:
@@ -184,13 +184,28 @@ def console(*, pipe_width: int = _PIPE_WIDTH) -> Any:
 def _print_json(value: Any) -> None:
     import orjson
 
-    text = orjson.dumps(value, option=orjson.OPT_INDENT_2)
-    print(text.decode() if _stdout_is_unicode() else json.dumps(orjson.loads(text), indent=2))
+    from molecule.model.encoding import lossless_json
+
+    print(_printable_json(lossless_json.dumps(value, option=orjson.OPT_INDENT_2).decode()))
+
+
+def _printable_json(text: str) -> str:
+    """Escape the non-ASCII characters of JSON text if standard output cannot encode them."""
+    if _stdout_is_unicode():
+        return text
+    return "".join(one if one.isascii() else json.dumps(one)[1:-1] for one in text)
 
 
 def _print_yaml(value: Any) -> None:
     import yaml
 
+    from molecule.model.encoding.exact_number import ExactNumber
+
+    def represent_number(dumper: yaml.SafeDumper, number: ExactNumber) -> yaml.Node:
+        kind = "int" if number.lstrip("-").isdigit() else "float"
+        return dumper.represent_scalar(f"tag:yaml.org,2002:{kind}", str(number))
+
+    yaml.SafeDumper.add_representer(ExactNumber, represent_number)
     is_wide = _stdout_is_unicode()
     print(yaml.safe_dump(value, sort_keys=False, allow_unicode=is_wide), end="")
 

@@ -40,7 +40,6 @@ from molecule.component.formats.xml_reading import xml_records
 from molecule.component.formats.zip_archives import zip_records
 from molecule.model.encoding import lossless_json
 
-_EXACT_MAX: Final = 2**53 - 1
 _RECORD_BYTES: Final = 440
 _OBJECT_BYTES: Final = 160
 _FIELD_BYTES: Final = 100
@@ -195,20 +194,9 @@ def lines(chunks: Iterable[bytes], bytes_max: int) -> Iterator[bytes]:
         yield bytes(buffer)
 
 
-def stringify_large_integers(value: Any) -> Any:
-    """Convert integers beyond 2^53 to strings, recursively, so expressions cannot round them."""
-    if isinstance(value, dict):
-        return {key: stringify_large_integers(item) for key, item in value.items()}
-    if isinstance(value, list):
-        return [stringify_large_integers(item) for item in value]
-    if isinstance(value, int) and not isinstance(value, bool) and abs(value) > _EXACT_MAX:
-        return str(value)
-    return value
-
-
 def parse_json(content: bytes) -> Any:
     """Parse JSON without losing digits. Raises `ValueError` with the position of the error."""
-    return stringify_large_integers(lossless_json.loads(content, str))
+    return lossless_json.loads(content)
 
 
 def _json_lines(raw_lines: Iterator[bytes], bytes_max: int) -> Iterator[ReadResult]:

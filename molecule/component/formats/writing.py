@@ -23,6 +23,7 @@ from molecule.component.formats.layouts import (
 from molecule.component.formats.parquet import parquet_bytes
 from molecule.component.formats.xml_writing import format_xml
 from molecule.expression.expression import data_error
+from molecule.model.encoding import lossless_json
 
 
 def write(
@@ -39,10 +40,10 @@ def write(
         raise data_error("format text requires the value to be a string", field="format")
     try:
         if format_ == "json":
-            return orjson.dumps(value)
+            return lossless_json.dumps(value)
         rows = value if isinstance(value, list) else [value]
         if format_ == "json_lines":
-            return b"".join(orjson.dumps(row) + b"\n" for row in rows)
+            return b"".join(lossless_json.dumps(row) + b"\n" for row in rows)
     except orjson.JSONEncodeError as error:
         raise data_error(f"the value cannot be written as JSON: {error}", field="format") from None
     if isinstance(layout, FixedLayout):

@@ -13,6 +13,7 @@ from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
 
 _SHORT_BYTES_MAX: Final = 255
 """The AMQP short string limit, which applies to routing keys and most properties."""
@@ -158,12 +159,15 @@ class AmqpPublish:
         if not isinstance(headers, dict):
             raise data_error("headers: must be a map of names to values", field="headers")
         for name, value in headers.items():
-            # Integers beyond 2^53 are already strings.
             if not isinstance(value, str | int | float):
                 message = f"headers.{name}: must be a string, a number or a boolean"
                 raise data_error(message, field="headers")
             _check_short_string("headers", str(name))
-        return headers
+        # AMQP integers are signed, and clients that use floats would round the large ones.
+        return {
+            name: str(value) if isinstance(value, int) and abs(value) > SAFE_INTEGER_MAX else value
+            for name, value in headers.items()
+        }
 
 
 def _check_short_string(field: str, text: str) -> str:

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 import orjson
 
 from molecule.component.sql_cells import UnsupportedValue, cell_readers
+from molecule.model.encoding import lossless_json
 from molecule.model.encoding.payload import decode_value
 from molecule.model.errors import InvalidConfig
 from molecule.model.settings.optional_extras import install_hint
@@ -181,7 +182,7 @@ def main() -> None:
     resource.setrlimit(resource.RLIMIT_AS, (_PROCESS_BYTES_MAX, _PROCESS_BYTES_MAX))
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     request = decode_value(sys.stdin.buffer.read())
-    sys.stdout.buffer.write(orjson.dumps(run_request(request)))
+    sys.stdout.buffer.write(lossless_json.dumps(run_request(request)))
 
 
 if __name__ == "__main__":

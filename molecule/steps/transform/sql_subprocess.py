@@ -6,10 +6,9 @@ import sys
 from collections.abc import Mapping
 from typing import Any, Final
 
-import orjson
-
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding import lossless_json
 from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import StepError
 
@@ -22,7 +21,7 @@ def query(request: Mapping[str, Any], *, time_ms: int) -> list[dict[str, Any]]:
 
     Raises `StepError` if the statement fails or exceeds a limit.
     """
-    response = orjson.loads(run_subprocess(encode_value(request), time_ms=time_ms))
+    response = lossless_json.loads_stored(run_subprocess(encode_value(request), time_ms=time_ms))
     if "rows" in response:
         rows: list[dict[str, Any]] = response["rows"]
         return rows

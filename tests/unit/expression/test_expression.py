@@ -156,12 +156,6 @@ def test_text_over_the_length_bound_and_nesting_over_the_depth_are_refused(engin
         assert raised.value.limit
 
 
-def test_a_whole_number_that_would_lose_digits_is_an_error_of_the_document(engine: Engine) -> None:
-    with pytest.raises(StepError, match="2\\^53") as raised:
-        evaluate(engine, "id", {"id": 2**53 + 1})
-    assert raised.value.error_class is ErrorClass.DATA
-
-
 @pytest.mark.parametrize(
     ("source", "value"),
     [

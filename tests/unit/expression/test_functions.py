@@ -78,8 +78,6 @@ def test_the_reference_has_an_example_of_each_function() -> None:
         ('$local_date("0001-01-01T00:00:00Z", "America/New_York")', "in the years 1 to 9999"),
         ('$format_time("2026-07-01", "[Y]", "UTC")', r"\$format_time: .* has no UTC offset"),
         ('$parse("{")', r"\$parse: "),
-        ('$parse("[9007199254740993]")', r"\$parse: .*2\^53"),
-        ('$parse("99999999999999999999")', r"\$parse: .*64 bits"),
         ('$parse("NaN")', r"\$parse: "),
         ("$parse(7)", r"\$parse: argument 1 must be a string, got 7"),
         ("$serialize(missing)", r"\$serialize: the argument is missing"),

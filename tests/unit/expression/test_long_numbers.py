@@ -1,0 +1,105 @@
+"""Numbers that a float cannot hold pass through expressions with their digits and their type."""
+
+import pytest
+
+from molecule.config import Limits
+from molecule.expression.engine_factory import create_engine
+from molecule.expression.expression import compile_one, together
+from molecule.expression.names import Names
+from molecule.expression.template import compile_text
+from molecule.model.document import Document
+from molecule.model.encoding import lossless_json
+from molecule.model.errors import StepError
+from molecule.model.naming.ids import DocumentId
+
+ID = "7615900000000000123"
+NEXT_ID = "7615900000000000124"
+HUGE = "-123456789012345678901234567890"
+AMOUNT = "12345678901234567.89"
+WEI = "1.000000000000000001"
+DOCUMENT = Document(
+    DocumentId("0"),
+    lossless_json.loads(
+        f"""{{"id": {ID}, "id_str": "{ID}", "name": "first", "huge": {HUGE}, "amount": {AMOUNT},
+        "wei": {WEI}, "more": 1.000000000000000002, "less": 0.999999999999999999, "qty": 3,
+        "printed": 19.989999999999998, "text": "[{NEXT_ID}, {WEI}]",
+        "items": [{{"id": {NEXT_ID}, "n": 1}}, {{"id": {ID}, "n": 2}}]}}"""
+    ),
+)
+
+
+@pytest.fixture(params=["jlens", "jsonata-python"])
+def engine(request):
+    return create_engine(request.param, Limits())
+
+
+def result_json(engine, source, names=None):
+    value = compile_one(source, engine).value(DOCUMENT, names or Names())
+    return lossless_json.dumps(value).decode()
+
+
+@pytest.mark.parametrize(
+    ("source", "expected"),
+    [
+        ('"Hello " & name', '"Hello first"'),
+        ("qty * 2", "6"),
+        ("id", ID),
+        ("huge", HUGE),
+        ("amount", AMOUNT),
+        ("wei", WEI),
+        ("[id, id_str, $string(id)]", f'[{ID},"{ID}","{ID}"]'),
+        ('{"id": id, "twice": qty * 2}', f'{{"id":{ID},"twice":6}}'),
+        ('"order-" & id', f'"order-{ID}"'),
+        (f'id = "{ID}"', "true"),
+        ("items[id = $$.id].n", "2"),
+        ("items.id", f"[{NEXT_ID},{ID}]"),
+        ("[$substring(id, 16), items[0].id]", f'["123",{NEXT_ID}]'),
+        ("$add(id, 1)", f'"{NEXT_ID}"'),
+        ("$add(amount, 0.01)", '"12345678901234567.90"'),
+        ("$add(wei, 1)", '"2.000000000000000001"'),
+        ("less < 1 and 1 < wei and wei < more", "true"),
+        ("$sort([more, wei, 1, less])", f"[0.999999999999999999,1,{WEI},1.000000000000000002]"),
+        ("$round(wei, 2)", "1"),
+        ("printed = 19.99", "true"),
+        ("$round(printed, 2)", "19.99"),
+        ("$serialize([id, id_str, wei])", f'"[{ID},\\"{ID}\\",{WEI}]"'),
+        ("$parse(text)", f"[{NEXT_ID},{WEI}]"),
+    ],
+)
+def test_an_expression_keeps_digits_and_types(engine, source, expected):
+    assert result_json(engine, source) == expected
+
+
+def test_the_whole_document_passes_through_unchanged(engine):
+    value = {name: item for name, item in DOCUMENT.value.items() if name != "printed"}
+    result = compile_one("$", engine).of(value, {}, Names())
+    assert lossless_json.canonical_json(result) == lossless_json.canonical_json(value)
+
+
+def test_parse_keeps_long_numbers_when_the_document_has_none(engine):
+    result = compile_one("$parse($).id", engine).of(f'{{"id": {HUGE}}}', {}, Names())
+    assert lossless_json.dumps(result).decode() == HUGE
+
+
+def test_variables_keep_long_numbers(engine):
+    names = Names(trigger={"id": int(NEXT_ID) + 1})
+    assert result_json(engine, "$trigger.id", names) == "7615900000000000125"
+
+
+def test_a_mapping_keeps_the_type_of_each_field(engine):
+    fields = {name: compile_one(name, engine) for name in ("id", "id_str", "amount")}
+    mapped = together(fields, engine).values(DOCUMENT, Names())
+    assert lossless_json.dumps(mapped).decode() == (
+        f'{{"id":{ID},"id_str":"{ID}","amount":{AMOUNT}}}'
+    )
+
+
+def test_a_template_writes_every_digit(engine):
+    template = compile_text("${id}/${amount}/${wei}", engine)
+    assert template.text(DOCUMENT, Names()) == f"{ID}/{AMOUNT}/{WEI}"
+
+
+@pytest.mark.parametrize("source", ["id + 1", "id % 2", "amount * 2", "$sum(items.id)", "id > 0"])
+def test_float_arithmetic_fails_and_names_the_exact_functions(engine, source):
+    with pytest.raises(StepError, match=r"beyond 2\^53.*\$add"):
+        result_json(engine, source)
