@@ -5,7 +5,7 @@ All encryption uses AES-256-GCM.
 Invariant: a ciphertext is bound to one environment, name and version, so a moved or replayed
 envelope fails to decrypt.
 
-Invariant: only the master key encrypts more than once, and its nonces are random.
+Invariant: nonces are random, because master keys and the data keys of refresh tokens are reused.
 """
 
 import json
@@ -49,8 +49,13 @@ def encrypt(value: str, label: Label, master_key: MasterKey) -> c.SealedValue:
 
 def decrypt(encrypted: c.SealedValue, label: Label, master_key: MasterKey) -> str:
     """Decrypt an envelope. Raises `DecryptionFailed` if authentication fails."""
-    data_key = decrypt_bytes(master_key.secret, encrypted.data_key, label.associated_data("key"))
+    data_key = unwrap(encrypted, label, master_key)
     return decrypt_bytes(data_key, encrypted.value, label.associated_data("value")).decode()
+
+
+def unwrap(encrypted: c.SealedValue, label: Label, master_key: MasterKey) -> bytes:
+    """Return an envelope's data key. Raises `DecryptionFailed` if authentication fails."""
+    return decrypt_bytes(master_key.secret, encrypted.data_key, label.associated_data("key"))
 
 
 def rewrap(data_key: bytes, label: Label, *, old: MasterKey, new: MasterKey) -> bytes:

@@ -3,7 +3,7 @@
 The keys are reloaded on every use, which is rare, so replacing the key file needs no restart.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from molecule.model.errors import CredentialUnavailable
 from molecule.vault import envelope, master_keys
@@ -38,6 +38,29 @@ class Vault:
             return envelope.decrypt(encrypted, Label(environment, name, version), master_key)
         except DecryptionFailed:
             raise _decryption_error(name, environment) from None
+
+    def token_cipher(
+        self, encrypted: c.SealedValue, *, environment: str, name: str, version: int
+    ) -> tuple[Callable[[bytes], bytes], Callable[[bytes], bytes]]:
+        """Return the functions that encrypt and decrypt the OAuth2 tokens of a credential.
+
+        They use the credential's data key, so the tokens need no rewrapping of their own.
+        """
+        master_key = self._find_key(encrypted.master_key, self._keys(), name)
+        label = Label(environment, name, version)
+        bound_to = label.associated_data("tokens")
+        try:
+            data_key = envelope.unwrap(encrypted, label, master_key)
+        except DecryptionFailed:
+            raise _decryption_error(name, environment) from None
+
+        def decrypt(tokens: bytes) -> bytes:
+            try:
+                return envelope.decrypt_bytes(data_key, tokens, bound_to)
+            except DecryptionFailed:
+                raise _decryption_error(name, environment) from None
+
+        return lambda tokens: envelope.encrypt_bytes(data_key, tokens, bound_to), decrypt
 
     def rewrap(
         self, encrypted: c.SealedValue, *, environment: str, name: str, version: int

@@ -46,6 +46,7 @@ from molecule.worker.runtime.step_executor import StepExecutor
 from molecule.worker.security.credential_store import Credentials
 from molecule.worker.security.node_secrets import NodeSecrets
 from molecule.worker.security.redaction import RedactedStream, Redactor
+from molecule.worker.security.shared_tokens import SharedTokens
 
 _log = structlog.get_logger()
 
@@ -88,8 +89,9 @@ async def _run(
     timing = config.effective_timing
     vault = Vault(config.master_key, node=config.id)
     NODE.keep(config)
+    tokens = SharedTokens(stream.call, vault, redactor)
     packages = ProcessCache(
-        registry, config.limits, Credentials(vault, redactor, NodeSecrets(config))
+        registry, config.limits, Credentials(vault, redactor, NodeSecrets(config), tokens)
     )
     processing = StepExecutor()
     services = Services(

@@ -93,14 +93,14 @@ def test_the_encoding_of_http_signatures(name: str) -> None:
     with pytest.raises(AssertionError, match=f"trigger.{name}: must be one of hex"):
         testing.make_trigger(f"{{{LISTEN}, {name}: octal}}")
     auth = {"type": "hmac", "signature": "x-s"}
-    read = read_auth({**auth, name: "base64"}, has_credential=True, has_token_url=False)
+    read = read_auth({**auth, name: "base64"}, has_credential=True)
     assert read == {**auth, "encoding": "base64"}
 
 
 def test_http_auth_rejects_both_names() -> None:
     auth = {"type": "hmac", "signature": "x-s", "written": "hex", "encoding": "hex"}
     with pytest.raises(sdk.InvalidConfig, match="both set"):
-        read_auth(auth, has_credential=True, has_token_url=False)
+        read_auth(auth, has_credential=True)
 
 
 @pytest.mark.parametrize("auth", ["token", "none", "mtls", "oidc"])

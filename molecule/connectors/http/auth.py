@@ -9,29 +9,24 @@ from typing import Any, Final
 from molecule import kernel_calls
 from molecule.component.hmac_signatures import METHOD, PATH, Signature
 from molecule.component.listener_protocols import RawRequest
+from molecule.connectors.http.oauth2.settings import GRANTS, is_oauth2
 from molecule.connectors.support import tls
 from molecule.model.errors import InvalidConfig
 
-OAUTH2: Final = "oauth2.client_credentials"
 _FIELDS: Final = {
     "bearer": {"type"},
     "basic": {"type", "user"},
     "api_key": {"type", "header"},
     "hmac": {"type", "signature", "prefix", "algorithm", "encoding", "timestamp", "signed"},
-    OAUTH2: {"type", "client", "scope", "audience", "as"},
 }
-_REQUIRED_FIELD: Final = {"basic": "user", OAUTH2: "client"}
-_CLIENT_AUTH_METHODS: Final = frozenset({"header", "form"})
 
 
-def read_auth(auth: Any, *, has_credential: bool, has_token_url: bool) -> dict[str, str] | None:
-    """Validate the `auth` settings and return them as strings. Raises `InvalidConfig`."""
-    if has_token_url and not (isinstance(auth, dict) and auth.get("type") == OAUTH2):
-        raise InvalidConfig(f"token_url: applies only to auth of type {OAUTH2}")
-    if auth is None:
+def read_auth(auth: Any, *, has_credential: bool) -> dict[str, str] | None:
+    """Validate `auth` settings other than OAuth2 and return them. Raises `InvalidConfig`."""
+    if auth is None or is_oauth2(auth):
         return None
     if not isinstance(auth, dict) or auth.get("type") not in _FIELDS:
-        raise InvalidConfig(f"auth.type: must be one of {', '.join(_FIELDS)}")
+        raise InvalidConfig(f"auth.type: must be one of {', '.join((*_FIELDS, *GRANTS))}")
     kind = auth["type"]
     if kind == "hmac" and "written" in auth:
         if "encoding" in auth:
@@ -41,19 +36,13 @@ def read_auth(auth: Any, *, has_credential: bool, has_token_url: bool) -> dict[s
         raise InvalidConfig(f"auth: unknown field {min(unknown)}")
     if not all(isinstance(value, str) for value in auth.values()):
         raise InvalidConfig("auth: all fields must be strings")
-    if kind in _REQUIRED_FIELD and not auth.get(_REQUIRED_FIELD[kind]):
-        raise InvalidConfig(f"auth.{_REQUIRED_FIELD[kind]} is missing")
+    if kind == "basic" and not auth.get("user"):
+        raise InvalidConfig("auth.user is missing")
     if kind == "hmac":
         read_signature(auth)
-    if auth.get("as", "header") not in _CLIENT_AUTH_METHODS:
-        raise InvalidConfig("auth.as: must be header or form")
     if not has_credential:
         raise InvalidConfig(
             "auth: requires a credential; set it on the connection in the environment"
-        )
-    if kind == OAUTH2 and not has_token_url:
-        raise InvalidConfig(
-            "auth: requires a token_url; set it on the connection in the environment"
         )
     return {str(name): str(value) for name, value in auth.items()}
 
@@ -104,11 +93,11 @@ def create_tls_context(ca_file: str | None, certificate: str | None) -> ssl.SSLC
     """
     context = tls.create_context(ca_file, with_system_cas=True)
     if certificate is not None:
-        _load_client_certificate(context, certificate)
+        load_client_certificate(context, certificate)
     return context
 
 
-def _load_client_certificate(context: ssl.SSLContext, certificate: str) -> None:
+def load_client_certificate(context: ssl.SSLContext, certificate: str) -> None:
     """Load the certificate from an in-memory file, so that its key never touches disk.
 
     The `ssl` module accepts only file names.

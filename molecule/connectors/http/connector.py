@@ -22,7 +22,6 @@ from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connectors.http import proxies, url_checks
 from molecule.connectors.http.auth import (
-    OAUTH2,
     auth_headers,
     create_tls_context,
     read_auth,
@@ -30,7 +29,8 @@ from molecule.connectors.http.auth import (
     signature_headers,
 )
 from molecule.connectors.http.header_checks import check_headers, check_outgoing_headers
-from molecule.connectors.http.oauth2 import TokenCache
+from molecule.connectors.http.oauth2.settings import ENDPOINT_FIELDS, read_oauth2
+from molecule.connectors.http.oauth2.token_cache import TokenCache
 from molecule.connectors.support.lenient_utf8 import decode_with_latin1_fallback
 from molecule.connectors.support.target_errors import missing_library
 from molecule.connectors.support.unreachable import unreachable
@@ -94,12 +94,12 @@ _REQUEST_STATE: ContextVar[_RequestState] = ContextVar("molecule_http_sending")
             "auth": Field.any(
                 "Authentication method, selected by `type`, with each type's fields in "
                 "parentheses: `bearer`, `basic` (`user`), `api_key` (`header`), `hmac` "
-                "(`signature`, `timestamp` and more, as in `http.listen`) or "
-                "`oauth2.client_credentials` (`client`, `scope`, `audience`, `as`). `as` "
-                "sends the client credentials in the `header` (default) or the `form`."
+                "(`signature`, `timestamp` and more, as in `http.listen`), or an "
+                "[OAuth2](process-files.md#oauth2) grant: `oauth2.client_credentials`, "
+                "`oauth2.refresh_token` or `oauth2.jwt_bearer`."
             ),
             "credential": Field.credential("Token, password, key or client secret used by `auth`."),
-            "token_url": Field.text("URL of the OAuth2 token endpoint.", required=False),
+            **ENDPOINT_FIELDS,
             "certificate": Field.credential(
                 "Client certificate and private key for mutual TLS, in one PEM string."
             ),
@@ -131,7 +131,7 @@ _REQUEST_STATE: ContextVar[_RequestState] = ContextVar("molecule_http_sending")
         addresses=(
             "base_url",
             "credential",
-            "token_url",
+            *ENDPOINT_FIELDS,
             "certificate",
             "ca",
             "ca_file",
@@ -147,7 +147,6 @@ class Http:
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         url_checks.check(settings)
         self.base_url = settings.text("base_url").rstrip("/")
-        self._token_url = settings.optional_text("token_url")
         self.response_bytes_max = settings.integer("response_bytes_max")
         self.treat_503_as_definite = settings.boolean("treat_503_as_definite")
         self._pool = settings.integer("pool")
@@ -158,8 +157,8 @@ class Http:
         self._auth = read_auth(
             settings.anything("auth"),
             has_credential=self._credential_reference is not None,
-            has_token_url=self._token_url is not None,
         )
+        self._oauth2 = read_oauth2(settings)
         self._certificate = settings.optional_text("certificate")
         self._tokens: TokenCache | None = None
         self._settings = settings
@@ -184,10 +183,13 @@ class Http:
         else:
             tls_context = await asyncio.to_thread(_shared_tls_context)
         self._proxies = proxies.Proxies.configured(self._settings, self._credential)
-        if self._auth and self._credential_reference:
-            self._configure_auth(
-                self._auth, self._credential(self._credential_reference), tls_context
+        if self._oauth2 is not None:
+            self._tokens = await TokenCache.open(
+                self._oauth2, self._credential, tls_context, self._proxies
             )
+            self._credential_header = "Authorization"
+        elif self._auth and self._credential_reference:
+            self._configure_auth(self._auth, self._credential(self._credential_reference))
         options = self._proxies.session_options()
         options["request_class"] = _fenced(options["request_class"])
         self._session = aiohttp.ClientSession(
@@ -204,14 +206,7 @@ class Http:
             **options,
         )
 
-    def _configure_auth(
-        self, auth: Mapping[str, str], secret: str, tls_context: ssl.SSLContext
-    ) -> None:
-        if auth["type"] == OAUTH2 and self._token_url:
-            self._tokens = TokenCache(self._token_url, auth, secret)
-            self._tokens.open(tls_context, self._proxies)
-            self._credential_header = "Authorization"
-            return
+    def _configure_auth(self, auth: Mapping[str, str], secret: str) -> None:
         if auth["type"] == "hmac":
             signature = read_signature(auth)
             self._sign = lambda body, path: signature_headers(
@@ -230,8 +225,6 @@ class Http:
 
     async def close(self) -> None:
         """Close all pooled connections."""
-        if self._tokens is not None:
-            await self._tokens.close()
         if self._session is not None:
             await self._session.close()
             self._session = None

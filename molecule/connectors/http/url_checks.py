@@ -32,7 +32,7 @@ def check(settings: Config) -> None:
 
 def cautions(settings: Config) -> tuple[str, ...]:
     """Warn about a credential that is never sent, or is sent unencrypted without `tls: off`."""
-    if not settings.has("credential"):
+    if not settings.has("credential") and not settings.has("refresh_token"):
         return ()
     if not settings.has("auth"):
         message = (

@@ -11,7 +11,6 @@ from collections import OrderedDict
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from functools import partial
 from typing import Any, Final
 
 import structlog
@@ -94,7 +93,7 @@ class OpenedProcess:
         spec = self.process.connections[connection].connector.spec
         if isinstance(spec, ConnectorSpec):
             await library_loader.load(spec.libraries)
-        secret = partial(self.credentials.value, self.process.environment.name, connection)
+        secret = self.credentials.resolver(self.process.environment.name, connection)
         return self.process.connections[connection].client(secret)
 
     async def client_of(self, step: StepNode) -> Any:

@@ -5,9 +5,12 @@ A credential is decrypted only when a client is created.
 Invariant: the redactor learns each secret before any other code receives it.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from functools import partial
 from typing import Final, Protocol
 
+from molecule.component.token_store import AccessToken, Refresh
 from molecule.model.errors import CredentialUnavailable
 from molecule.model.naming import credential_references
 from molecule.wire.v1 import commands_pb2 as c
@@ -15,6 +18,7 @@ from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.security import secret_expiry
 from molecule.worker.security.node_secrets import NodeSecrets
 from molecule.worker.security.redaction import Redactor
+from molecule.worker.security.shared_tokens import SharedTokens
 
 _MISSING: Final = 0
 """The version of a credential that has not been set."""
@@ -36,6 +40,25 @@ class NoVault:
         raise CredentialUnavailable(f"{name} can be decrypted only inside a running cluster")
 
 
+@dataclass(frozen=True, slots=True)
+class _Resolver:
+    """A `credential` function that is also a `TokenStore`."""
+
+    resolve: Callable[[str], str]
+    tokens: SharedTokens
+    environment: str
+
+    def __call__(self, reference: str) -> str:
+        return self.resolve(reference)
+
+    async def shared_token(
+        self, name: str, purpose: str, refresh: Refresh, *, rejected: str
+    ) -> AccessToken:
+        return await self.tokens.access_token(
+            self.environment, name, purpose, refresh, rejected=rejected
+        )
+
+
 class Credentials:
     """The credentials of one worker, for all environments."""
 
@@ -44,7 +67,9 @@ class Credentials:
         vault: Vault | None = None,
         redactor: Redactor | None = None,
         on_node: NodeSecrets | None = None,
+        tokens: SharedTokens | None = None,
     ) -> None:
+        self._tokens = tokens
         self._vault = vault or NoVault()
         self.redactor = redactor or Redactor()
         self.on_node = on_node or NodeSecrets()
@@ -74,6 +99,11 @@ class Credentials:
         """Return the version of each named credential, or 0 if it is not set."""
         available = self._encrypted.get(environment, {})
         return tuple(available[name].version if name in available else _MISSING for name in names)
+
+    def resolver(self, environment: str, connection: str) -> Callable[[str], str]:
+        """Return the `credential` function for a connection's client."""
+        resolve = partial(self.value, environment, connection)
+        return _Resolver(resolve, self._tokens, environment) if self._tokens else resolve
 
     def value(self, environment: str, connection: str, reference: str) -> str:
         """Return the secret that a connection's credential reference points to.

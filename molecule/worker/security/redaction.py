@@ -8,7 +8,7 @@ Invariant: all human-readable text that leaves the worker has passed through the
 import asyncio
 import base64
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any, Final, TextIO
 from urllib.parse import quote, quote_plus
@@ -24,6 +24,7 @@ _SHORTEST_LINE: Final = 16
 _SHORTEST_TRUNCATED: Final = 8
 """The minimum length at which a secret's prefix is redacted at the end of truncated text."""
 _SECRETS_MAX: Final = 10_000
+_ROTATING_KEPT: Final = 3
 _PREFIX_SEARCH_MAX: Final = 100
 """Up to this many prefixes are searched for individually, which is faster for long text without
 any.
@@ -43,6 +44,21 @@ class Redactor:
         """Maps a prefix to the forms that start with it, longest first. A single regular expression
         would take seconds to compile if the secrets are keys.
         """
+        self._rotating: dict[Hashable, list[str]] = {}
+
+    def learn_rotating(self, series: Hashable, name: str, value: str) -> None:
+        """Like `learn`, but keep only the latest few values of `series`.
+
+        Otherwise, tokens that change every few minutes would evict the long-lived secrets.
+        """
+        values = self._rotating.setdefault(series, [])
+        if value in values:
+            return
+        values.append(value)
+        if len(values) > _ROTATING_KEPT:
+            for form in _forms(values.pop(0).strip()):
+                self._replacements.pop(form, None)
+        self.learn(name, value)
 
     def learn(self, name: str, value: str) -> None:
         """Redact `value` from now on, replacing it with a marker that contains `name`."""

@@ -7,7 +7,6 @@ Connection gates do not apply, because operators must be notified that a target 
 import asyncio
 import contextlib
 from collections.abc import Sequence
-from functools import partial
 from http import HTTPStatus
 from typing import Any, Final
 from urllib.parse import urlsplit
@@ -38,7 +37,7 @@ async def deliver(order: w.TestConnection, packages: ProcessCache, *, within_s: 
     delivery = order.delivery
     route, connection = packages.route(order.environment, delivery.route)
     credentials = packages.credentials
-    secret = partial(credentials.value, order.environment, connection.name)
+    secret = credentials.resolver(order.environment, connection.name)
     client: Any = connection.client(secret)
     notices = [notification_codec.decode_notification(notice) for notice in delivery.notices]
     deadline = asyncio.get_running_loop().time() + within_s

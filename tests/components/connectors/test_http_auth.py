@@ -213,7 +213,7 @@ async def test_a_token_server_that_is_away_or_slow_is_definite() -> None:
         ({"credential": None}, "requires a credential"),
         ({"auth": {"type": "bearer"}}, "token_url: applies only to auth of type"),
         ({"auth": {"type": "oauth2.client_credentials"}}, "auth.client is missing"),
-        ({"auth": {**AUTH, "as": "query"}}, "auth.as: must be header or form"),
+        ({"auth": {**AUTH, "as": "query"}}, "auth.as: must be header, form or private_key_jwt"),
         ({"token_url": "https://shop:word@id"}, "token_url: must be"),
     ],
 )

@@ -1,0 +1,1 @@
+"""OAuth2 access tokens for the `http`, `mail` and `kafka` connectors."""
