@@ -89,7 +89,7 @@ def login(site, credential="env:TEST_PROXY_PASSWORD"):
     return {"proxy": f"http://ada@{site.proxy}", "proxy_credential": credential}
 
 
-@pytest.mark.parametrize(("scheme", "logged"), [("http", "POST http://"), ("https", "CONNECT ")])
+@pytest.mark.parametrize(("scheme", "logged"), [("http", "POST http://"), ("https", "CONNECT 127")])
 async def test_a_step_and_its_token_request_use_the_proxy(site, scheme, logged):
     url = getattr(site, scheme)
     oauth2 = {
