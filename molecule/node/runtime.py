@@ -36,6 +36,7 @@ from molecule.node.replication.proposer import Proposer
 from molecule.node.replication.replica import Replica
 from molecule.node.services.peer_service import PeerClients, PeerHandlers, PeerService
 from molecule.node.submission.dispatch_step_handler import Dispatcher
+from molecule.node.submission.majority_check import MajorityCheck
 from molecule.node.submission.submitter import Submitter
 from molecule.node.wiring.consensus import build_consensus
 from molecule.node.wiring.documents import DocumentComponents
@@ -277,6 +278,12 @@ class Runtime:
                     config, opened.folder.generation.state, self._driver.links
                 ).view,
                 age_s=self._driver.age_s,
+                majority=MajorityCheck(
+                    config.id,
+                    self._driver,
+                    lambda: self._addresses.voters,
+                    grace_s=config.effective_timing.lease_ms / 1000,
+                ),
                 metrics=self.metrics,
                 catch_up=self._catch_up,
                 until_applied=self._driver.until_applied,

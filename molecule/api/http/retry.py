@@ -15,6 +15,7 @@ from molecule.model.errors import (
     Draining,
     InMaintenance,
     MoleculeError,
+    NoLeader,
     Overloaded,
     StorageFull,
     Unavailable,
@@ -40,6 +41,11 @@ def should_retry(kind: type[MoleculeError], *, repeat_unknown: bool) -> bool:
     if not issubclass(kind, Unavailable) or issubclass(kind, _NEVER_RETRIED):
         return False
     return kind.definite or repeat_unknown
+
+
+def lacks_majority(error: MoleculeError) -> bool:
+    """Return True if the node cannot reach a majority, so that no election is worth waiting for."""
+    return isinstance(error, NoLeader) and "unreachable" in error.facts
 
 
 def retried_codes(family: type[MoleculeError] = Unavailable) -> frozenset[str]:
@@ -71,7 +77,8 @@ async def call_with_retries(
             if is_settled(answer):
                 return answer
         except MoleculeError as failure:
-            if not should_retry(type(failure), repeat_unknown=repeat_unknown):
+            is_retried = should_retry(type(failure), repeat_unknown=repeat_unknown)
+            if not is_retried or lacks_majority(failure):
                 raise
             error = failure
         await retry_timing.pause_s(

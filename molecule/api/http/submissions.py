@@ -32,6 +32,7 @@ from molecule.model.errors import (
     InvalidInput,
     LimitExceeded,
     MoleculeError,
+    NoLeader,
     OutcomeUnknown,
     Purged,
 )
@@ -179,8 +180,9 @@ async def submit(
     acceptance. Until then, a submission that gets a transient rejection is sent again with the same
     idempotency key.
 
-    A transient rejection that remains at the deadline is reported as `OutcomeUnknown`. If
-    `keep_rejections` is true and no attempt had an unknown outcome, it is reported unchanged.
+    A transient rejection that remains at the deadline is reported as `OutcomeUnknown`. If no
+    attempt had an unknown outcome, `NoLeader` is reported unchanged, and with `keep_rejections`
+    every rejection is.
     """
     answers: dict[str, SubmissionOutcome] = {}
     was_unknown = False
@@ -212,6 +214,7 @@ async def submit(
             was_unknown = was_unknown or not error.definite
             raise
         _record_results(answers, unresolved, reply.results)
+        was_unknown = was_unknown or any(map(_is_unknown, answers.values()))
         return not any(_should_retry(answer) for answer in answers.values())
 
     try:
@@ -221,18 +224,19 @@ async def submit(
         )
     except MoleculeError as error:
         is_transient = should_retry(type(error), repeat_unknown=True)
-        if error.definite and (was_unknown or any(map(_is_unknown, answers.values()))):
+        if error.definite and was_unknown:
             error, is_transient = _as_outcome_unknown(error), len(submissions) > 1
         if not is_transient and not any(answer.result for answer in answers.values()):
             raise _with_key(error, submissions) from None
         for item in submissions:
             answers.setdefault(item.idempotency_key, _failed_outcome(item, error))
     outcomes = [answers[item.idempotency_key] for item in submissions]
-    return (
-        outcomes
-        if keep_rejections and not was_unknown
-        else [_final_outcome(answer) for answer in outcomes]
-    )
+    return [
+        answer
+        if not was_unknown and (keep_rejections or _had_no_leader(answer))
+        else _final_outcome(answer)
+        for answer in outcomes
+    ]
 
 
 def _record_results(
@@ -255,6 +259,10 @@ def _record_results(
 def _should_retry(answer: SubmissionOutcome) -> bool:
     problem = answer.problem
     return problem is not None and problem.code in _RETRIED_CODES
+
+
+def _had_no_leader(answer: SubmissionOutcome) -> bool:
+    return answer.problem is not None and answer.problem.code == NoLeader.code
 
 
 def _is_unknown(answer: SubmissionOutcome) -> bool:

@@ -11,7 +11,7 @@ from typing import Any
 import orjson
 
 from molecule.access import policy
-from molecule.access.policy import Action
+from molecule.access.policy import Action, Actor
 from molecule.cluster.rules import listener_routes
 from molecule.config import Limits
 from molecule.model import operations
@@ -19,6 +19,7 @@ from molecule.model.encoding import lossless_json
 from molecule.model.errors import (
     InMaintenance,
     MoleculeError,
+    NoLeader,
     NotFound,
     OutcomeUnknown,
     StorageFull,
@@ -36,6 +37,7 @@ from molecule.node.queries.router import QueryRouter
 from molecule.node.replication.replica import Replica
 from molecule.node.submission import listener_requests
 from molecule.node.submission.authentication import Authenticator
+from molecule.node.submission.majority_check import MajorityCheck
 from molecule.node.submission.submitter import SubmissionResult, Submitter
 from molecule.storage.state_store import StateStore
 from molecule.telemetry.exposition import MetricsFormat
@@ -82,7 +84,9 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         bulk_runner: BulkRunner | None = None,
         age_s: Callable[[], float | None] = lambda: 0.0,
         volatile: SubmitVolatile | None = None,
+        majority: MajorityCheck | None = None,
     ) -> None:
+        self._majority = majority
         self._actions, self._barrier, self._queries = actions, actions.barrier, queries
         self._authenticator, self._age_s = authenticator, age_s
         self._submitter, self._volatile = submitter, volatile
@@ -183,7 +187,28 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         actor = listener_requests.submitting_actor(
             self._replica.state, request, self._authenticator
         )
+        await self._wait_for_majority(actor, request, volatile_ms)
         return await self._submitter.submit(actor, request, within_s=self._barrier.within_s)
+
+    async def _wait_for_majority(
+        self, actor: Actor, request: d.SubmitRequest, wait_ms: int
+    ) -> None:
+        if self._majority is None:
+            return
+        try:
+            await self._majority.wait(wait_ms / 1000 if request.wait_ms else self._barrier.within_s)
+        except NoLeader as error:
+            keys = self._replica.state.keys
+            if any(
+                listener_requests.effective_key(request, actor, item.idempotency_key) in keys
+                for item in request.submissions
+            ):
+                # A definite error would tell the caller that its accepted submission never ran.
+                raise OutcomeUnknown(
+                    "the idempotency key was accepted earlier, but its execution cannot be "
+                    f"confirmed: {error.message}"
+                ) from None
+            raise
 
     async def Await(self, request: d.AwaitRequest, context: Any) -> d.AwaitReply:  # noqa: N802
         """Wait for executions to finish, and return their status when the wait ends."""

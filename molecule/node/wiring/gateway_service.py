@@ -51,6 +51,7 @@ from molecule.node.retention.operator_api import RetentionApi
 from molecule.node.services.gateway_service import GatewayService, Health
 from molecule.node.services.submission_service import SubmissionsService
 from molecule.node.submission.authentication import Authenticator
+from molecule.node.submission.majority_check import MajorityCheck
 from molecule.node.submission.submitter import Submitter
 from molecule.node.wiring.startup import LaunchParameters
 from molecule.node.wiring.volatile import VolatileComponents
@@ -90,6 +91,7 @@ class GatewayDependencies:
     diagnostics: Callable[[], Awaitable[Mapping[str, Any]]]
     metrics: NodeMetrics
     age_s: Callable[[], float | None]
+    majority: MajorityCheck
     catch_up: Callable[[], Awaitable[None]]
     until_applied: Callable[[int], Awaitable[None]]
     volatile: VolatileComponents
@@ -123,6 +125,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         until_applied=deps.until_applied,
         limits=deps.config.limits,
         age_s=deps.age_s,
+        majority=deps.majority,
         volatile=deps.volatile.build_dispatcher(deps.submit, authenticator).submit,
     )
 

@@ -274,7 +274,8 @@ async def test_lost_answer_is_asked_for_again_and_nothing_runs_twice(
 async def test_caller_is_told_the_key_when_its_deadline_comes_first(
     http: httpx2.AsyncClient, node_client: FakeGatewayService, time: VirtualTime
 ) -> None:
-    node_client.down = NoLeader("no node leads")
+    node_client.troubles.append(OutcomeUnknown("the leader died before it replied"))
+    node_client.troubles.extend(NoLeader("no node leads") for _ in range(100))
     answer = await http.post(
         f"{EXECUTIONS}?wait=5s", json={"process": "echo"}, headers={"Idempotency-Key": "k1"}
     )
@@ -306,8 +307,22 @@ async def test_caller_that_does_not_wait_is_held_for_an_election(
     node_client.down = NoLeader("no node leads")
     answer = await http.post(EXECUTIONS, json={"process": "echo"})
 
-    assert answer.status_code == 504
+    assert (answer.status_code, answer.json()["code"]) == (503, "no_leader")
     assert time.now_s == pytest.approx(limits.gateway_wait_for_leader_ms / 1000)
+
+
+@pytest.mark.parametrize(
+    ("earlier", "expected"),
+    [([], (503, "no_leader", True)), ([OutcomeUnknown("lost")], (504, "outcome_unknown", False))],
+)
+async def test_a_lost_majority_is_reported_at_once_and_is_definite_only_if_nothing_was_forwarded(
+    http: httpx2.AsyncClient, node_client: FakeGatewayService, earlier, expected
+) -> None:
+    node_client.troubles.extend([*earlier, NoLeader("no majority", unreachable=["n2", "n3"])])
+    answer = await http.post(EXECUTIONS, json={"process": "echo"})
+
+    assert (answer.status_code, answer.json()["code"], answer.json()["definite"]) == expected
+    assert len(node_client.calls) == len(earlier) + 1
 
 
 @pytest.mark.parametrize(
