@@ -85,6 +85,13 @@ async def running(
         shutil.rmtree(folder, ignore_errors=True)
 
 
+async def accepts(port: int) -> bool:
+    """Return True if the port accepts a connection, and otherwise raise `OSError`."""
+    _, writer = await asyncio.open_connection("127.0.0.1", port)
+    writer.close()
+    return True
+
+
 async def kill(process: asyncio.subprocess.Process) -> None:
     """Kill a process and its descendants, which would otherwise keep serving clients."""
     left: list[psutil.Process] = []
