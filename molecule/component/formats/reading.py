@@ -117,7 +117,7 @@ def _read_sequential(plain: Iterable[bytes], options: ReadOptions) -> Iterator[R
     if isinstance(layout, FixedLayout):
         return fixed_width_records(lines(plain, bound), options, layout)
     if isinstance(layout, EdiLayout):
-        return edi_records(plain, options, layout.standard, layout.below)
+        return edi_records(plain, options, layout)
     layout = layout if isinstance(layout, CsvLayout) else CsvLayout()
     return csv_records(lines(plain, bound), options, layout)
 

@@ -18,6 +18,8 @@ class EdiLayout:
     """The line ending written after each segment."""
     below: Mapping[str, frozenset[str]] = field(default_factory=dict)
     """For each parent tag, the tags of the segments that nest under it."""
+    wrapped: bool | None = None
+    """Whether line breaks inside segments are ignored when reading. None detects it."""
 
 
 def edi_layout(settings: SettingsReader, standard: Standard) -> EdiLayout:
@@ -25,7 +27,7 @@ def edi_layout(settings: SettingsReader, standard: Standard) -> EdiLayout:
     names = ["element", "component", "repetition", "segment"]
     if defaults.release:
         names += ["release", "decimal"]
-    settings.reject_unknown(*names, "line_end", "below")
+    settings.reject_unknown(*names, "line_end", "below", "wrapped")
     characters = {name: settings.character(name, getattr(defaults, name, ".")) for name in names}
     for at, (name, character) in enumerate(characters.items()):
         if not character.isascii() or character.isalnum() or character in " \t":
@@ -36,7 +38,8 @@ def edi_layout(settings: SettingsReader, standard: Standard) -> EdiLayout:
             raise settings.error(name, f"{character} is already used as another delimiter")
     line_ends = {"none": "", "lf": "\n", "crlf": "\r\n"}
     line_end = line_ends[settings.choice("line_end", tuple(line_ends), "none")]
-    return EdiLayout(standard, Delimiters(**characters), line_end, _below(settings))
+    wrapped = settings.boolean("wrapped", default=False) if settings.has("wrapped") else None
+    return EdiLayout(standard, Delimiters(**characters), line_end, _below(settings), wrapped)
 
 
 def _below(settings: SettingsReader) -> dict[str, frozenset[str]]:

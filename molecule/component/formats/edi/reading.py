@@ -2,28 +2,23 @@
 
 The counts and control numbers of all envelopes are verified. A message that does not match its
 trailer is a bad record. A mismatched group or interchange trailer is also a bad record, reported
-after its messages. A truncated interchange raises `UnreadableInput`.
+after its messages. Reading resumes at the next interchange after anything that is not one. Input
+that ends inside an interchange raises `UnreadableInput`.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Final
 
-from molecule.component.formats.edi.segments import (
-    RawSegment,
-    Segment,
-    SegmentScanner,
-    parse_segment,
-)
-from molecule.component.formats.edi.standards import (
-    DELIMITERS,
-    X12,
-    EnvelopeLevel,
+from molecule.component.formats.edi.detection import (
+    INTERCHANGE_START,
     NoInterchange,
-    Standard,
     detect_delimiters,
-    parse_isa,
 )
+from molecule.component.formats.edi.layout import EdiLayout
+from molecule.component.formats.edi.scanner import RawSegment, SegmentScanner
+from molecule.component.formats.edi.segments import Segment, parse_binary_segment, parse_segment
+from molecule.component.formats.edi.standards import DELIMITERS, X12, EnvelopeLevel, parse_isa
 from molecule.component.formats.records import (
     EXCERPT_BYTES,
     BadRecord,
@@ -33,20 +28,25 @@ from molecule.component.formats.records import (
     UnreadableInput,
 )
 
+_DECLARED_CODECS: Final = {
+    b"UNOC": "windows-1252", b"UNOD": "iso-8859-2", b"UNOE": "iso-8859-5", b"UNOF": "iso-8859-7",
+}  # fmt: skip
+"""The encodings of EDIFACT's syntax identifiers, used for segments that are not valid UTF-8."""
+_WRAPPING_HINT: Final = "if the file is wrapped into lines, set `wrapped: true` in `layout`"
+
 
 def edi_records(
-    chunks: Iterable[bytes],
-    options: ReadOptions,
-    standard: Standard,
-    below: Mapping[str, frozenset[str]],
+    chunks: Iterable[bytes], options: ReadOptions, layout: EdiLayout
 ) -> Iterator[ReadResult]:
     """Yield the messages of all interchanges. Raises `UnreadableInput`."""
-    reader = _Reader(SegmentScanner(chunks, options.record_bytes_max), options, standard, below)
-    try:
-        while reader.source.peek(1):
+    reader = _Reader(
+        SegmentScanner(chunks, options.record_bytes_max, options.codec), options, layout
+    )
+    while reader.source.peek(1):
+        try:
             yield from reader.read_interchange()
-    except NoInterchange as error:
-        raise UnreadableInput(f"expected the start of an interchange: {error}") from None
+        except NoInterchange as error:
+            yield reader.skip_to_interchange(f"expected the start of an interchange: {error}")
     if not reader.number and not reader.interchanges:
         raise UnreadableInput("the input contains no interchange")
 
@@ -93,49 +93,58 @@ class _InvalidSegment(ValueError):
 
 
 class _Reader:
-    def __init__(
-        self,
-        source: SegmentScanner,
-        options: ReadOptions,
-        standard: Standard,
-        below: Mapping[str, frozenset[str]],
-    ) -> None:
+    def __init__(self, source: SegmentScanner, options: ReadOptions, layout: EdiLayout) -> None:
         self.source = source
         self.number = 0
         self.interchanges = 0
         self._options = options
-        self._standard = standard
-        self._below = below
-        self._delimiters = DELIMITERS[standard.name]
+        self._standard = layout.standard
+        self._below = layout.below
+        self._wrapped = layout.wrapped
+        self._start = INTERCHANGE_START[layout.standard.name]
+        self._delimiters = DELIMITERS[layout.standard.name]
+        self._element = b""
+        self._declared_codec = ""
         self._group: _Envelope | None = None
         self._message: _Message | None = None
 
-    def read_interchange(self) -> Iterator[ReadResult]:
-        """Yield all records of the next interchange."""
-        self._delimiters = detect_delimiters(self.source, self._standard)
-        standard = self._standard
-        first = self._next(standard.interchange)
-        if self._tag(first) != standard.interchange.begin:
-            raise NoInterchange(
-                f"found {self._tag(first)!r} instead of {standard.interchange.begin}"
-            )
+    def skip_to_interchange(self, reason: str) -> BadRecord:
+        """Skip to the next interchange. Raises `UnreadableInput` if there is none."""
+        skipped = self.source.skip_to(self._start)
+        if skipped is None:
+            raise UnreadableInput(reason) from None
+        return self._bad_record(skipped, reason)
+
+    def _open_interchange(self) -> _Envelope:
+        """Read the interchange header. Raises `NoInterchange`."""
+        level = self._standard.interchange
+        self._delimiters = detect_delimiters(self.source, self._standard, wrapped=self._wrapped)
+        self._element = self.source.encode(self._delimiters.element)
+        if self.source.is_wrapped:
+            self._options.report.layout["wrapped"] = True
+        first = self._next(level)
+        if self._tag(first) != level.begin:
+            raise NoInterchange(f"found {self._tag(first)[:20]!r} instead of {level.begin}")
+        is_default = self._options.charset == "utf-8"
+        self._declared_codec = _DECLARED_CODECS.get(first.content[4:8], "") if is_default else ""
         try:
-            interchange = _Envelope(standard.interchange, self._parse_segment(first), first)
+            interchange = _Envelope(level, self._parse_segment(first), first)
         except _InvalidSegment as error:
-            raise UnreadableInput(
-                f"{_describe_position(first, self._tag(first))}: {error}"
-            ) from None
+            raise NoInterchange(f"{_describe_position(first, level.begin)}: {error}") from None
         self.interchanges += 1
-        group = standard.group
-        envelopes = {standard.message.begin, group.begin, group.end, standard.interchange.end}
-        while True:
+        return interchange
+
+    def read_interchange(self) -> Iterator[ReadResult]:
+        """Yield all records of the next interchange. Raises `NoInterchange`."""
+        standard, interchange = self._standard, self._open_interchange()
+        envelopes = standard.envelope_tags - {standard.message.end, standard.interchange.begin}
+        while not self.source.is_at(self._start):
             raw = self._next(standard.interchange)
             tag = self._tag(raw)
             if tag == standard.interchange.begin:
                 raise UnreadableInput(
                     f"{_describe_position(raw, tag)}: a new interchange starts before the "
-                    "previous one "
-                    "has ended"
+                    "previous one has ended"
                 )
             if tag == standard.message.end and self._message is not None:
                 yield self._end_message(interchange, self._message, raw)
@@ -150,6 +159,10 @@ class _Reader:
                 yield self._bad_record(
                     raw, f"{_describe_position(raw, tag)}: the segment is outside any message"
                 )
+        for envelope in (self._message, interchange):
+            if envelope is not None:
+                yield self._missing_trailer(envelope, "the next interchange")
+        self._group = self._message = None
 
     def _handle_envelope(
         self, interchange: _Envelope, raw: RawSegment, tag: str
@@ -161,7 +174,7 @@ class _Reader:
             self._message = self._start_message(raw)
         elif tag == standard.group.begin:
             if self._group is not None:
-                yield self._missing_trailer(self._group, raw)
+                yield self._missing_trailer(self._group, f"segment {raw.number}")
             interchange.count += 1
             self._group = _Envelope(standard.group, {"tag": tag}, raw)
             try:
@@ -173,7 +186,7 @@ class _Reader:
             self._group = None
         else:
             if self._group is not None:
-                yield self._missing_trailer(self._group, raw)
+                yield self._missing_trailer(self._group, f"segment {raw.number}")
                 self._group = None
             yield from self._check_trailer(interchange, raw, tag)
 
@@ -194,16 +207,15 @@ class _Reader:
 
     def _close_unterminated_message(self, raw: RawSegment) -> Iterator[ReadResult]:
         if self._message is not None:
-            yield self._missing_trailer(self._message, raw)
+            yield self._missing_trailer(self._message, f"segment {raw.number}")
             self._message = None
 
-    def _missing_trailer(self, envelope: _Envelope, raw: RawSegment) -> BadRecord:
+    def _missing_trailer(self, envelope: _Envelope, before: str) -> BadRecord:
         reason = (
             f"{_describe_position(envelope.raw, envelope.level.begin)}: missing the "
-            f"{envelope.level.end} "
-            "trailer"
+            f"{envelope.level.end} trailer"
         )
-        return self._bad_record(envelope.raw, f"{reason} before segment {raw.number}")
+        return self._bad_record(envelope.raw, f"{reason} before {before}")
 
     def _start_message(self, raw: RawSegment) -> _Message:
         standard = self._standard
@@ -281,25 +293,52 @@ class _Reader:
         return raw
 
     def _tag(self, raw: RawSegment) -> str:
-        element = self._delimiters.element.encode()
-        return raw.content.partition(element)[0].decode("latin-1")
+        return raw.content.partition(self._element)[0].decode("latin-1")
 
     def _parse_segment(self, raw: RawSegment) -> Segment:
         if raw.is_long:
             raise _InvalidSegment(
                 f"the segment is longer than the limit of {self._options.record_bytes_max} bytes"
             )
+        content, codec = raw.content, self._options.codec
         try:
-            text = raw.content.decode(self._options.codec)
+            if (
+                self._standard is X12
+                and content.startswith(b"B")
+                and (binary := parse_binary_segment(content, self._delimiters, codec))
+            ):
+                return binary
+            text = self._decode(content)
             if self._standard is X12 and text.startswith("ISA"):
                 return parse_isa(text, self._delimiters)
-            return parse_segment(text, self._delimiters)
+            return self._parse_text(text)
         except UnicodeDecodeError as error:
             raise _InvalidSegment(
-                f"invalid {self._options.charset} at byte {error.start} of the segment"
+                f"invalid {self._options.charset} at byte {error.start} of the segment; set "
+                "`charset` to the encoding of the file"
             ) from None
         except ValueError as error:
             raise _InvalidSegment(str(error)) from None
+
+    def _decode(self, content: bytes) -> str:
+        try:
+            return content.decode(self._options.codec)
+        except UnicodeDecodeError:
+            if not self._declared_codec:
+                raise
+            return content.decode(self._declared_codec)
+
+    def _parse_text(self, text: str) -> Segment:
+        if self._wrapped is not None or ("\n" not in text and "\r" not in text):
+            return parse_segment(text, self._delimiters)
+        try:
+            segment = parse_segment(text, self._delimiters)
+        except ValueError as error:
+            raise ValueError(f"{error}; {_WRAPPING_HINT}") from None
+        self._options.report.warn(
+            f"a line break inside a {segment['tag']} segment is read as data; {_WRAPPING_HINT}"
+        )
+        return segment
 
 
 def _describe_position(raw: RawSegment, tag: str) -> str:

@@ -6,8 +6,9 @@ and a component is always a string. Empty parts are omitted, so equal segments p
 """
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Any, Final
 
 from molecule.component.formats import decimal_strings
@@ -16,9 +17,8 @@ Segment = dict[str, Any]
 
 _TAG: Final = re.compile(r"[A-Z][A-Z0-9]{1,2}")
 _POSITION_KEY: Final = re.compile(r"([ec])([1-9][0-9]{0,2})")
-_LINE_ENDS: Final = b"\r\n"
-_SPACE: Final = b" \t\r\n\0\x1a"
-"""Bytes allowed between interchanges. Some systems pad files with NUL or Ctrl-Z."""
+_BINARY_DATA: Final = {"BIN": 2, "BDS": 3}
+"""The position of the data element in X12's binary segments. The one before holds its size."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,127 +35,62 @@ class Delimiters:
     """The decimal mark used when writing numbers. Strings are written unchanged."""
 
 
-@dataclass(frozen=True, slots=True)
-class RawSegment:
-    """The unparsed bytes of a segment, with its sequence number, line and column."""
-
-    content: bytes
-    number: int
-    line: int
-    column: int
-    size_bytes: int
-    is_long: bool = False
-    """True if the segment exceeded the size limit, in which case `content` is truncated."""
+@lru_cache(maxsize=16)
+def binary_prefix(element: bytes) -> re.Pattern[bytes]:
+    """Return the pattern of an X12 binary segment up to its data, with the group `count`."""
+    return re.compile(
+        rb"(?:BIN|BDS%(e)b[A-Z0-9]{3})%(e)b(?P<count>[0-9]{1,15})%(e)b" % {b"e": re.escape(element)}
+    )
 
 
-class SegmentScanner:
-    """Splits a byte stream into segments, buffering one chunk and one segment at most."""
-
-    def __init__(self, chunks: Iterable[bytes], bytes_max: int) -> None:
-        self._chunks = iter(chunks)
-        self._buffer = bytearray()
-        self._bytes_max = bytes_max
-        self._terminator = b"\n"
-        self._release = b""
-        self._number = 0
-        self._line = 1
-        self._column = 1
-
-    def set_delimiters(self, delimiters: Delimiters) -> None:
-        """Use these delimiters for all following segments."""
-        self._terminator = delimiters.segment.encode()
-        self._release = delimiters.release.encode()
-
-    def peek(self, length: int) -> bytes:
-        """Skip whitespace and return the next `length` bytes, or fewer, without consuming them."""
-        self._skip(_SPACE)
-        while len(self._buffer) < length and self._read_chunk():
-            pass
-        return bytes(self._buffer[:length])
-
-    def drop(self, length: int) -> None:
-        """Consume `length` bytes and update the line and column."""
-        passed = self._buffer[:length]
-        lines = passed.count(b"\n")
-        self._line += lines
-        self._column = length - passed.rfind(b"\n") if lines else self._column + length
-        del self._buffer[:length]
-
-    def next(self) -> RawSegment | None:
-        """Return the next segment, or None if the input ends before a terminator."""
-        self._skip(_LINE_ENDS)
-        line, column, size, searched = self._line, self._column, 0, 0
-        beginning = b""
-        while (end := self._buffer.find(self._terminator, searched)) < 0 or self._is_escaped(end):
-            searched = end + 1 if end >= 0 else len(self._buffer)
-            if searched > self._bytes_max:
-                beginning = beginning or bytes(self._buffer[: self._bytes_max])
-                # Discard the excess, but keep a final release character, which escapes the next
-                # byte.
-                discarded = searched - self._count_releases(searched) % 2
-                size += discarded
-                self.drop(discarded)
-                searched = 0
-            elif end < 0 and not self._read_chunk():
-                return None
-        size += end + 1
-        is_long = size > self._bytes_max
-        content = beginning or bytes(self._buffer[: min(end, self._bytes_max)])
-        self.drop(end + 1)
-        self._number += 1
-        return RawSegment(content, self._number, line, column, size, is_long)
-
-    def _count_releases(self, end: int) -> int:
-        """Count the consecutive release characters immediately before offset `end`."""
-        if not self._release:
-            return 0
-        start = end
-        while start and self._buffer[start - 1] == self._release[0]:
-            start -= 1
-        return end - start
-
-    def _is_escaped(self, end: int) -> bool:
-        return self._count_releases(end) % 2 == 1
-
-    def _skip(self, what: bytes) -> None:
-        while self._buffer or self._read_chunk():
-            length = next(
-                (at for at, byte in enumerate(self._buffer) if byte not in what),
-                len(self._buffer),
-            )
-            self.drop(length)
-            if self._buffer:
-                return
-
-    def _read_chunk(self) -> bool:
-        chunk = next(self._chunks, None)
-        self._buffer += chunk or b""
-        return chunk is not None
+def parse_binary_segment(content: bytes, delimiters: Delimiters, codec: str) -> Segment | None:
+    """Parse an X12 binary segment, or return None for any other segment. Raises `ValueError`."""
+    match = binary_prefix(delimiters.element.encode(codec)).match(content)
+    if match is None:
+        return None
+    data, count = content[match.end() :], int(match["count"])
+    if len(data) != count:
+        raise ValueError(f"the segment declares {count} bytes of data, but has {len(data)}")
+    segment = parse_segment(match[0].decode(codec), delimiters)
+    if data:
+        text = content.decode(codec).removeprefix(match[0].decode(codec))
+        segment[f"e{_BINARY_DATA[segment['tag']]}"] = [{"c1": text}]
+    return segment
 
 
 def parse_segment(text: str, delimiters: Delimiters) -> Segment:
     """Parse one segment. Raises `ValueError` if it does not start with a valid tag."""
-    tag, *elements = _split(text, delimiters.element, delimiters.release)
+    release = delimiters.release if delimiters.release in text else ""
+    tag, *elements = _split(text, delimiters.element, release)
     if _TAG.fullmatch(tag) is None:
         raise ValueError(f"expected a segment tag at the start of {text[:20]!r}")
     segment: Segment = {"tag": tag}
+    component, repetition = delimiters.component, delimiters.repetition
     for position, element in enumerate(elements, start=1):
-        repeated = [
-            _components(repetition, delimiters)
-            for repetition in _split(element, delimiters.repetition, delimiters.release)
-        ]
-        while repeated and not repeated[-1]:
-            repeated.pop()
-        if repeated:
-            segment[f"e{position}"] = repeated
+        if release or component in element or (repetition and repetition in element):
+            repeated = [
+                _components(each, component, release)
+                for each in _split(element, repetition, release)
+            ]
+            while repeated and not repeated[-1]:
+                repeated.pop()
+            if repeated:
+                segment[_key("e", position)] = repeated
+        elif element:
+            segment[_key("e", position)] = [{"c1": element}]
     return segment
 
 
-def _components(text: str, delimiters: Delimiters) -> dict[str, str]:
-    parts = _split(text, delimiters.component, delimiters.release)
+@lru_cache(maxsize=256)
+def _key(kind: str, position: int) -> str:
+    """Return a key such as `e3`. The cache lets all segments share one string."""
+    return f"{kind}{position}"
+
+
+def _components(text: str, delimiter: str, release: str) -> dict[str, str]:
     return {
-        f"c{position}": _unescape(part, delimiters.release)
-        for position, part in enumerate(parts, start=1)
+        _key("c", position): _unescape(part, release)
+        for position, part in enumerate(_split(text, delimiter, release), start=1)
         if part
     }
 
@@ -167,13 +102,11 @@ def _split(text: str, delimiter: str, release: str) -> list[str]:
     parts = text.split(delimiter)
     if not release or release not in text:
         return parts
-    joined = [parts[0]]
-    for part in parts[1:]:
-        before = joined[-1]
-        if (len(before) - len(before.rstrip(release))) % 2:
-            joined[-1] = before + delimiter + part
-        else:
-            joined.append(part)
+    joined, start = [], 0
+    for end, part in enumerate(parts, start=1):
+        if end == len(parts) or not (len(part) - len(part.rstrip(release))) % 2:
+            joined.append(delimiter.join(parts[start:end]))
+            start = end
     return joined
 
 
@@ -205,11 +138,27 @@ def format_segment(segment: Any, delimiters: Delimiters, path: str) -> str:
             f"must be a segment tag of 2 or 3 capital letters or digits, got {tag!r}",
         )
     values = {name: value for name, value in segment.items() if name != "tag"}
+    data = _pop_binary_data(tag, values) if not delimiters.release else ""
     elements = [
         _format_element(value, delimiters, f"{path}.{name}") if value is not None else ""
         for name, value in _by_position(values, "e", path)
     ]
-    return _join_trimmed([tag, *elements], delimiters.element) + delimiters.segment
+    return _join_trimmed([tag, *elements, data], delimiters.element) + delimiters.segment
+
+
+def _pop_binary_data(tag: str, values: dict[str, Any]) -> str:
+    """Remove and return the data of a binary segment, which may contain delimiters."""
+    position = _BINARY_DATA.get(tag)
+    if position is None or len(values) != position:
+        return ""
+    try:
+        count, data = (simple_element(values.get(f"e{at}"), "") for at in (position - 1, position))
+    except UnwritableSegment:
+        return ""
+    if count.lstrip("0") not in {str(len(data)), str(len(data.encode(errors="replace")))}:
+        return ""
+    del values[f"e{position}"]
+    return data
 
 
 def _format_element(value: Any, delimiters: Delimiters, path: str) -> str:

@@ -94,7 +94,13 @@ class _Writer:
             if isinstance(segment, Mapping):
                 own = {name: value for name, value in segment.items() if name != "segments"}
                 inner = segment.get("segments")
-            yield format_segment(own, self._delimiters, here)
+            text = format_segment(own, self._delimiters, here)
+            if own["tag"] in self._standard.envelope_tags:
+                raise UnwritableSegment(
+                    f"{here}.tag",
+                    f"{own['tag']} belongs to an envelope, which is generated; remove the segment",
+                )
+            yield text
             if inner is not None:
                 yield from self._flatten(inner, f"{here}.segments")
 

@@ -1,6 +1,7 @@
 """X12 and EDIFACT: messages of interchanges, as they are read and written."""
 
 import re
+from itertools import chain, islice, repeat
 from typing import Any
 
 import pytest
@@ -8,8 +9,14 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.reading import read
-from molecule.component.formats.records import ReadOptions, ReadResult, Record, UnreadableInput
+from molecule.component.formats.reading import MEMORY_LIMIT, read, read_all
+from molecule.component.formats.records import (
+    ReadOptions,
+    ReadReport,
+    ReadResult,
+    Record,
+    UnreadableInput,
+)
 from molecule.component.formats.writing import write
 from molecule.model.errors import InvalidConfig, StepError
 
@@ -40,7 +47,7 @@ def records(
     return list(read(pieces, ReadOptions(format_, layout=layout, **more)))
 
 
-def values(content: str, format_: str = "x12", **more: Any) -> list[Any]:
+def values(content: str | bytes, format_: str = "x12", **more: Any) -> list[Any]:
     found = records(content, format_, **more)
     assert all(isinstance(one, Record) for one in found), found
     return [one.value for one in found if isinstance(one, Record)]
@@ -218,8 +225,89 @@ def test_an_interchange_that_is_cut_off_is_unreadable_wherever_it_is(format_: st
             UnreadableInput, match=r"contains no interchange|expected the start of an interchange"
         ):
             records(nothing, format_)
-    with pytest.raises(UnreadableInput, match="starts before the previous one has ended"):
-        records(content[: content.rindex("IEA" if format_ == "x12" else "UNZ")] + content, format_)
+
+
+BOTH = pytest.mark.parametrize(("format_", "content"), [("x12", X12), ("edifact", EDIFACT)])
+
+
+@BOTH
+def test_a_broken_interchange_does_not_swallow_the_next(format_: str, content: str) -> None:
+    trailer = "IEA" if format_ == "x12" else "UNZ"
+    cut = read_outcomes(content[: content.rindex(trailer)] + content, format_, size=7)
+    assert cut[:2] + cut[3:] == [0, 1, 3, 4]
+    assert cut[2][1].endswith(f"missing the {trailer} trailer before the next interchange")
+    junk = read_outcomes(f"{content}\nSent by a gateway\n{content}", format_, size=7)
+    assert junk[:2] + junk[3:] == [0, 1, 3, 4]
+    assert (junk[2][0], "expected the start of an interchange" in junk[2][1]) == ("2:1", True)
+
+
+def wrap(content: str, width: int, line_end: str = "\r\n") -> str:
+    return "".join(content[at : at + width] + line_end for at in range(0, len(content), width))
+
+
+@BOTH
+@pytest.mark.parametrize("line_end", ["\n", "\r\n", "\r"])
+def test_wrapped_lines_are_joined(format_: str, content: str, line_end: str) -> None:
+    content = content.replace("4711", "Köln") * 3
+    expected = values(content, format_)
+    for width in range(16, 140):
+        assert values(wrap(content, width, line_end), format_, size=61) == expected, width
+
+
+def test_a_line_break_in_an_unwrapped_file_is_data_unless_the_layout_says_otherwise() -> None:
+    content, report = EDIFACT.replace("4711", "47\n11"), ReadReport()
+    assert values(content, "edifact", report=report)[0]["segments"][0]["e2"] == element("47\n11")
+    assert "`wrapped: true`" in report.warnings[0]
+    assert values(content, "edifact", layout={"wrapped": True}) == values(EDIFACT, "edifact")
+    assert "`wrapped: true`" in read_outcomes(EDIFACT.replace("BGM", "B\nGM", 1), "edifact")[0][1]
+
+
+@pytest.mark.parametrize("terminator", ["~  \r\n\t ", "…", "\x85", "\r\n", "\n  "])
+def test_segment_terminators_and_indentation(terminator: str) -> None:
+    content = X12.replace("~", terminator).rstrip("\r\n ")
+    for size in (1, 0):
+        assert values(content, size=size) == values(X12)
+
+
+def test_single_byte_terminators_and_level_b_delimiters() -> None:
+    latin = X12.replace("~", "\x85").encode("latin-1")
+    assert read_outcomes(latin, charset="iso-8859-1") == [0, 1]
+    plain = re.sub("FTX.*'UNT", "FTX+AAI'UNT", EDIFACT[9 : EDIFACT.index("UNH+2")]) + "UNZ+1+42'"
+    level_b = plain.translate(str.maketrans("+:'", "\x1d\x1f\x1c"))
+    assert values(level_b, "edifact") == values(plain, "edifact")
+
+
+def test_edifact_that_is_not_utf_8_is_read_in_the_encoding_it_declares() -> None:
+    content = EDIFACT.replace("4711", "Köln")
+    assert values(content.encode("latin-1"), "edifact") == values(content, "edifact")
+
+
+def test_binary_data_is_one_value_and_a_wrong_count_spoils_one_message() -> None:
+    data = '<a x="urn:b*c^d"/>~SE*1~\né'
+    content = X12.replace("N4*Halle", f"BIN*{len(data.encode())}*{data}")
+    rows = values(content, size=3)
+    assert rows[0]["segments"][2] == {"tag": "BIN", "e1": element("27"), "e2": element(data)}
+    assert written(rows) == content
+    (_, reason), good = read_outcomes(X12.replace("N4*Halle", "BIN*50*short"))
+    assert (reason, good) == (
+        "segment 6 (BIN): the segment declares 50 bytes of data, but has 5",
+        1,
+    )
+
+
+def test_messages_are_read_without_reading_ahead() -> None:
+    start, message = X12[: X12.index("ST*")], "ST*850*1~BEG*00~SE*3*1~"
+    chunks = chain([start.encode()], repeat(message.encode(), 10_000))
+    results = read(chunks, ReadOptions("x12", layout=read_layout("x12", None)))
+    assert len(list(islice(results, 1_000))) == 1_000
+    assert len(list(chunks)) > 6_000
+
+
+def test_the_memory_estimate_counts_nested_values(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(MEMORY_LIMIT, "bytes_max", 2_000_000)
+    content = X12.replace("N4*Halle~", "PO1*1*2*3*4*5~" * 1_000).replace("SE*6", "SE*1005")
+    with pytest.raises(UnreadableInput, match="too many records to fit in 1000000 bytes"):
+        list(read_all([content.encode()], ReadOptions("x12", layout=read_layout("x12", None))))
 
 
 def test_a_message_over_the_bound_spoils_no_other() -> None:
@@ -243,7 +331,11 @@ def test_a_message_over_the_bound_spoils_no_other() -> None:
 def test_other_bytes_than_the_charset_has_spoil_one_message() -> None:
     content = X12.replace("Halle~N4", "K\xf6ln~N4").encode("latin-1")
     assert read_outcomes(content) == [
-        (position_of(X12, "N1"), "segment 5 (N1): invalid utf-8 at byte 7 of the segment"),
+        (
+            position_of(X12, "N1"),
+            "segment 5 (N1): invalid utf-8 at byte 7 of the segment; set `charset` "
+            "to the encoding of the file",
+        ),
         1,
     ]
     assert read_outcomes(content, charset="iso-8859-1") == [0, 1]
@@ -290,6 +382,11 @@ def test_numbers_have_the_decimal_mark_that_is_declared_and_hold_no_delimiter() 
         ({"segments": []}, "interchange: must be a map of the elements of the ISA segment"),
         (HEADERS, "segments: must be a list of segments"),
         (HEADERS | {"segment": []}, "segment: unknown key; valid keys are group, interchange"),
+        (segments({"tag": "SE"}), r"segments\[0\].tag: SE belongs to an envelope"),
+        (
+            segments() | {"interchange": HEADERS["interchange"] | {"e6": "A~B"}},
+            "interchange.e6: contains the delimiter '~'",
+        ),
         (segments(3), r"segments\[0\]: must be a segment"),
         (segments({"tag": "beg"}), r"segments\[0\].tag: must be a segment tag of .*, got 'beg'"),
         (segments({"tag": "BEG", "e0": "x"}), r"segments\[0\].e0: unknown key; expected e1, e2"),
@@ -409,3 +506,23 @@ def test_any_noise_ends_in_records_or_a_reason(noise: bytes, at: int) -> None:
         except UnreadableInput:
             continue
         assert [one.number for one in found] == list(range(len(found)))
+
+
+@settings(deadline=None)
+@given(
+    st.lists(
+        st.binary(max_size=8)
+        | st.sampled_from([*re.findall(rb".*?[~']", (X12 + EDIFACT).encode()), b"BIN*3*", b"\r\n"])
+    ),
+    st.integers(1, 40),
+)
+def test_arbitrary_bytes_give_the_same_result_in_any_chunks(parts: list[bytes], size: int) -> None:
+    def outcome(content: bytes, format_: str, size: int) -> Any:
+        try:
+            return records(content, format_, size, record_bytes_max=150)
+        except UnreadableInput as error:
+            return str(error)
+
+    for format_, header in (("x12", X12[:106]), ("edifact", EDIFACT[:54])):
+        for content in (b"".join(parts), header.encode() + b"".join(parts)):
+            assert outcome(content, format_, size) == outcome(content, format_, 0)
