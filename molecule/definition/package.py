@@ -43,6 +43,7 @@ from molecule.definition.resources.connection_files import (
 )
 from molecule.definition.resources.lookup_tables import read_table
 from molecule.definition.resources.user_functions import files_of, read_functions
+from molecule.definition.syntax import ignored_files
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.expression.custom_function import Function
@@ -184,6 +185,7 @@ class _Builder:
         else:
             collected.add((1, 1), "", "the environment file does not exist", f"create {file}")
         self.findings.extend(collected.in_order())
+        self.warnings += [*collected.warnings_in_order(), *ignored_files.warnings(self.files)]
         return environment
 
     def load_shared_files(self) -> None:

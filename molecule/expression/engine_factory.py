@@ -17,6 +17,7 @@ def create_engine(name: str, limits: Limits, *, worked_s: CpuClock | None = None
         *decimal_functions.functions(limits.expression_digits_max),
         *time_functions.functions(),
         *value_functions.functions(limits.expression_function_bytes_max),
+        *(time_functions.strict_overrides() if name == "jlens" else ()),
         *(value_functions.lossless_overrides() if name == "jlens" else ()),
     )
     return Library(

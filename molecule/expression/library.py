@@ -68,10 +68,13 @@ class Library:
         """Compile `source` and link the functions it calls. Raises `ExpressionError`."""
         plain = self.compiler.compile(source, {})
         source_tokens = list(tokenizer.tokenize(source))
-        self._check(source_tokens, plain.names)
+        # Engines report a function that is called before its definition as a free variable.
+        own = {name[1:] for name in tokenizer.bound_functions(source_tokens)}
+        forward = own.intersection(plain.names) - self.functions.keys() - set(BOUND)
+        self._check(source_tokens, tuple(name for name in plain.names if name not in forward))
         used = self._resolve_functions((*plain.names, *_standard_functions_used(source_tokens)))
         self.called.update(used)
-        linked = _link(self.compiler, source, used) if used else plain
+        linked = _link(self.compiler, source, used) if used or forward else plain
         self.read.update(linked.names)
         token_lists = [
             source_tokens,
@@ -122,7 +125,7 @@ class Library:
         if most is None:
             return
         message = ""
-        if call.is_partial and function is not None:
+        if call.is_partial and function is not None and call.name not in ARGUMENTS_MAX:
             message = (
                 f"${call.name} does not support partial application with ?; wrap the call in "
                 "function($value) {...}"

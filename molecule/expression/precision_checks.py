@@ -13,13 +13,13 @@ import orjson
 
 from molecule.expression.custom_function import Function, function_error
 from molecule.expression.tokenizer import Token
+from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
 
 _LONG: Final = re.compile(r"[0-9][0-9.]{15}")
 """Matches a number of 16 or more characters, which may have too many digits for a float."""
 _SAMPLED: Final = re.compile(r"[0-9.]{4}")
 _NUMERIC_FUNCTIONS: Final = frozenset({"$number", "$parseInteger", "$power", "$sum"})
 _ARITHMETIC_OPERATORS: Final = frozenset("+-*/%")
-_SAFE_INTEGER_MAX: Final = 2**53 - 1
 _EXPONENT_NOTATION_FROM: Final = 1e21
 """The magnitude from which engines write a number with an exponent, so that it is visibly
 approximate.
@@ -85,8 +85,7 @@ def check_result(text: str) -> None:
         elif isinstance(item, list):
             rest.extend(item)
         elif (
-            isinstance(item, int | float)
-            and _SAFE_INTEGER_MAX < abs(item) < _EXPONENT_NOTATION_FROM
+            isinstance(item, int | float) and SAFE_INTEGER_MAX < abs(item) < _EXPONENT_NOTATION_FROM
         ):
             raise function_error(
                 "an integer beyond 2^53 lost digits; compute it with exact functions such as $add"

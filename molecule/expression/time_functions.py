@@ -11,7 +11,9 @@ from datetime import UTC, datetime, time, timedelta
 from typing import Any, Final
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
+from molecule.expression import date_pictures
 from molecule.expression.custom_function import Function, function_error, reject_argument
+from molecule.expression.engine import ExpressionError
 
 _ISO_TIME: Final = re.compile(
     r"(\d{4}-\d\d-\d\d)"
@@ -28,12 +30,19 @@ function($at, $picture, $zone) {(
   $fromMillis($_place.ms, $picture, $_place.offset)
 )}
 """
+_TO_MILLIS: Final = """
+function($text, $picture)<s-s?:n> {(
+  $_ms := $_toMillis($text, $picture);
+  $exists($_ms) and $exists($picture) ? $_fits($text, $picture);
+  $_ms
+)}
+"""
 
 
 def functions() -> tuple[Function, ...]:
     """Return the time zone functions."""
     return (
-        Function("instant", 1, 2, _instant),
+        Function("instant", 1, 3, _instant),
         Function("local_date", 2, 2, _local_date),
         Function("utc_offset", 2, 2, _utc_offset),
         Function("_placed", 3, 3, _millis_and_offset),
@@ -41,7 +50,46 @@ def functions() -> tuple[Function, ...]:
     )
 
 
-def _instant(value: Any, zone: Any = None) -> str:
+def strict_overrides() -> tuple[Function, ...]:
+    """Return a `$toMillis` that rejects a date which does not fit its picture."""
+    return (
+        # Defined first, while `$toMillis` still refers to the JSONata function.
+        Function("_toMillis", 1, 2, source="$toMillis"),
+        Function("_fits", 2, 2, _require_fit),
+        Function("toMillis", 0, 2, source=_TO_MILLIS),
+    )
+
+
+def _require_fit(text: str, picture: str) -> None:
+    try:
+        date_pictures.parse(text, picture)
+    except (date_pictures.UnsupportedPicture, date_pictures.NoMatch):
+        return  # JSONata reads more forms, such as week dates and ordinals.
+    except ValueError as error:
+        raise _misfit("toMillis", text, picture, error) from None
+
+
+def _misfit(name: str, text: str, picture: str, reason: ValueError) -> ExpressionError:
+    return function_error(f"${name}: {text[:60]} does not fit the picture {picture[:60]}: {reason}")
+
+
+def _to_iso(text: Any, picture: Any) -> str:
+    if not isinstance(picture, str):
+        reject_argument("instant", 3, "a picture string such as [D01].[M01].[Y0001]", picture)
+    if not isinstance(text, str):
+        reject_argument("instant", 1, "a string", text)
+    try:
+        parsed = date_pictures.parse(text, picture)
+    except date_pictures.UnsupportedPicture as error:
+        raise function_error(f"$instant: unsupported picture {picture[:60]}: {error}") from None
+    except ValueError as error:
+        raise _misfit("instant", text, picture, error) from None
+    return parsed.local.isoformat() + parsed.offset
+
+
+def _instant(value: Any, zone: Any = None, picture: Any = None) -> str:
+    if picture is not None:
+        value = _to_iso(value, picture)
     instant = _parse_instant(
         "instant", value, None if zone is None else _parse_zone("instant", zone)
     )

@@ -9,6 +9,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
+from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
+
 _NAME: Final = r"[^\s.\[\]{}()@#;:?+\-*/%|=<>^&!,~`\"']+"
 _TOKEN: Final = re.compile(
     r"(?P<blank>\s+|/\*.*?\*/)"
@@ -18,7 +20,6 @@ _TOKEN: Final = re.compile(
     r"|(?P<mark>~>|:=|.)",
     re.DOTALL,
 )
-_SAFE_INTEGER_MAX: Final = 2**53 - 1
 _FUNCTIONS: Final = frozenset({"function", "\u03bb"})
 _OPENING: Final = "([{"
 _CLOSING: Final = ")]}"
@@ -94,7 +95,7 @@ def first_inexact_integer(tokens: list[Token]) -> Token | None:
         if (
             token.kind == "number"
             and token.text.isdigit()
-            and int(token.text[:400]) > _SAFE_INTEGER_MAX
+            and int(token.text[:400]) > SAFE_INTEGER_MAX
         ):
             return token
     return None
@@ -109,6 +110,15 @@ def bound_variables(tokens: list[Token]) -> frozenset[str]:
         if token.text in _FUNCTIONS:
             result.update(parameters(tokens[at:]) or ())
     return frozenset(result)
+
+
+def bound_functions(tokens: list[Token]) -> frozenset[str]:
+    """Return the variables, including their `$`, to which the expression assigns a function."""
+    return frozenset(
+        name.text
+        for name, operator, value in zip(tokens, tokens[1:], tokens[2:], strict=False)
+        if operator.text == ":=" and value.text in _FUNCTIONS
+    )
 
 
 def parameters(tokens: list[Token]) -> tuple[str, ...] | None:
@@ -155,7 +165,9 @@ class _OpenBracket:
         name = self.called.text[1:] if self.called else ""
         position = self.called.position if self.called else 0
         written = 0 if self.is_empty else self.commas + 1
-        return Call(name, position, written + self.chained_arguments, self.is_partial)
+        # `~>` applies a partial application afterwards, instead of adding an argument to it.
+        chained = 0 if self.is_partial else self.chained_arguments
+        return Call(name, position, written + chained, self.is_partial)
 
 
 def _starts_regex(previous: Token | None) -> bool:

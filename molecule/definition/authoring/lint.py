@@ -14,6 +14,7 @@ from molecule.config import Limits
 from molecule.definition import package
 from molecule.definition.authoring import hardcoded_secrets, large_files, overwritten_files
 from molecule.definition.authoring.likely_mistakes import KnownFields, MistakeChecker
+from molecule.definition.syntax import ignored_files
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, load
 from molecule.model.errors import Finding
@@ -46,18 +47,7 @@ def lint(files: Mapping[str, bytes], registry: Registry, limits: Limits) -> Lint
             findings = Findings(path, limit=limits.findings_max)
             hardcoded_secrets.warn(root, findings, folder)
             warnings += findings.warnings_in_order()
-    warnings += [
-        Finding(
-            path,
-            1,
-            1,
-            "",
-            "this file is ignored because its extension is .yml",
-            "rename it to end in .yaml",
-        )
-        for path in files
-        if path.endswith(".yml")
-    ]
+    warnings += ignored_files.warnings(files)
     for definition in read.definitions.values():
         findings = Findings(definition.file, limit=limits.findings_max)
         checker = MistakeChecker(definition, roots[definition.file], findings, read.tables, limits)

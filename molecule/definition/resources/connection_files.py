@@ -15,7 +15,7 @@ from molecule.config import Limits
 from molecule.definition.process import gate_settings
 from molecule.definition.resources.build_results import Connection, Environment
 from molecule.definition.resources.notification_routes import read_routes
-from molecule.definition.syntax import unsupported_features
+from molecule.definition.syntax import changed_numbers, unsupported_features
 from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode, load
 from molecule.definition.syntax.value_reader import ValueReader
@@ -149,6 +149,8 @@ def read_environment(
         if reader.is_map(item, f"connections.{name}")
     }
     plain = {name: item.plain() for name, item in connections.items()}
+    if "values" in root.items:
+        changed_numbers.keep_codes(root.items["values"], "values", findings)
     values = {name: item.plain() for name, item in _optional_map(root, "values", reader).items()}
     routes = read_routes(_optional_map(root, "routes", reader), reader, environment=stem)
     return Environment(stem, values, plain, triggers, routes), connections

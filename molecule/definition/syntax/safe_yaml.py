@@ -6,9 +6,11 @@ follow YAML 1.2, so `NO` is a string.
 Invariant: time and memory are bounded by the size of the text, whatever it contains.
 """
 
+import codecs
 import math
 import re
-from collections.abc import Iterator
+import unicodedata
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, Final, Literal
 
@@ -16,6 +18,7 @@ import yaml
 
 from molecule.config import Limits
 from molecule.definition.syntax.findings import Findings
+from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
 
 Kind = Literal["map", "list", "scalar"]
 
@@ -26,7 +29,8 @@ _BOOLEAN: Final = {
 _INTEGER: Final = re.compile(r"[-+]?[0-9]+")
 _DIGITS_MAX: Final = 18
 _FLOAT: Final = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]{1,3})?")
-_EXACT_MAX: Final = 2**53 - 1
+_FALSE_SPACE: Final = re.compile(r" *+(?:- +)*(?:-|[\w.-]++:)?([\u00a0\u2000-\u200b\u202f\u3000])")
+"""Matches up to a lookalike of a space in the indentation, after a dash or after a key."""
 
 
 @dataclass(slots=True)
@@ -73,15 +77,18 @@ def load(content: bytes, findings: Findings, limits: Limits) -> YamlNode | None:
         text = content.decode("utf-8-sig")
     except UnicodeDecodeError as error:
         line = content[: error.start].count(b"\n") + 1
-        findings.add((line, 1), "", "the file is not valid UTF-8")
+        is_utf16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+        what = "the file is UTF-16" if is_utf16 else "the file is not valid UTF-8"
+        findings.add((line, 1), "", what, "save it as UTF-8")
         return None
-    builder = _NodeBuilder(findings, limits)
+    builder = _NodeBuilder(text, findings, limits)
     before = len(findings.errors)
     try:
         root = builder.document(_events(text))
     except yaml.YAMLError as error:
         position = _error_position(error, text)
-        findings.add(position, "", f"invalid YAML: {_problem(error)}", _hint(text, *position))
+        if not _report_false_space(text, range(1, position[0] + 1), findings):
+            findings.add(position, "", f"invalid YAML: {_problem(error)}", _hint(text, *position))
         return None
     except _Rejected:
         return None
@@ -96,7 +103,8 @@ def _events(text: str) -> Iterator[Any]:
 class _NodeBuilder:
     """Builds nodes from parser events with an explicit stack, so nesting needs no recursion."""
 
-    def __init__(self, findings: Findings, limits: Limits) -> None:
+    def __init__(self, text: str, findings: Findings, limits: Limits) -> None:
+        self._text = text
         self._findings = findings
         self._limits = limits
         self._stack: list[YamlNode] = []
@@ -166,7 +174,17 @@ class _NodeBuilder:
                 "remove the tag, or quote a string that starts with !",
             )
 
+    def _reject_false_space(self, event: Any) -> None:
+        """Reject a line that parses, but as one string, because a space in it is not a space."""
+        if event.style or not _FALSE_SPACE.match(event.value):
+            return
+        mark = event.start_mark
+        starts_line = not self._text[mark.index - mark.column : mark.index].strip(" -")
+        if starts_line and _report_false_space(self._text, [mark.line + 1], self._findings):
+            raise _Rejected
+
     def _scalar(self, event: Any) -> None:
+        self._reject_false_space(event)
         parent = self._stack[-1] if self._stack else None
         if parent is not None and parent.kind == "map" and self._keys[-1] is None:
             self._keys[-1] = (event.value, _position(event))
@@ -222,7 +240,7 @@ def _resolve_scalar(text: str) -> Any:
         return _BOOLEAN[text]
     if _INTEGER.fullmatch(text):
         # A larger integer would lose digits in expressions, so it stays a string.
-        is_exact = len(text) <= _DIGITS_MAX and abs(int(text)) <= _EXACT_MAX
+        is_exact = len(text) <= _DIGITS_MAX and abs(int(text)) <= SAFE_INTEGER_MAX
         return int(text) if is_exact else text
     # A float that overflows would become null in JSON, so it stays a string.
     is_number = _FLOAT.fullmatch(text) and math.isfinite(float(text))
@@ -240,6 +258,21 @@ def _error_position(error: yaml.YAMLError, text: str) -> tuple[int, int]:
         return before.count("\n") + 1, len(before) - before.rfind("\n")
     mark = getattr(error, "problem_mark", None)
     return (mark.line + 1, mark.column + 1) if mark else (1, 1)
+
+
+def _report_false_space(text: str, numbers: Iterable[int], findings: Findings) -> bool:
+    """Report the first of these lines in which another character replaces a space of the syntax.
+
+    Text copied from a web page often has no-break spaces, which look like ordinary ones.
+    """
+    lines = text.split("\n")
+    for number in numbers:
+        if number <= len(lines) and (match := _FALSE_SPACE.match(lines[number - 1])):
+            name = unicodedata.name(match[1]).lower()
+            what = f"line {number} has a {name} (U+{ord(match[1]):04X}), which YAML reads as text"
+            findings.add((number, match.end()), "", what, "replace it with an ordinary space")
+            return True
+    return False
 
 
 def _hint(text: str, line: int, column: int) -> str:

@@ -292,3 +292,17 @@ def test_an_expression_that_was_held_up_did_not_take_too_long(worked_s: float, t
             found.value(a_document({"a": 1}), Names())
         assert raised.value.error_code == "expression_timeout"
     assert len(asked) == tries
+
+
+def test_functions_of_one_expression_may_call_each_other(engine: Engine) -> None:
+    source = """(
+        $even := function($n) { $n = 0 ? true : $odd($n - 1) };
+        $odd := function($n) { $n = 0 ? false : $even($n - 1) };
+        $even(n)
+    )"""
+    assert evaluate(engine, source, {"n": 4}) is True
+
+
+def test_partial_applications_can_be_chained(engine: Engine) -> None:
+    source = '($domain := $substringAfter(?, "@") ~> $substringBefore(?, "."); $domain(mail))'
+    assert evaluate(engine, source, {"mail": "ada@example.com"}) == "example"
