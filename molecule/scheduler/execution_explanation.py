@@ -13,9 +13,10 @@ from typing import Any, Final
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model import instants
+from molecule.model.encoding.delayed_requests import DelayedRequest
 from molecule.model.runtime import reason_codes
 from molecule.model.runtime.execution_states import BETWEEN_STEPS, PARKED, TERMINAL, WaitReason
-from molecule.scheduler import time_breakdown, wait_causes
+from molecule.scheduler import operator_advice, time_breakdown, wait_causes
 from molecule.scheduler.slow_start import SlowStart
 from molecule.scheduler.time_breakdown import TimelineEvent
 from molecule.scheduler.wait_causes import Cause, DecisionRef
@@ -58,6 +59,7 @@ def explain(
     state: ClusterState,
     *,
     blockers: Mapping[str, DecisionRef],
+    delayed: Sequence[DelayedRequest] = (),
     leader: str = "",
     slow_start: SlowStart | None = None,
 ) -> dict[str, Any]:
@@ -65,6 +67,7 @@ def explain(
 
     `blockers` maps each execution that holds this one's concurrency key to the logged decision that
     explains why it does. `leader` is the leader known to this voter, or an empty string.
+    `delayed` holds the requests that were waiting to be sent at the last checkpoint.
     """
     answers: list[Answer] = [
         *_explain_no_leader(view, state, leader),
@@ -74,6 +77,7 @@ def explain(
         *_explain_moves(events, state),
         *_explain_repeats(events),
         *_explain_wait(view, events, state),
+        *_explain_delays(delayed, state),
         *_explain_parked(view, events),
         *_explain_completion(view, events),
         *_explain_duration(events, state),
@@ -297,6 +301,12 @@ def _explain_wait(
         yield _cause_answer(state, "waiting", cause)
 
 
+def _explain_delays(delayed: Sequence[DelayedRequest], state: ClusterState) -> Iterator[Answer]:
+    for request in delayed:
+        cause = Cause(operator_advice.describe_delay(request), facts=asdict(request))
+        yield _cause_answer(state, "request", cause)
+
+
 def _explain_parked(view: Mapping[str, Any], events: Sequence[TimelineEvent]) -> Iterator[Answer]:
     if view["state"] not in PARKED:
         return
@@ -306,16 +316,20 @@ def _explain_parked(view: Mapping[str, Any], events: Sequence[TimelineEvent]) ->
         yield _event_answer(event, "parked", _parked_text(view, facts), **facts)
     intents = {event["facts"]["effect"]: event for event in events if event["kind"] == "intent"}
     for doubt in view.get("doubts", ()):
-        intent = intents.get(doubt["effect_key"])
         text = (
             f"in doubt: step {doubt['step']} may have sent document {doubt['document'] or '-'} to "
             f"{doubt['target'] or 'its target'} after the intent was committed"
         )
-        if intent is not None:
-            # Omit the times from which the effect can be resolved. They are not part of the
-            # decision, and they change when a leader adjusts the cluster time.
-            facts = {name: fact for name, fact in doubt.items() if name not in _CHANGING_FACTS}
-            yield _event_answer(intent, "parked", text, **facts)
+        # Omit the times from which the effect can be resolved. They are not part of the
+        # decision, and they change when a leader adjusts the cluster time.
+        facts = {name: fact for name, fact in doubt.items() if name not in _CHANGING_FACTS}
+        if view["state"] == "IN_DOUBT":
+            text += "; check the target, then resolve the effect"
+            facts["commands"] = operator_advice.resolve_commands(view["id"], doubt)
+        # A full timeline may lack the intent, and the operator still needs the commands.
+        source = intents.get(doubt["effect_key"]) or event or (events[-1] if events else None)
+        if source is not None:
+            yield _event_answer(source, "parked", text, **facts)
 
 
 def _describe_death(facts: Mapping[str, Any]) -> str:
@@ -382,7 +396,8 @@ def _explain_completion(
     if facts.get("error") or facts.get("error_code"):
         text += f" ({' '.join(filter(None, (facts.get('error_code'), facts.get('error'))))})"
     if view.get("dead_letters"):
-        text += f"; {view['dead_letters']} documents failed and became dead letters: "
+        count = view["dead_letters"]
+        text += f"; {count} dead letter{'s' * (count != 1)}: "
         text += f"`molecule deadletter list --execution {view['id']}`"
     yield _event_answer(
         event, "ended", text, **{name: value for name, value in facts.items() if value}

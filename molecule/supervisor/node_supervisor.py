@@ -259,10 +259,13 @@ class Supervisor:
             await asyncio.get_running_loop().sock_sendall(self._control, line)
 
     async def _reap_workers(self) -> None:
-        for process in list(self._workers.values()):
+        for worker, process in list(self._workers.items()):
             with contextlib.suppress(ProcessLookupError):
                 process.kill()
-            await process.wait()
+            code = await process.wait()
+            if not self._stopping.is_set():
+                facts = {"pid": process.pid, "exit": code, "ended_with": _describe_exit(code)}
+                _log("worker_died", worker=worker, **facts, reason="its node process ended")
 
     async def _report_death(self, incarnation: str, evidence: str) -> None:
         """Report a node process's exit to the cluster.

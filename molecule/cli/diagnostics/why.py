@@ -1,4 +1,4 @@
-"""The `molecule why` command: explain an execution's state or the meaning of a code."""
+"""The `molecule why` command: explain an execution, a process or the meaning of a code."""
 
 import textwrap
 from collections.abc import Iterator
@@ -11,6 +11,7 @@ from molecule.cli.client import output
 from molecule.cli.client.api_client import ApiRequest, ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions
+from molecule.cli.diagnostics.why_process import explain_deployment
 from molecule.model import errors
 from molecule.model.errors import MoleculeError
 from molecule.model.runtime import failure_codes, reason_codes
@@ -24,8 +25,8 @@ def why(
         str,
         Parameter(
             help=(
-                "An execution ID, a process name (for its latest execution), or an error or "
-                "reason code such as `too_old`."
+                "An execution ID, a process name (for its trigger and latest execution), or an "
+                "error or reason code such as `too_old`."
             )
         ),
     ],
@@ -36,7 +37,7 @@ def why(
     ] = False,
     shared: CommonOptions = SHARED,
 ) -> None:
-    """Explain why an execution is in its current state, or what an error code means."""
+    """Explain the state of an execution or a process, or what an error code means."""
     meaning = None if process else describe_code(what)
     if meaning is not None:
         output.show(meaning, form=shared.output)
@@ -46,6 +47,12 @@ def why(
         explanation = _fetch_explanation(cluster, what)
     if shared.output != "table":
         output.show(explanation, form=shared.output)
+        return
+    for deployment in explanation.get("deployments", ()):
+        line = f"{what} in {deployment['environment']}: {deployment['text']}"
+        print(output.escape_control_characters(line))
+    if "execution" not in explanation:
+        print(f"{what} has no executions")
         return
     print(f"{explanation['execution']} is {explanation['state']}")
     for answer in explanation["answers"]:
@@ -61,11 +68,25 @@ def _fetch_explanation(cluster: ClusterClient, what: str) -> Any:
     except Failure as failure:
         if failure.code is ExitCode.WRONG_USAGE:
             raise
-        if not (latest := _latest_execution(cluster, what)):
+        deployments, latest = _deployments(cluster, what), _latest_execution(cluster, what)
+        if not deployments and not latest:
             if failure.problem == "not_found":
-                failure.why += f", and no process named {what} has an execution"
+                failure.why += f", and no process named {what} is deployed or has an execution"
             raise
-    return cluster.request(replace(call, path=f"/api/v1/executions/{latest}/why")).value
+    explanation: dict[str, Any] = {}
+    if deployments:
+        explanation = {"process": what, "deployments": list(map(explain_deployment, deployments))}
+    if latest:
+        explanation |= cluster.request(replace(call, path=f"/api/v1/executions/{latest}/why")).value
+    return explanation
+
+
+def _deployments(cluster: ClusterClient, process: str) -> list[dict[str, Any]]:
+    call = ApiRequest(f"find {process}", "GET", f"/api/v1/processes/{process}")
+    try:
+        return list(cluster.request(call).value["deployments"])
+    except Failure:
+        return []  # The caller's original error is more useful.
 
 
 def _latest_execution(cluster: ClusterClient, process: str) -> str:
@@ -98,6 +119,9 @@ def _print(answer: dict[str, Any]) -> None:
         break_on_hyphens=False,
     )
     print(output.escape_control_characters(body))
+    # Commands are not wrapped, so that they can be pasted.
+    for case, command in answer["facts"].get("commands", {}).items():
+        print(output.escape_control_characters(f"  {case}:\n    {command}"))
 
 
 def describe_code(code: str) -> dict[str, Any] | None:

@@ -198,11 +198,21 @@ def attempt_outcome(run: Run) -> tuple[ExecutionState, Failure | None, int]:
         return ended, run.failure, 0
     allowed = _allowed_failures(run.process.definition.options.max_failed, len(run.inputs))
     if run.documents_failed > allowed and not run.facts.part_of:
-        message = f"{run.documents_failed} documents failed, but max_failed allows only {allowed}"
-        return ExecutionState.FAILED, Failure(ErrorClass.DATA, "max_failed", message), 0
+        return ExecutionState.FAILED, _too_many_failed(run, allowed), 0
     is_over = run.has_ended or all(root.dropped or root.inner is None for root in run.roots)
     invariant(is_over, "the execution would complete while documents are still in progress")
     return ExecutionState.COMPLETED, None, 0
+
+
+def _too_many_failed(run: Run, allowed: int) -> Failure:
+    """Return the `max_failed` failure, with the first failed document's error as its cause."""
+    count, cause = run.documents_failed, run.first_failure
+    documents = "1 document" if count == 1 else f"{count} documents"
+    message = f"{documents} failed, but max_failed allows only {allowed}"
+    if cause is None:  # A checkpoint of release 0.2.0 has only the count.
+        return Failure(ErrorClass.DATA, "max_failed", message)
+    message += f"; {'it' if count == 1 else 'the first'} failed {cause.describe()}"
+    return Failure(ErrorClass.DATA, "max_failed", message, cause.step)
 
 
 def _first_paused(run: Run) -> Effects | Paused | None:

@@ -7,7 +7,8 @@ Invariant: restoring an encoded position yields frames that produce the same req
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
+from itertools import islice
 from typing import Any, Final
 
 import orjson
@@ -39,9 +40,11 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.run_state import Run
 from molecule.engine.state.stream_frame import Streamed
 from molecule.model.document import Document, DocumentRef
-from molecule.model.encoding import lossless_json
+from molecule.model.encoding import delayed_requests, lossless_json
+from molecule.model.encoding.delayed_requests import DelayedRequest
 from molecule.model.errors import DamagedData
 from molecule.model.naming.ids import Digest, DocumentId, EffectKey
+from molecule.model.runtime.execution_states import WaitReason
 
 VERSION: Final = 2
 """The format version. Version 1 stored paths in a mapping by name, and had neither failing blocks
@@ -96,6 +99,10 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         tree["may_repeat"] = True
     if run.lost:
         tree["lost"] = sorted(run.lost)
+    if run.first_failure is not None:
+        tree["first_failure"] = run.first_failure.to_dict()
+    if delayed := _delayed_requests(run):
+        tree[delayed_requests.FIELD] = list(map(asdict, delayed))
     content = lossless_json.dumps(tree)
     return EncodedPosition(content, tuple(writer.blobs.values()), tuple(writer.names.values()))
 
@@ -161,10 +168,28 @@ def restore(
     run.dead_letter_count = tree["dead_letters"]
     run.scopes = tree["scopes"]
     run.failure = failures.from_dict(tree["failure"]) if tree["failure"] else None
+    if "first_failure" in tree:
+        run.first_failure = failures.from_dict(tree["first_failure"])
     run.has_ended = tree["ended"]
     run.may_repeat |= tree.get("may_repeat", False)
     run.lost = {DocumentId(name) for name in tree.get("lost", ())}
     run.roots = [reader.sequence(root, run.steps, None) for root in tree["roots"]]
+
+
+def _delayed_requests(run: Run) -> list[DelayedRequest]:
+    """Return the first requests that wait for a retry delay or a connection gate."""
+    frames = (frame for frame in run.paused if isinstance(frame, Effects))
+    return [
+        DelayedRequest(
+            frame.node.path,
+            frame.node.connection or "",
+            frame.tries,
+            frame.failed.code if frame.failed else "",
+            frame.failed.message[: run.limits.timeline_text_length_max] if frame.failed else "",
+            frame.due_ms if frame.held_by is WaitReason.RETRY else 0,
+        )
+        for frame in islice(frames, delayed_requests.LISTED_MAX)
+    ]
 
 
 def _has_open_work(root: Sequence) -> bool:

@@ -242,6 +242,8 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
     frame.stage = Stage.BACKING_OFF
     # Commit now, so that a crash during the backoff does not leave the effect in doubt.
     run.wants_commit = run.wants_commit or is_once or needs_fresh_reply
+    # `molecule why` reads the error from the checkpoint. Only a repeated failure is worth one.
+    run.wants_commit = run.wants_commit or frame.tries > 1
     waits.hold(run, frame, until_ms=run.now_ms + delay_ms, reason=WaitReason.RETRY)
 
 

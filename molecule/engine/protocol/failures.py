@@ -47,6 +47,10 @@ class Failure:
         """Return this failure attributed to `step`, unless it already names a step."""
         return self if self.step else replace(self, step=step)
 
+    def describe(self) -> str:
+        """Return the step and message, to cite this failure as the cause of another."""
+        return f"in step {self.step}: {self.message}"
+
     def matches(self, wanted: Iterable[str]) -> bool:
         """Return True if this failure's class or code is in `wanted`."""
         return any(name in (self.error_class.value, self.code) for name in wanted)

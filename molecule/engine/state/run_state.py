@@ -188,6 +188,8 @@ class Run:
         self.documents_failed = 0
         self.reported_failed = 0
         """The number of failed documents that earlier attempts have already reported."""
+        self.first_failure: Failure | None = None
+        """The failure of the first document that counts against `max_failed`."""
         self.failure: Failure | None = None
         self.has_ended = False
         """Whether a step ended the execution early."""
@@ -383,19 +385,23 @@ class Run:
         self, document: Document, failure: Failure, *, stood_at: str, counts: bool
     ) -> None:
         """Queue a dead letter, or fail the execution if that would exceed the limit."""
-        if self.count_dead_letters(1, failure.step):
+        if self.count_dead_letters(1, failure.step, latest=failure):
             self.unsent.dead_letters.append(
                 FailedDocument(document.summarized(), failure, stood_at)
             )
             self.documents_failed += counts
+            if counts and self.first_failure is None:
+                self.first_failure = failure
 
-    def count_dead_letters(self, count: int, step: str) -> bool:
+    def count_dead_letters(self, count: int, step: str, *, latest: Failure | None = None) -> bool:
         """Add to the dead letter count; over the limit, fail the execution and return False."""
         self.dead_letter_count += count
         allowed = self.limits.dead_letters_per_execution_max
         if self.dead_letter_count <= allowed:
             return True
         message = f"more than {allowed} dead letters (dead_letters_per_execution_max)"
+        if (cause := self.first_failure or latest) is not None:
+            message += f"; one failed {cause.describe()}"
         self.close(Failure(ErrorClass.LIMIT, "dead_letters", message, step))
         return False
 

@@ -227,6 +227,8 @@ class AgentCore:
         if self.draining.is_overdue(now_us=now_us):
             busy = {held.worker for held in self.held.values() if held.worker is not None}
             out.kill_workers.extend(sorted(busy))
+            for busy_slot in filter(None, map(self.pool.get, busy)):
+                busy_slot.is_drain_overdue = True
 
     # ---- Events from workers
 

@@ -16,6 +16,7 @@ import structlog
 from molecule.model.errors import MoleculeError
 from molecule.node.agent import cpu_starvation, memory_usage
 from molecule.node.agent.assignments import AgentOutbox
+from molecule.node.agent.death_causes import describe_death
 from molecule.node.agent.decisions import AgentCore
 from molecule.node.agent.registration import register
 from molecule.node.agent.supervisor_channel import SupervisorChannel, WorkerDied
@@ -347,18 +348,32 @@ class Agent:
                 is_starved=is_starved,
                 now_us=now_us,
             )
-            if is_at_fault:
-                _log.warning("worker_died", worker=died.worker, exit=died.exit_code)
+            cause = self._death_cause(died, is_at_fault=is_at_fault, is_starved=is_starved)
+            self._log_death(died, cause)
             self._on_worker_death(_describe_exit(died.exit_code))
             out = self.core.worker_died(
                 died.worker,
                 evidence=f"pid {died.pid} ended with {_describe_exit(died.exit_code)}",
                 counts_as_crash=is_at_fault,
                 now_us=now_us,
-                cause=self._death_cause(died, is_at_fault=is_at_fault, is_starved=is_starved),
+                cause=cause,
             )
             self.perform(out)
         self._on_fatal("the supervisor has exited")
+
+    def _log_death(self, died: WorkerDied, cause: str) -> None:
+        slot = self.core.pool.get(died.worker)
+        memory_max = self.core.pool.memory_max(slot) if slot is not None else 0
+        is_planned = slot is not None and slot.is_leaving and not slot.cause and not cause
+        (_log.info if is_planned else _log.warning)(
+            "worker_stopped" if is_planned else "worker_died",
+            worker=died.worker,
+            pid=died.pid,
+            exit=died.exit_code,
+            ended_with=_describe_exit(died.exit_code),
+            reason=describe_death(died.exit_code, slot, cause=cause, memory_max=memory_max),
+            executions=len(slot.executions) if slot is not None else 0,
+        )
 
     def _death_cause(self, died: WorkerDied, *, is_at_fault: bool, is_starved: bool) -> str:
         """Return the cause of a worker's death as far as it can be observed, or ''."""

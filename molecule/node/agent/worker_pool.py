@@ -41,6 +41,8 @@ class WorkerSlot:
     """Why the agent had the worker killed (`memory` or `silent`), or empty if it did not."""
     is_leaving: bool = False
     """Whether the worker's execution has ended or been unassigned. It then gets no more work."""
+    is_drain_overdue: bool = False
+    """Whether the agent had the worker killed at the deadline of a drain."""
     memory_bytes: int = 0
     """The highest memory usage observed."""
     leaving_at_us: int = 0

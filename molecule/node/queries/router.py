@@ -58,6 +58,7 @@ class QueryRouter:
         explanations = ExplanationQueries(
             state=state,
             store=store,
+            payloads=payloads,
             execution=self.executions.get,
             limits=config.limits,
             leader=self._confirmed_leader,

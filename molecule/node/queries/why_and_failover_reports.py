@@ -13,7 +13,10 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import core_views, volatile_execution_views
 from molecule.config import Limits
 from molecule.model import operations
-from molecule.model.errors import NotFound
+from molecule.model.encoding import delayed_requests
+from molecule.model.errors import NotFound, Unavailable
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
 from molecule.scheduler import execution_explanation, wait_causes
 from molecule.scheduler.slow_start import SlowStart
@@ -32,6 +35,7 @@ class ExplanationQueries:
         *,
         state: Callable[[], ClusterState],
         store: StateStore,
+        payloads: PayloadStore,
         execution: Callable[[str, Mapping[str, str]], Awaitable[View]],
         limits: Limits,
         leader: Callable[[], str | None],
@@ -41,6 +45,7 @@ class ExplanationQueries:
         self._leader = leader
         self._state = state
         self._store = store
+        self._payloads = payloads
         self._execution = execution
         self._limits = limits
 
@@ -65,6 +70,7 @@ class ExplanationQueries:
             lines,
             self._state(),
             blockers=blockers,
+            delayed=await self._delayed_requests(view),
             leader=leader,
             slow_start=self.slow_start,
         )
@@ -84,6 +90,18 @@ class ExplanationQueries:
                 f"only the newest {failover_tracking.REPORTS_MAX} are kept"
             )
         return core_views.failover_report_view(loss)
+
+    async def _delayed_requests(self, view: View) -> list[delayed_requests.DelayedRequest]:
+        """Return the requests that were waiting to be sent at the execution's last checkpoint."""
+        if view["state"] not in (ExecutionState.ASSIGNED, ExecutionState.WAITING):
+            return []
+        row = await self._store.payload(view["id"], "position")
+        if row is None:
+            return []
+        try:
+            return delayed_requests.from_checkpoint(await self._payloads.read_row(row))
+        except (NotFound, Unavailable, orjson.JSONDecodeError):
+            return []  # The other answers matter most when the cluster is in trouble.
 
     async def _read_timeline(self, name: str) -> list[View]:
         """Return the whole timeline, whose length is limited per execution."""

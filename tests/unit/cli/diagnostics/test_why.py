@@ -1,12 +1,14 @@
 """The output of `molecule why`, failover reports and timelines."""
 
 import json
+import shlex
 
 import pytest
 
 from molecule.cli.diagnostics import why
 from molecule.model import errors
 from molecule.model.runtime import failure_codes, reason_codes
+from molecule.scheduler import operator_advice
 from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
@@ -212,3 +214,28 @@ def test_a_process_that_is_called_like_a_code_can_be_asked_about(
     assert json.loads(result.stdout)["means"] == reason_codes.EXPLANATIONS["labels"]
     assert "molecule why labels --process" in result.stderr
     assert json.loads(shell.run("why", "labels", "--process", "-o", "json").stdout) == TOLD
+
+
+def test_why_of_a_process_without_executions_explains_its_trigger(
+    shell: Shell, service: FakeGatewayService
+) -> None:
+    deployment = {"process": "load", "environment": "dev", "trigger_state": "off", "paused": False}
+    service.resources["process/load"] = {"deployments": [deployment]}
+    service.resources["executions"] = {"items": [], "next": None}
+    result = shell.run("why", "load")
+    assert (result.code, result.stdout.splitlines()[1]) == (0, "load has no executions")
+    assert "add `triggers: {load: on}` to environments/dev.yaml" in result.stdout
+
+
+def test_why_prints_the_commands_that_resolve_an_effect_unwrapped(
+    shell: Shell, service: FakeGatewayService
+) -> None:
+    key = f"e1/{'pay' * 40}/0 a"
+    commands = operator_advice.resolve_commands("e1", {"effect_key": key})
+    answer = {**TOLD["answers"][0], "facts": {"commands": commands}}
+    service.resources["why/e1"] = {**TOLD, "answers": [answer]}
+    lines = shell.run("why", "e1").stdout.splitlines()
+    assert [shlex.split(line) for line in lines if "molecule" in line] == [
+        ["molecule", "execution", "resolve", "e1", "--answer", f"{key}={outcome}"]
+        for outcome in ("done", "not_done", "fail")
+    ]

@@ -40,6 +40,12 @@ def test_fail_document_keeps_it_as_a_dead_letter_and_the_others_go_on() -> None:
 def test_more_failed_documents_than_allowed_fail_the_execution() -> None:
     execution, state, _ = outcome("fail_document", max_failed=MaxFailed(0))
     assert (state, execution.finishes[0].reason) == (FAILED, "max_failed")
+    failure = execution.finishes[0].failure
+    cause = outcome("")[0].finishes[0].failure.message
+    assert (failure.step, failure.message) == (
+        "bad",
+        f"1 document failed, but max_failed allows only 0; it failed in step bad: {cause}",
+    )
 
 
 def test_a_share_of_documents_may_fail() -> None:

@@ -205,3 +205,19 @@ def test_parts_may_not_leave_more_dead_letters_together_than_their_execution_may
     assert finish.failure is not None
     assert (finish.state, finish.failure.code) == (FAILED, "dead_letters")
     assert finish.failure.step == "each"
+
+
+def test_max_failed_names_the_root_cause_from_a_nested_step_of_a_child_after_a_wait() -> None:
+    steps = """
+steps:
+  - id: each
+    type: foreach
+    concurrency: 2
+    SPREAD
+    steps:
+      - {id: bad, type: raise, code: X, message: no such customer, on_error: fail_document}
+  - {id: rest, type: wait, for: 1h}
+"""
+    _, failure, *_ = assert_same_with_spread(steps, {"n": 1}, {"n": 2})
+    assert (failure.code, failure.step) == ("max_failed", "each/bad")
+    assert failure.message.endswith("the first failed in step each/bad: no such customer")
