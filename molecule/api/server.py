@@ -33,7 +33,11 @@ def bind(address: str, *, setting: str) -> socket.socket:
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     try:
         listening = socket.create_server(
-            (host.strip("[]"), int(port)), family=family, backlog=_BACKLOG
+            (host.strip("[]"), int(port)),
+            family=family,
+            backlog=_BACKLOG,
+            # Like the gRPC port, the IPv6 wildcard also accepts IPv4 clients.
+            dualstack_ipv6=host.strip("[]") == "::" and socket.has_dualstack_ipv6(),
         )
     except OSError as error:
         reason = os.strerror(error.errno) if error.errno and error.errno > 0 else str(error)
