@@ -8,7 +8,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
-from fastapi import FastAPI
+from fastapi import APIRouter, FastAPI
 from fastapi.exceptions import RequestValidationError
 from fastapi.openapi.utils import get_openapi
 from pydantic import BaseModel
@@ -16,6 +16,7 @@ from pydantic.json_schema import JsonSchemaMode
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import Response
+from starlette.routing import Route
 
 from molecule import __version__
 from molecule.api.http.api_context import ApiContext
@@ -70,12 +71,6 @@ from molecule.config import Limits
 from molecule.model.errors import InvalidInput, MoleculeError
 from molecule.telemetry.span_recorder import SpanRecorder
 
-_METRIC_SECTIONS: Final = (
-    *("executions", "processes", "apply", "deadletters", "connections", "tables", "approvals"),
-    *("credentials", "queues", "nodes", "cluster", "retention", "certificates", "alerts"),
-    *("routes", "checkup"),
-    *("livez", "readyz", "startupz", "metrics", "api"),
-)
 _MODEL: Final = "#/components/schemas/{model}"
 
 
@@ -99,7 +94,7 @@ def build(
         limits=limits,
         retry_timing=retry_timing or real_retry_timing(limits),
     )
-    metrics = GatewayMetrics(_METRIC_SECTIONS, spans)
+    metrics = GatewayMetrics(["api"], spans)  # The section of the OpenAPI document.
     app = FastAPI(
         title="Molecule",
         version=__version__,
@@ -108,8 +103,13 @@ def build(
         redoc_url=None,
         redirect_slashes=False,
     )
+
+    def include(router: APIRouter, prefix: str = "/api/v1") -> None:
+        app.include_router(router, prefix=prefix)
+        metrics.add_routes(route.path for route in router.routes if isinstance(route, Route))
+
     executions_router = executions.router(api)
-    app.include_router(executions_router, prefix="/api/v1")
+    include(executions_router)
     work_modules = (
         signals,
         approvals,
@@ -139,10 +139,10 @@ def build(
         backups,
         node_diagnostics,
     ):
-        app.include_router(module.router(api), prefix="/api/v1")
-    app.include_router(certificates.router(api, take_certificate), prefix="/api/v1")
-    app.include_router(handler.router(api))
-    app.include_router(health_and_metrics.router(api, metrics, expired))
+        include(module.router(api))
+    include(certificates.router(api, take_certificate))
+    include(handler.router(api), prefix="")
+    include(health_and_metrics.router(api, metrics, expired), prefix="")
     app.add_exception_handler(MoleculeError, handle_molecule_error)
     app.add_exception_handler(HTTPException, handle_http_error)
     app.add_exception_handler(RequestValidationError, _handle_validation_error)

@@ -29,6 +29,9 @@ PATH: Final = ":path"
 """The placeholder for the request path with its query string, as sent. Like `:method`, it cannot
 collide with a header name.
 """
+URL: Final = ":url"
+TIMESTAMP: Final = ":timestamp"
+_ITEM_SEPARATOR: Final = re.compile(r"[,;\s]+")
 _SIGNATURES_MAX: Final = 8
 """The maximum signatures in one header. During key rotation, some senders include one per key."""
 _DIGITS_MAX: Final = 16
@@ -47,12 +50,16 @@ class Signature:
         algorithm: str = HASHES[0],
         encoding: str = ENCODINGS[0],
         timestamp: str = "",
+        timestamp_prefix: str = "",
         signed: str = "",
+        decoded_in_url: str = "",
     ) -> None:
         """Validate the scheme. Raises `InvalidConfig`.
 
-        `signed` is a template with the placeholders `{body}`, `{HEADER}`, `{:method}` and
-        `{:path}`.
+        `signed` is a template with the placeholders `{body}`, `{HEADER}`, `{:timestamp}`,
+        `{:method}`, `{:path}` and `{:url}`. With `timestamp_prefix`, the timestamp is an item of
+        the signature header. The characters of `decoded_in_url` are signed without their
+        percent-encoding.
         """
         self.header = _validate_header_name(header, "signature")
         if not self.header:
@@ -64,13 +71,30 @@ class Signature:
         if encoding not in ENCODINGS:
             raise InvalidConfig(f"encoding: must be one of {', '.join(ENCODINGS)}")
         self.timestamp = _validate_header_name(timestamp, "timestamp")
+        if timestamp_prefix:
+            if self.timestamp not in ("", self.header):
+                raise InvalidConfig(
+                    "timestamp_prefix: finds the time in the signature header; remove timestamp"
+                )
+            self.timestamp = self.header
+        elif self.timestamp == self.header:
+            raise InvalidConfig(
+                "timestamp_prefix is missing: set it to the text that precedes the timestamp in "
+                f"{self.header}, such as t="
+            )
+        self._timestamp_prefix = timestamp_prefix
+        self._decoded_in_url = decoded_in_url
         self._prefix = prefix
         self._algorithm = algorithm
         self._encoding = encoding
         default = f"{{{self.timestamp}}}.{{body}}" if self.timestamp else "{body}"
         # After the split, literal text is at even indexes and placeholder names are at odd ones.
         self._parts = _PLACEHOLDER.split(signed or default)
-        self._parts[1::2] = self.names = [name.lower() for name in self._parts[1::2]]
+        names = [name.lower() for name in self._parts[1::2]]
+        if TIMESTAMP in names and not self.timestamp:
+            raise InvalidConfig(f"signed: {{{TIMESTAMP}}} needs timestamp or timestamp_prefix")
+        self.names = [self.timestamp if name == TIMESTAMP else name for name in names]
+        self._parts[1::2] = self.names
         if self.names.count(_BODY) != 1:
             raise InvalidConfig("signed: must contain {body} exactly once")
         if self.timestamp and self.timestamp not in self.names:
@@ -79,8 +103,8 @@ class Signature:
                 "request with a new timestamp"
             )
             raise InvalidConfig(f"signed: {message}")
-        if any(not _HEADER.fullmatch(name) and name not in (METHOD, PATH) for name in self.names):
-            message = "must be body, :method, :path or a header name"
+        if any(not _HEADER.fullmatch(name) for name in set(self.names) - {METHOD, PATH, URL}):
+            message = "must be body, :timestamp, :method, :path, :url or a header name"
             raise InvalidConfig(f"signed: a placeholder in {{ }} {message}")
 
     def sign(self, request: RawRequest, key: bytes) -> str:
@@ -90,6 +114,14 @@ class Signature:
         """
         return self._prefix + self._digest(self._content(request), key)
 
+    def headers(self, request: RawRequest, key: bytes, *, now_s: int) -> dict[str, str]:
+        """Return the signature and timestamp headers of a request that is sent at `now_s`."""
+        headers = {self.timestamp: f"{self._timestamp_prefix}{now_s}"} if self.timestamp else {}
+        signature = self.sign(RawRequest({**request.headers, **headers}, request.body), key)
+        if self._timestamp_prefix:
+            signature = f"{headers[self.header]},{signature}"
+        return {**headers, self.header: signature}
+
     def check(
         self, request: RawRequest, keys: Sequence[bytes], *, now_ms: int, tolerance_ms: int
     ) -> None:
@@ -97,6 +129,9 @@ class Signature:
         header_value = _required_header(request, self.header).strip()
         # The prefix itself may contain a space, as in `Authorization: HMAC ...`.
         candidates = [header_value, *header_value.split()[:_SIGNATURES_MAX]]
+        if self._timestamp_prefix:
+            items = _ITEM_SEPARATOR.split(header_value)
+            candidates = [item for item in items if item.startswith(self._prefix)][:_SIGNATURES_MAX]
         content = self._content(request)
         expected = [self._prefix + self._digest(content, key) for key in keys]
         # Compare every pair without short-circuiting, so that timing reveals nothing.
@@ -110,10 +145,13 @@ class Signature:
                 f"the signature in {self.header} does not match this request; check the key "
                 "and the signed content"
             )
+            if URL in self.names:
+                message += ", and behind a reverse proxy the connection's public_url"
             raise Unauthenticated(message)
         if (
             self.timestamp
-            and abs(now_ms - _parse_timestamp_ms(request.headers[self.timestamp])) > tolerance_ms
+            and abs(now_ms - _parse_timestamp_ms(self._value(request, self.timestamp)))
+            > tolerance_ms
         ):
             raise Unauthenticated(
                 f"the timestamp in {self.timestamp} is too far from the current time; sign "
@@ -124,9 +162,24 @@ class Signature:
         return b"".join(
             part.encode()
             if not index % 2
-            else (request.body if part == _BODY else _bytes(_required_header(request, part)))
+            else (request.body if part == _BODY else _bytes(self._value(request, part)))
             for index, part in enumerate(self._parts)
         )
+
+    def _value(self, request: RawRequest, name: str) -> str:
+        """Return the text that a placeholder stands for."""
+        if name == URL:
+            url = _public_url(request)
+            for character in self._decoded_in_url:
+                url = url.replace(f"%{ord(character):02X}", character)
+            return url
+        value = _required_header(request, name)
+        if name != self.timestamp or not self._timestamp_prefix:
+            return value
+        for item in _ITEM_SEPARATOR.split(value):
+            if item.startswith(self._timestamp_prefix):
+                return item.removeprefix(self._timestamp_prefix)
+        raise Unauthenticated(f"the header {name} has no timestamp ({self._timestamp_prefix})")
 
     def _digest(self, content: bytes, key: bytes) -> str:
         return _ENCODERS[self._encoding](hmac.digest(key, content, self._algorithm))
@@ -148,6 +201,14 @@ def _required_header(request: RawRequest, name: str) -> str:
     if value is None:
         raise Unauthenticated(f"the header {name} is missing")
     return value
+
+
+def _public_url(request: RawRequest) -> str:
+    """Return the URL that the caller requested."""
+    path = _required_header(request, PATH)
+    if not request.public_url:
+        return f"https://{_required_header(request, 'host')}{path}"
+    return request.public_url + re.sub(r"^/in/[^/?]*", "", path)
 
 
 def _bytes(text: str) -> bytes:

@@ -40,6 +40,8 @@ class RawRequest:
 
     headers: Mapping[str, str]
     body: bytes
+    public_url: str = ""
+    """The URL at which callers reach `/in/ENVIRONMENT`, if a reverse proxy changes it."""
 
 
 @runtime_checkable

@@ -39,8 +39,13 @@ _PRIVATE: Final = "PRIVATE KEY-----"
                 ("text", "hex", "base64"),
                 default="text",
             ).formerly("written"),
+            "public_url": Field.text(
+                "For a listener whose callers sign the URL: the URL at which they reach "
+                "`/in/ENVIRONMENT` through a reverse proxy.",
+                required=False,
+            ),
         },
-        addresses=("credential", "previous"),
+        addresses=("credential", "previous", "public_url"),
         example=Example(config='{credential: "env:PARTNER_KEY", encoding: base64}'),
     ),
 )
@@ -57,6 +62,9 @@ class Data:
         previous = settings.optional_text("previous")
         self._references = (newest,) if previous is None else (newest, previous)
         self._encoding = settings.text("encoding")
+        self.public_url = (settings.optional_text("public_url") or "").rstrip("/")
+        if self.public_url and not self.public_url.startswith(("https://", "http://")):
+            raise InvalidConfig("public_url: must be https://host[:port][/prefix]")
         self._credential = credential
         self._texts: tuple[str, ...] = ()
 

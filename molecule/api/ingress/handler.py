@@ -72,12 +72,17 @@ async def _handle_request(
 ) -> Response:
     limits = api.limits
     key = submissions.request_key(request, limits=limits)
-    content_type = request_parser.parse_content_type(request)
+    content_type = request_parser.parse_content_type(request, body_mode=route.body)
     allowed = min(route.body_bytes_max, limits.submission_body_bytes_max)
     body = await bodies.receive(request, limits=limits, limit="max_body", allowed=allowed)
     admitted = await _authenticate(request, api, route, body)
     content, digest = request_parser.submission_input(
-        request, name=route.process, path=parameters, body=body, content_type=content_type
+        request,
+        name=route.process,
+        path=parameters,
+        body=body,
+        content_type=content_type,
+        body_mode=route.body,
     )
     work = submissions.submit(
         api.node_client,

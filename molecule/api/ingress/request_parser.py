@@ -1,13 +1,14 @@
 """Convert a request to a listener into a document with its `$trigger` metadata.
 
-The content type is never guessed. A body is rejected if it is compressed or multipart, or if its
-content type is missing or repeated.
+The content type is never guessed. Unless the listener takes raw bodies, a body is rejected if it is
+compressed, or if its content type is missing or repeated.
 
 Invariant: the content digest of a request depends on no header other than the content type.
 """
 
 import hashlib
-from collections.abc import Mapping, Sequence
+import re
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import parse_qsl, unquote_to_bytes
@@ -17,6 +18,7 @@ from starlette.requests import Request
 
 from molecule.api.http.bodies import parse
 from molecule.api.http.problems import UnsupportedMediaType
+from molecule.api.ingress import multipart
 from molecule.component.hmac_signatures import METHOD, PATH
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.model.document import Document
@@ -28,6 +30,9 @@ _SENSITIVE_HEADERS: Final = frozenset(
     {"authorization", "proxy-authorization", "cookie", "set-cookie"}
 )
 _FORM: Final = "application/x-www-form-urlencoded"
+_MULTIPART_FORM: Final = "multipart/form-data"
+_BOUNDARY: Final = re.compile(r';\s*boundary=(?:"([^"]{1,200})"|([^;\s"]{1,200}))', re.IGNORECASE)
+_BINARY: Final = "application/octet-stream"
 _FORM_FIELDS_MAX: Final = 1_000
 _CHARSETS: Final = {"utf-8": "utf-8", "utf8": "utf-8", "us-ascii": "ascii", "iso-8859-1": "latin-1"}
 _TOKEN_CHARACTERS: Final = frozenset("!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyz")
@@ -39,6 +44,7 @@ class ContentType:
 
     media_type: str
     charset: str
+    boundary: str = ""
 
 
 def path_segments(request: Request, prefix: str) -> list[str]:
@@ -61,8 +67,11 @@ def path_segments(request: Request, prefix: str) -> list[str]:
     return segments
 
 
-def parse_content_type(request: Request) -> ContentType:
+def parse_content_type(request: Request, *, body_mode: str = "") -> ContentType:
     """Parse the request's content type. Raises `UnsupportedMediaType`."""
+    if body_mode == "raw":
+        declared = request.headers.get("content-type", "").partition(";")[0].strip().lower()
+        return ContentType(declared or _BINARY, "utf-8")
     encodings = request.headers.getlist("content-encoding")
     if any(text.strip().lower() not in {"", "identity"} for text in encodings):
         raise UnsupportedMediaType("content-encoding is not supported; send the body uncompressed")
@@ -77,9 +86,13 @@ def parse_content_type(request: Request) -> ContentType:
         raise UnsupportedMediaType(
             "the content-type is not a valid media type such as application/json"
         )
+    if head == _MULTIPART_FORM:
+        if (boundary := _BOUNDARY.search(headers[0])) is None:
+            raise UnsupportedMediaType(f"the content-type {head} must have a boundary parameter")
+        return ContentType(head, "utf-8", boundary[1] or boundary[2])
     if kind == "multipart":
         raise UnsupportedMediaType(
-            "multipart bodies are not supported; send the content as a single plain body"
+            f"{head} is not parsed; send {_MULTIPART_FORM}, or set `body: raw` on the listener"
         )
     names = [value.strip('"') for name, _, value in _pairs(parameters) if name == "charset"]
     charset = _CHARSETS.get(names[0] if names else "utf-8")
@@ -107,6 +120,8 @@ def decode_body(body: bytes, content_type: ContentType) -> Any:
         return parse(body, "JSON")
     if content_type.media_type == _FORM:
         return _parse_fields(_decode_text(body, content_type.charset))
+    if content_type.media_type == _MULTIPART_FORM:
+        return _group_fields(multipart.parse_parts(body, content_type.boundary))
     if content_type.media_type.startswith("text/"):
         return _decode_text(body, content_type.charset)
     return body
@@ -118,12 +133,18 @@ def parse_query(request: Request) -> dict[str, Any]:
 
 
 def submission_input(
-    request: Request, *, name: str, path: Mapping[str, str], body: bytes, content_type: ContentType
+    request: Request,
+    *,
+    name: str,
+    path: Mapping[str, str],
+    body: bytes,
+    content_type: ContentType,
+    body_mode: str = "",
 ) -> tuple[bytes, str]:
     """Return the encoded document and the digest that identifies a repeat of this request."""
     query = parse_query(request)
     client = request.client
-    facts = {
+    facts: dict[str, Any] = {
         "name": name,
         "method": request.method,
         "path": dict(path),
@@ -131,14 +152,19 @@ def submission_input(
         "headers": _headers(request),
         "caller": {"address": client.host if client else ""},
     }
+    if body_mode == "both":
+        facts["body"] = body
+    value = body if body_mode == "raw" else decode_body(body, content_type)
     document = Document(
         DocumentId("0"),
-        decode_body(body, content_type),
+        value,
         media_type=content_type.media_type or "application/json",
         properties={TRIGGER_PROPERTY: facts},
     )
     identity = [request.method, dict(path), query, content_type.media_type]
     head = orjson.dumps(identity, option=orjson.OPT_SORT_KEYS)
+    if content_type.boundary:
+        body = payload.encode_value(value)  # A client picks a new boundary when it retries.
     digest = hashlib.sha256(head + b"\0" + body).hexdigest()
     return payload.encode_documents([document]), digest
 
@@ -160,14 +186,19 @@ def _parse_fields(text: str) -> dict[str, Any]:
             f"form and query fields must be valid UTF-8, and at most {_FORM_FIELDS_MAX} are allowed"
         )
         raise InvalidInput(message) from None
+    return _group_fields(pairs)
+
+
+def _group_fields(pairs: Iterable[tuple[str, Any]]) -> dict[str, Any]:
+    """Return the fields by name. A repeated field has a list of values."""
     fields: dict[str, Any] = {}
-    for name, text_value in pairs:
+    for name, value in pairs:
         if name not in fields:
-            fields[name] = text_value
+            fields[name] = value
         elif isinstance(fields[name], list):
-            fields[name].append(text_value)
+            fields[name].append(value)
         else:
-            fields[name] = [fields[name], text_value]
+            fields[name] = [fields[name], value]
     return fields
 
 

@@ -29,7 +29,7 @@ class GatewayMetrics:
     def __init__(self, sections: Iterable[str], spans: SpanRecorder | None = None) -> None:
         self._spans = spans
         self.registry = CollectorRegistry()
-        self._sections = frozenset(sections)
+        self._sections = set(sections)
         self._requests = Counter(
             "molecule_http_requests",
             "HTTP requests served by this gateway, by API section (`door`), method and "
@@ -64,6 +64,10 @@ class GatewayMetrics:
         OsMetrics(self.registry, "molecule_gateway", has_roles=False)
         RestartCollector(self.registry, "molecule_gateway_restarts", os.environ.get(RESTARTS, ""))
 
+    def add_routes(self, paths: Iterable[str]) -> None:
+        """Give the first segment of each route's path its own `door` label."""
+        self._sections.update(map(_first_segment, paths))
+
     def record_request(
         self, path: str, method: str, *, code: int, seconds: float, trace: str = ""
     ) -> None:
@@ -82,8 +86,12 @@ class GatewayMetrics:
         return exposition.join_parts([(node_text or "").encode(), ours], form)
 
     def _section(self, path: str) -> str:
-        first = path.removeprefix(_API).lstrip("/").partition("/")[0].partition(":")[0]
+        first = _first_segment(path)
         return first if first in self._sections else "other"
+
+
+def _first_segment(path: str) -> str:
+    return path.removeprefix(_API).lstrip("/").partition("/")[0].partition(":")[0]
 
 
 class MetricsMiddleware:

@@ -17,7 +17,16 @@ _FIELDS: Final = {
     "bearer": {"type"},
     "basic": {"type", "user"},
     "api_key": {"type", "header"},
-    "hmac": {"type", "signature", "prefix", "algorithm", "encoding", "timestamp", "signed"},
+    "hmac": {
+        "type",
+        "signature",
+        "prefix",
+        "algorithm",
+        "encoding",
+        "timestamp",
+        "timestamp_prefix",
+        "signed",
+    },
 }
 
 
@@ -66,10 +75,8 @@ def signature_headers(
     signature: Signature, secret: str, content: bytes | None, now_s: int, *, method: str, path: str
 ) -> dict[str, str]:
     """Return the signature headers of one attempt. `path` includes the query string."""
-    headers = {signature.timestamp: str(now_s)} if signature.timestamp else {}
-    signed_parts = {**headers, METHOD: method, PATH: path}
-    digest = signature.sign(RawRequest(signed_parts, content or b""), secret.encode())
-    return {**headers, signature.header: digest}
+    request = RawRequest({METHOD: method, PATH: path}, content or b"")
+    return signature.headers(request, secret.encode(), now_s=now_s)
 
 
 def auth_headers(auth: Mapping[str, str], secret: str) -> dict[str, str]:

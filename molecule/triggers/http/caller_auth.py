@@ -10,6 +10,7 @@ from molecule.component.hmac_signatures import ENCODINGS, HASHES, Signature
 from molecule.component.listener_protocols import RawRequest
 from molecule.component.spec import Field
 from molecule.model.errors import InvalidConfig, Unauthenticated
+from molecule.triggers.http.signature_presets import PRESETS
 
 FIELDS: Final = {
     "connection": Field.text(
@@ -17,6 +18,12 @@ FIELDS: Final = {
         required=False,
     ),
     "user": Field.text("For `auth: basic`: the user name.", required=False),
+    "preset": Field.choice(
+        "For `auth: hmac`: the sender whose signature scheme to use, instead of describing it "
+        "with `signature` and the related fields.",
+        tuple(PRESETS),
+        required=False,
+    ),
     "signature": Field.text(
         "For `auth: hmac`: the header that holds the signature, such as `x-hub-signature-256`.",
         required=False,
@@ -35,6 +42,11 @@ FIELDS: Final = {
         "milliseconds or `2026-01-31T12:00:00Z`.",
         required=False,
     ),
+    "timestamp_prefix": Field.text(
+        "For `auth: hmac`, if the `signature` header also holds the signing time: the text that "
+        "precedes the time, such as `t=` in `t=1767225600,v1=SIGNATURE`.",
+        required=False,
+    ),
     "tolerance": Field.duration(
         "For `auth: hmac`: reject a request if the time in its `timestamp` header "
         "differs from the current time by more than this.",
@@ -42,15 +54,16 @@ FIELDS: Final = {
     ),
     "signed": Field.text(
         "For `auth: hmac`: the template of the signed content, using `{body}`, `{NAME}` "
-        "for a header, `{:method}` and `{:path}` (with query). Default: the body, "
-        "preceded by the timestamp and a dot if `timestamp` is set.",
+        "for a header, `{:timestamp}`, `{:method}`, `{:path}` (with query) and `{:url}`. "
+        "Default: the body, preceded by the timestamp and a dot if there is one.",
         required=False,
     ),
 }
 """The authentication fields of `http.listen`."""
 _FIELDS_WITH_DEFAULTS: Final = frozenset({"algorithm", "encoding", "tolerance"})
+_SCHEME_FIELDS: Final = ("signature", "prefix", "timestamp", "timestamp_prefix", "signed")
 _FIELDS_BY_AUTH: Final = {
-    "hmac": frozenset({"connection", "signature", "prefix", "timestamp", "signed"}),
+    "hmac": frozenset({"connection", "preset", *_SCHEME_FIELDS}),
     "basic": frozenset({"connection", "user"}),
 }
 
@@ -86,18 +99,29 @@ class HmacAuthenticator:
 
     def __init__(self, config: Config) -> None:
         self._tolerance_ms = config.duration_ms("tolerance")
-        self._signature = Signature(
-            config.optional_text("signature") or "",
-            prefix=config.optional_text("prefix") or "",
-            algorithm=config.text("algorithm"),
-            encoding=config.text("encoding"),
-            timestamp=config.optional_text("timestamp") or "",
-            signed=config.optional_text("signed") or "",
-        )
+        self._signature = _read_scheme(config)
 
     def check(self, request: RawRequest, keys: Sequence[bytes], *, now_ms: int) -> None:
         """Require a recent signature that was made with one of the keys."""
         self._signature.check(request, keys, now_ms=now_ms, tolerance_ms=self._tolerance_ms)
+
+
+def _read_scheme(config: Config) -> Signature:
+    if (preset := config.optional_text("preset")) is not None:
+        given = [name for name in _SCHEME_FIELDS if config.has(name)]
+        given += [n for n in ("algorithm", "encoding") if config.text(n) != FIELDS[n].default]
+        if given:
+            raise InvalidConfig(f"{given[0]} is determined by preset: {preset}; remove it")
+        return PRESETS[preset]
+    return Signature(
+        config.optional_text("signature") or "",
+        prefix=config.optional_text("prefix") or "",
+        algorithm=config.text("algorithm"),
+        encoding=config.text("encoding"),
+        timestamp=config.optional_text("timestamp") or "",
+        timestamp_prefix=config.optional_text("timestamp_prefix") or "",
+        signed=config.optional_text("signed") or "",
+    )
 
 
 class BasicAuthenticator:

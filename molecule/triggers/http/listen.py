@@ -43,6 +43,12 @@ _WAIT_MS_MAX: Final = Limits().wait_ms_max
                 default="token",
             ),
             **caller_auth.FIELDS,
+            "body": Field.choice(
+                "`parsed` parses the body by its content type. `raw` makes the unchanged bytes "
+                "the document. `both` parses the body and keeps the bytes in `$trigger.body`.",
+                ("parsed", "raw", "both"),
+                default="parsed",
+            ),
             "dedup": Field.expression(
                 "Expression for the idempotency key of a request. Default: the "
                 "`Idempotency-Key` header.",
@@ -86,6 +92,9 @@ class HttpListen:
         self._authenticator = caller_auth.build_authenticator(config)
         self._dedup = config.optional_expression("dedup")
         self._schema: Schema | None = config.anything("schema")
+        body = config.text("body")
+        if body == "raw" and self._schema is not None:
+            raise InvalidConfig("schema: cannot check a raw body; use `body: both`")
         self.listening = ListenerSettings(
             method=config.text("method"),
             path=path,
@@ -97,6 +106,7 @@ class HttpListen:
             rate_per_ms=rate.per_ms,
             rate_limit=rate.limit,
             rate_each=rate.each,
+            body="" if body == "parsed" else body,
         )
 
     def check_caller(self, request: RawRequest, keys: Sequence[bytes], *, now_ms: int) -> None:

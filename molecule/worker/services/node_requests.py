@@ -215,7 +215,7 @@ async def _authenticate_caller(
         if not isinstance(trigger.component, ListeningTrigger) or trigger.connection is None:
             raise NotFound("this version has no listener that authenticates callers with a key")
         client = await entry.client(trigger.connection)
-        incoming = RawRequest(dict(request.came.headers), request.came.body)
+        incoming = RawRequest(dict(request.came.headers), request.came.body, client.public_url)
         now_ms = time.time_ns() // 1_000_000
         # Hashing a large body would block the event loop.
         check = trigger.component.check_caller

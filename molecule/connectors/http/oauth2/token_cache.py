@@ -8,7 +8,7 @@ import asyncio
 import hashlib
 import ssl
 import urllib.request
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Final, Self
 
 import orjson
@@ -18,7 +18,6 @@ from molecule.connectors.http.oauth2.endpoint import TokenEndpoint
 from molecule.connectors.http.oauth2.settings import REFRESH_TOKEN, OAuth2Settings
 from molecule.connectors.http.proxies import Proxies
 from molecule.connectors.support import tls
-from molecule.connectors.support.target_errors import missing_library
 from molecule.model.errors import InvalidConfig, StepError
 
 _SECRET_LENGTH: Final = 8
@@ -48,11 +47,12 @@ class TokenCache:
         proxies: Proxies,
     ) -> Self:
         """Load the secrets without sending any request. Raises `InvalidConfig`."""
-        store = None
+        store: TokenStore | None = None
         if settings.grant == REFRESH_TOKEN:
-            if not isinstance(credential, TokenStore):
+            resolver: object = credential
+            if not isinstance(resolver, TokenStore):
                 raise InvalidConfig(f"auth: {REFRESH_TOKEN} works only inside a running cluster")
-            store = credential
+            store = resolver
             credential(settings.refresh_token)  # Raises an error with the fix if it is not set.
         secret = credential(settings.credential) if settings.credential else ""
         endpoint = await asyncio.to_thread(
@@ -76,10 +76,8 @@ class TokenCache:
         """
 
         def load() -> ssl.SSLContext:
-            try:
-                import aiohttp  # noqa: F401 - importing it would block the event loop
-            except ImportError:
-                raise missing_library("http", "aiohttp") from None
+            import aiohttp  # noqa: F401 - importing it would block the event loop
+
             return tls.create_context(ca, with_system_cas=True)
 
         proxies = Proxies(variables=urllib.request.getproxies_environment())
@@ -101,6 +99,20 @@ class TokenCache:
             return token.text
         # A caller that times out must not interrupt the rotation of a refresh token.
         return (await asyncio.shield(self._renewal)).text
+
+    async def log_in(self, attempt: Callable[[str], Awaitable[None]]) -> None:
+        """Call `attempt` with a token, and once more with a new one if the server rejects it.
+
+        `attempt` reports a rejection as a `StepError` with the code `credential`.
+        """
+        token = await self.get()
+        try:
+            await attempt(token)
+        except StepError as error:
+            if error.error_code != "credential":
+                raise
+            self.invalidate(token)
+            await attempt(await self.get())
 
     def invalidate(self, text: str) -> None:
         """Discard a token that the target rejected, unless another call already replaced it."""

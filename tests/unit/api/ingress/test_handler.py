@@ -131,7 +131,7 @@ async def test_body_becomes_a_value_by_its_type(
         ("/in/dev/orders/7", {"content-type": "json"}, b"1", (415, "unsupported_media_type")),
         (
             "/in/dev/orders/7",
-            {"content-type": "multipart/form-data; boundary=x"},
+            {"content-type": "multipart/mixed; boundary=x"},
             b"1",
             (415, "unsupported_media_type"),
         ),
