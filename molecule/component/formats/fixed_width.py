@@ -17,6 +17,7 @@ from molecule.component.formats.records import (
     ReadResult,
     Record,
 )
+from molecule.component.formats.text_input import NumberedLine, invalid_charset
 from molecule.expression.expression import data_error
 
 
@@ -29,12 +30,12 @@ class _InvalidLine(ValueError):
 
 
 def fixed_width_records(
-    lines: Iterator[bytes], options: ReadOptions, layout: FixedLayout
+    lines: Iterator[NumberedLine], options: ReadOptions, layout: FixedLayout
 ) -> Iterator[ReadResult]:
     """Yield each line as a mapping of column names to strings, skipping empty lines."""
     number = 0
-    for line, content in enumerate(lines, start=1):
-        if not content.strip(b"\r\n"):
+    for line, content in lines:
+        if not content.strip(b"\r\n\x1a"):
             continue
         try:
             if len(content) > options.record_bytes_max:
@@ -53,7 +54,7 @@ def _decode_line(content: bytes, options: ReadOptions) -> str:
         return content.decode(options.codec).removesuffix("\n").removesuffix("\r")
     except UnicodeDecodeError as error:
         before = len(content[: error.start].decode(options.codec))
-        raise _InvalidLine(f"invalid {options.charset} byte sequence", before + 1) from None
+        raise _InvalidLine(invalid_charset(options.charset, "byte sequence"), before + 1) from None
 
 
 def _parse_line(text: str, layout: FixedLayout) -> dict[str, str]:

@@ -7,10 +7,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from molecule.component.formats.delimited.layout import CsvLayout, csv_layout
 from molecule.component.formats.edi.layout import EdiLayout, edi_layout
 from molecule.component.formats.edi.standards import STANDARDS
 from molecule.component.formats.excel_layout import ExcelLayout, excel_layout
-from molecule.component.formats.settings_reader import SettingsReader, named_columns
+from molecule.component.formats.settings_reader import SettingsReader
 from molecule.component.formats.xml_layout import XmlLayout, xml_layout
 from molecule.component.sql_columns import TYPES
 from molecule.model.errors import InvalidConfig
@@ -29,18 +30,6 @@ __all__ = [
 
 _WIDTH_MAX: Final = 100_000
 _LINE_ENDS: Final = {"lf": "\n", "crlf": "\r\n"}
-
-
-@dataclass(frozen=True, slots=True)
-class CsvLayout:
-    """CSV settings. Without `columns`, the names come from the header or the written documents."""
-
-    delimiter: str = ","
-    quote: str = '"'
-    """The quote character. An empty string disables quoting."""
-    columns: tuple[str, ...] = ()
-    has_header: bool = True
-    line_end: str = "\r\n"
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,7 +82,7 @@ def read_layout(format_: str, value: Any) -> Layout | None:
     Raises `InvalidConfig`.
     """
     if format_ == "csv":
-        return _csv(SettingsReader({} if value is None else value, "layout"))
+        return csv_layout(SettingsReader({} if value is None else value, "layout"))
     if format_ == "fixed_width":
         if value is None:
             raise InvalidConfig(
@@ -122,22 +111,6 @@ def read_layout(format_: str, value: Any) -> Layout | None:
     if value is not None:
         raise InvalidConfig(f"layout: format {format_} has no layout settings; remove `layout`")
     return None
-
-
-def _csv(settings: SettingsReader) -> CsvLayout:
-    settings.reject_unknown("delimiter", "quote", "header", "columns", "line_end")
-    delimiter = settings.character("delimiter", ",")
-    quote = "" if settings.is_word("quote", "none") else settings.character("quote", '"')
-    for name, character in (("delimiter", delimiter), ("quote", quote)):
-        if not character.isascii() or character.isalnum():
-            raise settings.error(
-                name, f"must be an ASCII character other than a letter or digit, got {character!r}"
-            )
-    if delimiter == quote:
-        raise settings.error("quote", "must be different from the delimiter")
-    columns, has_header = named_columns(settings)
-    line_end = _LINE_ENDS[settings.choice("line_end", tuple(_LINE_ENDS), "crlf")]
-    return CsvLayout(delimiter, quote, columns, has_header, line_end)
 
 
 def _parquet(settings: SettingsReader) -> ParquetLayout:

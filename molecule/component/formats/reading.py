@@ -1,19 +1,18 @@
 """Read a stream of bytes as records in any supported format.
 
 An invalid record is yielded as a `BadRecord` and reading continues. `UnreadableInput` is raised
-only when nothing further can be read. Memory use is one chunk plus one record, regardless of input
-size, with two exceptions. JSON, text and bytes are a single record. Excel and Parquet keep their
-index at the end, so the whole compressed file is held in memory.
+only when nothing further can be read. Memory use is one record plus a bounded lookahead, regardless
+of input size, with two exceptions. JSON, text and bytes are a single record. Excel and Parquet keep
+their index at the end, so the whole compressed file is held in memory.
 """
 
-import codecs
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
-from itertools import chain
 from typing import Any, Final
 
-from molecule.component.formats.csv_reading import csv_records
 from molecule.component.formats.decompression import decompress
+from molecule.component.formats.delimited.reading import csv_records
+from molecule.component.formats.delimited.rows import LOOKAHEAD_BYTES
 from molecule.component.formats.edi.reading import edi_records
 from molecule.component.formats.excel_reading import excel_records
 from molecule.component.formats.fixed_width import fixed_width_records
@@ -29,12 +28,19 @@ from molecule.component.formats.parquet import parquet_records
 from molecule.component.formats.records import (
     EXCERPT_BYTES,
     LINES,
-    TRANSCODED_CHARSETS,
     BadRecord,
     ReadOptions,
     ReadResult,
     Record,
     UnreadableInput,
+)
+from molecule.component.formats.text_input import (
+    NumberedLine,
+    detect_cr_lines,
+    invalid_charset,
+    lines,
+    select_charset,
+    transcode_to_utf8,
 )
 from molecule.component.formats.xml_reading import xml_records
 from molecule.component.formats.zip_archives import zip_records
@@ -70,56 +76,78 @@ def read(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
     plain = decompress(chunks, options.compression)
     layout = options.layout
     if isinstance(layout, XmlLayout):
-        plain = plain if options.charset == "utf-8" else transcode_to_utf8(plain, options.charset)
-        return xml_records(plain, options, layout)
+        return _read_xml(plain, options, layout)
     if isinstance(layout, ExcelLayout):
         return excel_records(plain, options, layout)
     if isinstance(layout, ParquetLayout):
         return parquet_records(plain, options)
-    if options.charset in TRANSCODED_CHARSETS and options.format not in {
-        "json",
-        "json_lines",
-        "bytes",
-    }:
-        plain = transcode_to_utf8(plain, options.charset)
-    if options.format in {"text", "bytes"}:
+    if options.format == "bytes":
         return _single_record(plain, options)
-    return _read_without_bom(plain, options)
+    return _read_text(plain, options)
 
 
-def _read_without_bom(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
-    """Remove a leading UTF-8 byte order mark (BOM), then read the records.
+def read_rest(
+    beginning: Iterable[bytes], rest: Iterable[bytes], line: int, options: ReadOptions
+) -> Iterator[ReadResult]:
+    """Read the records of an uncompressed, line-based input from line number `line` on.
 
-    A BOM overrides the configured charset. Otherwise every non-ASCII character would be silently
-    garbled.
+    `rest` is the input from that line. `beginning` is the input from its start, and is read only
+    far enough to detect the charset and structure. Records are numbered from 0.
     """
-    rest = iter(chunks)
-    beginning = b""
-    for chunk in rest:
-        beginning += chunk
-        if len(beginning) >= len(codecs.BOM_UTF8):
-            break
-    if beginning.startswith(codecs.BOM_UTF8) and not options.is_middle:
-        beginning = beginning.removeprefix(codecs.BOM_UTF8)
-        options = replace(options, charset="utf-8")
-    yield from _read_sequential(chain((beginning,), rest), options)
+    beginning, options = select_charset(beginning, options)
+    return _read_lines(
+        _numbered_lines(beginning, options), options, _numbered_lines(rest, options, line)
+    )
 
 
-def _read_sequential(plain: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
-    """Dispatch to the reader of a format that is read sequentially."""
-    bound, layout = options.record_bytes_max, options.layout
-    if options.format == "json":
-        return _single_record(plain, options)
+def _read_xml(
+    plain: Iterable[bytes], options: ReadOptions, layout: XmlLayout
+) -> Iterator[ReadResult]:
+    if options.charset != "utf-8":  # Otherwise the XML reader follows the file's declaration.
+        plain, options = select_charset(plain, options)
+        if options.codec != "utf-8":
+            plain = transcode_to_utf8(plain, options.charset)
+        options = replace(options, is_text=True)
+    yield from xml_records(plain, options, layout)
+
+
+def _read_text(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
+    plain, options = select_charset(chunks, options)
+    layout = options.layout
+    if options.format in {"json", "text"}:
+        yield from _single_record(plain, options)
+    elif isinstance(layout, EdiLayout):
+        yield from edi_records(plain, options, layout)
+    else:
+        quote = _csv_layout(options).quote if options.format == "csv" else ""
+        plain, options.report.has_cr_lines = detect_cr_lines(plain, quote)
+        yield from _read_lines(_numbered_lines(plain, options), options)
+
+
+def _numbered_lines(
+    chunks: Iterable[bytes], options: ReadOptions, first: int = 1
+) -> Iterator[NumberedLine]:
+    # The CSV reader needs the quotes in an oversized line to find the end of its row.
+    bytes_max = options.record_bytes_max + (LOOKAHEAD_BYTES if options.format == "csv" else 0)
+    return enumerate(lines(chunks, bytes_max, at_cr=options.report.has_cr_lines), first)
+
+
+def _read_lines(
+    from_start: Iterator[NumberedLine],
+    options: ReadOptions,
+    resumed: Iterator[NumberedLine] | None = None,
+) -> Iterator[ReadResult]:
     if options.format == "json_lines":
-        return _json_lines(lines(plain, bound), bound)
+        return _json_lines(resumed or from_start, options.record_bytes_max)
     if options.format == LINES:
-        return _text_lines(lines(plain, bound), options)
-    if isinstance(layout, FixedLayout):
-        return fixed_width_records(lines(plain, bound), options, layout)
-    if isinstance(layout, EdiLayout):
-        return edi_records(plain, options, layout)
-    layout = layout if isinstance(layout, CsvLayout) else CsvLayout()
-    return csv_records(lines(plain, bound), options, layout)
+        return _text_lines(resumed or from_start, options)
+    if isinstance(options.layout, FixedLayout):
+        return fixed_width_records(resumed or from_start, options, options.layout)
+    return csv_records(from_start, options, _csv_layout(options), resumed)
+
+
+def _csv_layout(options: ReadOptions) -> CsvLayout:
+    return options.layout if isinstance(options.layout, CsvLayout) else CsvLayout()
 
 
 def read_all(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
@@ -156,53 +184,15 @@ def _overhead_bytes(value: Any) -> int:
     return total
 
 
-def transcode_to_utf8(chunks: Iterable[bytes], charset: str) -> Iterator[bytes]:
-    """Transcode the input from `charset` to UTF-8.
-
-    An unpaired UTF-16 surrogate is passed through as invalid UTF-8, so only its own record fails.
-    """
-    decoder = codecs.getincrementaldecoder(charset)("surrogatepass")
-    try:
-        for chunk in chunks:
-            yield decoder.decode(chunk).encode("utf-8", "surrogatepass")
-        yield decoder.decode(b"", final=True).encode("utf-8", "surrogatepass")
-    except UnicodeDecodeError as error:
-        raise UnreadableInput(f"invalid {charset}: {error.reason}") from None
-    except UnicodeError as error:  # UTF-16 without a byte order mark
-        raise UnreadableInput(f"invalid {charset}: {error}") from None
-
-
-def lines(chunks: Iterable[bytes], bytes_max: int) -> Iterator[bytes]:
-    """Yield lines with their line endings, truncating long lines to `bytes_max + 1` bytes."""
-    buffer = bytearray()
-    skipping = False
-    for chunk in chunks:
-        buffer += chunk
-        start = 0
-        while (end := buffer.find(b"\n", start)) >= 0:
-            if not skipping:
-                yield bytes(buffer[start : min(end + 1, start + bytes_max + 1)])
-            skipping = False
-            start = end + 1
-        del buffer[:start]
-        if len(buffer) > bytes_max:
-            if not skipping:
-                yield bytes(buffer[: bytes_max + 1])
-            skipping = True
-            buffer.clear()
-    if buffer and not skipping:
-        yield bytes(buffer)
-
-
 def parse_json(content: bytes) -> Any:
     """Parse JSON without losing digits. Raises `ValueError` with the position of the error."""
     return lossless_json.loads(content)
 
 
-def _json_lines(raw_lines: Iterator[bytes], bytes_max: int) -> Iterator[ReadResult]:
+def _json_lines(raw_lines: Iterator[NumberedLine], bytes_max: int) -> Iterator[ReadResult]:
     number = 0
-    for line, content in enumerate(raw_lines, start=1):
-        text = content.strip()
+    for line, content in raw_lines:
+        text = content.strip().removesuffix(b"\x1a")
         if not text:
             continue
         try:
@@ -220,19 +210,19 @@ def _json_lines(raw_lines: Iterator[bytes], bytes_max: int) -> Iterator[ReadResu
         number += 1
 
 
-def _text_lines(raw_lines: Iterator[bytes], options: ReadOptions) -> Iterator[ReadResult]:
+def _text_lines(raw_lines: Iterator[NumberedLine], options: ReadOptions) -> Iterator[ReadResult]:
     """Yield each line as a string without its line ending."""
-    for number, content in enumerate(raw_lines):
+    for number, (line, content) in enumerate(raw_lines):
         if len(content) > options.record_bytes_max:
             reason = f"the line is longer than the limit of {options.record_bytes_max} bytes"
-            yield BadRecord(number, number + 1, reason, content[:EXCERPT_BYTES])
+            yield BadRecord(number, line, reason, content[:EXCERPT_BYTES])
             continue
         try:
             text = content.decode(options.codec).removesuffix("\n").removesuffix("\r")
-            yield Record(number, number + 1, text, len(content))
+            yield Record(number, line, text, len(content))
         except UnicodeDecodeError as error:
-            reason = f"invalid {options.charset} at byte {error.start} of the line"
-            yield BadRecord(number, number + 1, reason, content[:EXCERPT_BYTES])
+            reason = invalid_charset(options.charset, f"at byte {error.start} of the line")
+            yield BadRecord(number, line, reason, content[:EXCERPT_BYTES])
 
 
 def _single_record(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
@@ -249,7 +239,9 @@ def _single_record(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[Re
     except UnicodeDecodeError as error:
         excerpt = bytes(content[:EXCERPT_BYTES])
         line = content[: error.start].count(b"\n") + 1
-        yield BadRecord(0, line, f"invalid {options.charset} at byte {error.start}", excerpt)
+        yield BadRecord(
+            0, line, invalid_charset(options.charset, f"at byte {error.start}"), excerpt
+        )
     except ValueError as error:
         yield BadRecord(0, 1, f"invalid JSON: {error}", bytes(content[:EXCERPT_BYTES]))
 

@@ -35,7 +35,7 @@ WARNINGS_MAX: Final = 20
 CHARSETS: Final = (
     "utf-8", "ascii", "iso-8859-1", "iso-8859-15", "windows-1252", "cp437", "cp850", "utf-16",
 )  # fmt: skip
-TRANSCODED_CHARSETS: Final = frozenset({"utf-16"})
+TRANSCODED_CHARSETS: Final = frozenset({"utf-16", "utf-32"})
 """Charsets that are transcoded to UTF-8 first. In all others, byte 10 always ends a line."""
 
 
@@ -49,6 +49,16 @@ class ReadReport:
     """The layout settings that the content determined, such as `delimiter` and `first_row`."""
     warnings: list[str] = field(default_factory=list)
     """Reasons to doubt that the input was read as its author meant it, each with the fix."""
+    columns: tuple[str, ...] = ()
+    """The column names of a CSV file, which may have no records."""
+    has_cr_lines: bool = False
+    """True if lines end with CR alone."""
+    _taken: int = 0
+
+    def take_warnings(self) -> list[str]:
+        """Return the warnings that no earlier call has returned."""
+        start, self._taken = self._taken, len(self.warnings)
+        return self.warnings[start : self._taken]
 
     def warn(self, message: str) -> None:
         """Add a warning, unless it is a repetition or there are already `WARNINGS_MAX`."""
@@ -67,8 +77,6 @@ class ReadOptions:
     layout: Layout | None = None
     is_text: bool = False
     """True if the bytes were encoded from a string, so any charset they declare is obsolete."""
-    is_middle: bool = False
-    """True if the bytes start mid-file, so a leading byte order mark is ordinary content."""
     report: ReadReport = field(default_factory=ReadReport, compare=False)
     """Receives the reader's findings. To reuse options for another input, replace the report."""
     members: str = ""
@@ -84,8 +92,8 @@ class ReadOptions:
 class Record:
     """One successfully read record.
 
-    `number` is 0-based and also counts bad records. `line` is 1-based. `size_bytes` is the record's
-    size in the input.
+    `number` is 0-based and also counts bad records and blank CSV rows. `line` is 1-based.
+    `size_bytes` is the record's size in the input.
     """
 
     number: int

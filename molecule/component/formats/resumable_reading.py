@@ -1,17 +1,18 @@
 """Read records incrementally, tracking the positions (marks) where reading can resume.
 
-Line-based formats can resume between two lines, with the header prepended to the remaining input.
-Other formats are reread from the start, and the caller skips the records it has already seen.
+Line-based formats can resume between two lines, after detecting their structure from the start of
+the input again. Other formats are reread from the start, and the caller skips the records it has
+already seen.
 
 Invariant: resuming from any mark yields the same records with the same record and line numbers.
 """
 
-import codecs
+from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
-from molecule.component.formats.reading import read
+from molecule.component.formats.reading import read, read_rest
 from molecule.component.formats.records import LINES, TRANSCODED_CHARSETS, ReadOptions, ReadResult
 
 _LINE_BASED_FORMATS: Final = frozenset({"csv", "json_lines", "fixed_width", LINES})
@@ -25,7 +26,7 @@ class Mark:
     """A position in the input from which reading can resume.
 
     `offset`, `lines` and `records` count the bytes, lines and records before it. `header` is the
-    number of header lines.
+    number of lines before the first record, which a worker of release 0.2.0 needs to resume.
     """
 
     offset: int = 0
@@ -44,62 +45,43 @@ class ResumableRecords:
         self.mark = mark
         self._start = mark
         self._chunks = chunks
-        self._has_marks = (
-            options.format in _LINE_BASED_FORMATS
-            and options.compression == "none"
-            and options.charset not in TRANSCODED_CHARSETS
-        )
-        self._candidate: Mark | None = None
-        """A line boundary that becomes a resume point once no record is known to span it."""
-        self._records = self._read(options)
+        self._options = options
+        self._boundaries: deque[Mark] = deque()
+        """Line boundaries that the reader has received. One that starts a record becomes a mark."""
 
     def __iter__(self) -> Iterator[ReadResult]:
-        start, last_line, is_first = self._start, 0, not self._start.offset
-        for record in self._records:
-            line, number = record.line, record.number
-            if start.offset:
-                line, number = line - start.header + start.lines, number + start.records
-            elif is_first:
-                start, is_first = replace(start, header=line - 1), False
-                self.mark = start
-            # A record that started before the boundary spans it, so the boundary is not a valid
-            # mark.
-            candidate, self._candidate = self._candidate, None
-            if candidate is not None and line > candidate.lines >= last_line:
-                self.mark = replace(candidate, records=number, header=start.header)
-            last_line = line
-            yield replace(record, line=line, number=number) if start.offset else record
+        start, boundaries = self._start, self._boundaries
+        if start.offset:
+            records = read_rest(self._chunks(0), self._rest(), start.lines + 1, self._options)
+        else:
+            records = read(self._rest(), self._options)
+        is_first = not start.offset
+        for record in records:
+            if is_first:
+                self.mark, is_first = replace(start, header=record.line - 1), False
+            number = record.number + start.records
+            while boundaries and boundaries[0].lines < record.line:
+                boundary = boundaries.popleft()
+                if boundary.lines + 1 == record.line and self._has_marks:
+                    self.mark = replace(boundary, records=number, header=self.mark.header)
+            yield replace(record, number=number) if start.records else record
 
-    def _read(self, options: ReadOptions) -> Iterator[ReadResult]:
-        if self._start.offset and not self._start.header:
-            beginning = b""
-            for chunk in self._chunks(0):
-                beginning += chunk
-                if len(beginning) >= len(codecs.BOM_UTF8):
-                    break
-            is_utf8 = beginning.startswith(codecs.BOM_UTF8)
-            charset = "utf-8" if is_utf8 else options.charset
-            options = replace(options, charset=charset, is_middle=True)
-        yield from read(self._input_chunks(), options)
+    @property
+    def _has_marks(self) -> bool:
+        """Whether the reader's lines are the input's bytes up to each LF."""
+        options, report = self._options, self._options.report
+        return (
+            options.format in _LINE_BASED_FORMATS
+            and options.compression == "none"
+            and report.detected.get("charset", options.charset) not in TRANSCODED_CHARSETS
+            and not report.has_cr_lines
+        )
 
-    def _input_chunks(self) -> Iterator[bytes]:
-        start = self._start
-        if start.offset and start.header:
-            yield self._header(start.header)
-        offset, lines = start.offset, start.lines
-        for chunk in self._chunks(start.offset):
-            yield chunk
-            # When the reader asks for another chunk, it has consumed every complete line of this
-            # one.
+    def _rest(self) -> Iterator[bytes]:
+        offset, lines = self._start.offset, self._start.lines
+        for chunk in self._chunks(offset):
             if self._has_marks and (end := chunk.rfind(b"\n") + 1):
                 lines += chunk.count(b"\n")
-                self._candidate = Mark(offset + end, lines)
+                self._boundaries.append(Mark(offset + end, lines))
             offset += len(chunk)
-
-    def _header(self, lines: int) -> bytes:
-        content = b""
-        for chunk in self._chunks(0):
-            content += chunk
-            if content.count(b"\n") >= lines:
-                break
-        return b"\n".join([*content.split(b"\n")[:lines], b""])
+            yield chunk

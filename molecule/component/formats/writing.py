@@ -1,13 +1,12 @@
 """Serialize document values in any supported format. Equal values produce equal bytes."""
 
 import codecs
-import csv
 from collections.abc import Sequence
-from decimal import Decimal
-from typing import Any, Final
+from typing import Any
 
 import orjson
 
+from molecule.component.formats.delimited.writing import format_csv
 from molecule.component.formats.edi.writing import format_edi
 from molecule.component.formats.excel_writing import excel_bytes
 from molecule.component.formats.fixed_width import format_fixed_width
@@ -57,7 +56,8 @@ def write(
         return excel_bytes(_columns(rows, layout.columns, format_), rows, layout)
     if isinstance(layout, ParquetLayout):
         return parquet_bytes(rows, layout)
-    return _encode(_csv(rows, layout or CsvLayout()), charset)
+    layout = layout or CsvLayout()
+    return _encode(format_csv(_columns(rows, layout.columns, "csv"), rows, layout), charset)
 
 
 def _columns(rows: list[Any], declared: Sequence[str], format_: str) -> list[str]:
@@ -84,52 +84,6 @@ def _columns(rows: list[Any], declared: Sequence[str], format_: str) -> list[str
                     field=name,
                 )
     return list(names)
-
-
-_CRLF: Final = "\r\n"
-
-
-class _RowBuffer:
-    """A minimal file object for `csv.writer` that replaces the CRLF at the end of each row."""
-
-    def __init__(self, line_end: str) -> None:
-        self.parts: list[str] = []
-        self._line_end = line_end
-
-    def write(self, text: str) -> None:
-        self.parts.append(text.removesuffix(_CRLF) + self._line_end)
-
-
-def _csv(rows: list[Any], layout: CsvLayout) -> str:
-    names = _columns(rows, layout.columns, "csv")
-    out = _RowBuffer(layout.line_end)
-    writer = csv.writer(
-        out,
-        delimiter=layout.delimiter,
-        quotechar=layout.quote or None,
-        quoting=csv.QUOTE_MINIMAL if layout.quote else csv.QUOTE_NONE,
-        # The writer quotes fields that contain a character of the terminator, so this makes it
-        # quote every CR and LF.
-        lineterminator=_CRLF,
-    )
-    try:
-        if layout.has_header:
-            writer.writerow(names)
-        writer.writerows([[_cell(row.get(name)) for name in names] for row in rows])
-    except csv.Error:
-        message = (
-            "format csv: a field contains the delimiter or a line break, but quoting is "
-            "disabled; set layout.quote to a quote character"
-        )
-        raise data_error(message, field="format") from None
-    return "".join(out.parts)
-
-
-def _cell(value: Any) -> Any:
-    """Prepare a value for `csv.writer`. Avoid exponents, which few receivers can parse."""
-    if isinstance(value, float) and "e" in repr(value):
-        return format(Decimal(repr(value)), "f")
-    return "" if value is None else value
 
 
 def _encode(text: str, charset: str, errors: str = "strict") -> bytes:

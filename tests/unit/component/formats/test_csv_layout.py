@@ -61,7 +61,7 @@ def test_columns_are_written_in_their_order_and_no_others() -> None:
 def test_a_header_with_other_columns_than_the_layout_makes_all_unreadable() -> None:
     assert read_rows(b"a,b\n1,2\n", {"columns": ["b", "a"]}) == [{"a": "1", "b": "2"}]
     with pytest.raises(
-        UnreadableInput, match=r"does not match layout\.columns; the file has these columns: a, c"
+        UnreadableInput, match=r"does not match layout\.columns; missing: 'b'; unknown: 'c'"
     ):
         read_rows(b"a,c\n1,2\n", {"columns": ["b", "a"]})
 

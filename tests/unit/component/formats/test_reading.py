@@ -10,11 +10,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from molecule.component.formats import csv_reading, writing
+from molecule.component.formats import writing
 from molecule.component.formats.decompression import decompress_gzip
 from molecule.component.formats.layouts import CsvLayout
-from molecule.component.formats.reading import lines, read
+from molecule.component.formats.reading import read
 from molecule.component.formats.records import BadRecord, ReadOptions, Record, UnreadableInput
+from molecule.component.formats.text_input import lines
 
 CSV = ReadOptions("csv")
 CELL = st.text(alphabet=st.sampled_from('ab,"\n \r;'), max_size=6)
@@ -63,34 +64,6 @@ def test_a_quoted_field_goes_over_line_ends_and_lines_are_still_counted() -> Non
     ]
 
 
-def test_reading_a_long_quoted_field_costs_as_much_as_it_is_long(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    field = '""name"": ""x"",\n' * 12_000
-    content = f'a,b\n1,"{field}"\n2,3\n'.encode()
-    is_open, looked_at = csv_reading._Rows._ends_inside_quotes, 0
-
-    def counted(rows: csv_reading._Rows, line: bytes, *, inside: bool = False) -> bool:
-        nonlocal looked_at
-        looked_at += len(line)
-        return is_open(rows, line, inside=inside)
-
-    monkeypatch.setattr(csv_reading._Rows, "_ends_inside_quotes", counted)
-    assert [record["a"] for record in valid_values(content, size=65536)] == ["1", "2"]
-    assert 0 < looked_at <= len(content)
-
-
-def test_one_bad_row_spoils_no_other() -> None:
-    content = b'a,b\n1,2\n1,2,3\n\xff,1\n"open,1\nlast,1\n'
-    assert read_outcomes(content) == [
-        (0, 2, ""),
-        (1, 3, "the row has 3 fields, but the header has 2"),
-        (2, 4, "invalid utf-8 at byte 0 of the row"),
-        (3, 5, "invalid CSV: unexpected end of data"),
-        (4, 6, ""),
-    ]
-
-
 def test_a_quote_inside_a_plain_field_is_a_letter() -> None:
     assert valid_values(b'a,b\n5" pipe,1\n6" pipe,2\n') == [
         {"a": '5" pipe', "b": "1"},
@@ -109,16 +82,10 @@ def test_of_a_record_over_the_bound_nothing_is_taken_for_another(format_: str) -
     assert [reason for _, _, reason in found] == ["", too_long, ""]
 
 
-@pytest.mark.parametrize("content", [b"", b"\n1\n", b"a,,b\n", b"a,a\n", b"\xff\n", b'"a\n'])
+@pytest.mark.parametrize("content", [b"", b"a,,b\n1,2,3\n", b"a,a\n", b"\xff\n", b'"a\n'])
 def test_a_header_that_names_no_columns_makes_all_unreadable(content: bytes) -> None:
     with pytest.raises(UnreadableInput):
         list(read([content], CSV))
-
-
-def test_a_file_whose_lines_end_with_cr_alone_is_not_taken_for_an_empty_one() -> None:
-    with pytest.raises(UnreadableInput, match="CR-only"):
-        list(read([b"a,b\r1,2\r3,4\r"], CSV))
-    assert valid_values(b'a,"b\r(c)"\r\n1,2\r\n') == [{"a": "1", "b\r(c)": "2"}]
 
 
 def test_json_lines_keep_bad_lines_apart() -> None:

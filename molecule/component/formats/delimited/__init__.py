@@ -1,0 +1,1 @@
+"""Read and write CSV and other delimited text. Start with `reading.py`."""

@@ -1,0 +1,246 @@
+"""Detect the delimiter and the first row of a table from the first lines of a file.
+
+`csv.Sniffer` is not used, because it finds a delimiter in one-column files and cannot report doubt.
+Here, the default reading (commas, with the header in the first row) wins unless another one fits
+the sample better. A plausible reading that was not chosen becomes a warning.
+"""
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from molecule.component.formats.delimited.layout import CsvLayout
+from molecule.component.formats.delimited.rows import (
+    UNCLOSED_QUOTE,
+    Dialect,
+    Row,
+    RowReader,
+    is_blank,
+)
+from molecule.component.formats.records import ReadOptions, UnreadableInput
+from molecule.component.formats.text_input import NumberedLine
+
+_DELIMITERS: Final = ",;\t|"
+_TITLE_ROWS_MAX: Final = 50
+_SEP_LINE: Final = re.compile(rb'"?sep=([^\w\r\n"\x80-\xff])"?[,;\t ]*[\r\n]*', re.IGNORECASE)
+_NUMBER_OR_DATE: Final = re.compile(r"\s*[-+]?[$€£]?\d[\d\s.,:/'TZ+-]*[%€]?\s*")
+COMMENT_PREFIXES: Final = (b"# ", b"```")
+"""The starts of comment lines and Markdown code fences. `#1001` could be a value."""
+
+
+@dataclass(frozen=True, slots=True)
+class Candidate:
+    """One way to read the sample: its non-blank rows, of which the first `start` are a title."""
+
+    dialect: Dialect
+    rows: Sequence[Row]
+    has_header: bool
+    width: int
+    start: int = 0
+    possible_start: int = 0
+    """A later row that could be the header, although the evidence is too weak to choose it."""
+
+    @property
+    def data(self) -> Sequence[Row]:
+        """The rows below the header."""
+        return self.rows[self.start + self.has_header :]
+
+    @property
+    def fit(self) -> float:
+        """The fraction of the rows below the header that have the table's width."""
+        return _fit(self.data, self.width)
+
+
+def detect(
+    sample: Sequence[NumberedLine], options: ReadOptions, layout: CsvLayout, *, is_whole: bool
+) -> Candidate:
+    """Return the best reading of `sample`. Raises `UnreadableInput` if two are equally good."""
+    declared = layout.delimiter
+    match = _SEP_LINE.fullmatch(sample[0][1]) if sample and layout.has_header else None
+    if match and match[1].decode() != layout.quote:
+        declared, sample = match[1].decode(), sample[1:]
+    default = declared or ","
+    present = [
+        delimiter
+        for delimiter in _DELIMITERS
+        if delimiter not in {default, layout.quote}
+        and len(layout.columns) != 1
+        and any(delimiter.encode() in content for _, content in sample)
+    ]
+    first, *others = (
+        _candidate(
+            sample,
+            Dialect(delimiter, layout.quote, options.charset, options.codec),
+            layout,
+            is_whole=is_whole,
+        )
+        for delimiter in (default, *present)
+    )
+    chosen = first if declared else _choose(first, others, options)
+    if chosen.width == 1:
+        _warn_about_one_column(others, options)
+    return chosen
+
+
+def _candidate(
+    sample: Sequence[NumberedLine], dialect: Dialect, layout: CsvLayout, *, is_whole: bool
+) -> Candidate:
+    def split(dialect: Dialect) -> Candidate:
+        size = sum(len(content) for _, content in sample)
+        rows: list[Row] = []
+        for row in RowReader(iter(sample), dialect, (), size):
+            if row[3] == UNCLOSED_QUOTE and not is_whole and len(rows) > 1:
+                break  # The field may end after the sample, and its lines are not rows.
+            if not is_blank(row, dialect):
+                rows.append(row)
+        if not layout.has_header or not rows:
+            return Candidate(dialect, rows, layout.has_header, len(layout.columns))
+        candidate = Candidate(dialect, rows, True, _width(rows[0]))
+        return candidate if layout.first_row else _skip_title(candidate, layout)
+
+    plain = split(replace(dialect, trim=bool(layout.trim)))
+    if layout.trim is None and _has_space_after_delimiters(plain):
+        return split(replace(dialect, trim=True))
+    return plain
+
+
+def _has_space_after_delimiters(candidate: Candidate) -> bool:
+    """Return whether the header and the rows have a space or quote after every delimiter."""
+    if not candidate.has_header or candidate.width <= 1:
+        return False
+    dialect = candidate.dialect
+    header, *rows = candidate.rows[candidate.start :]
+    return all(name.startswith(" ") for name in header[2][1 : candidate.width]) and all(
+        text[:1] in {"", " "} or (dialect.quote and dialect.quote.encode() in content)
+        for _, content, fields, _ in rows
+        for text in fields[1:]
+    )
+
+
+def _skip_title(candidate: Candidate, layout: CsvLayout) -> Candidate:
+    """Move the header to a later row if the rows above it are clearly not part of the table."""
+    rows = candidate.rows
+    if layout.columns:
+        for start, row in enumerate(rows[:_TITLE_ROWS_MAX]):
+            if {name.strip() for name in row[2]} - {""} == {
+                name.strip() for name in layout.columns
+            }:
+                return replace(candidate, start=start, width=_width(row))
+        return candidate
+    title_cells = 0
+    for start, row in enumerate(rows[:_TITLE_ROWS_MAX]):
+        cells = len(_filled(row))
+        if row[1].startswith(COMMENT_PREFIXES):
+            continue
+        below = rows[start + 1 :]
+        if start and cells > max(title_cells, 1) and _is_header(row, below):
+            if _is_title(candidate, start, title_cells):
+                return replace(candidate, start=start, width=_width(row))
+            return replace(candidate, possible_start=start)
+        title_cells = max(title_cells, cells)
+    return candidate
+
+
+def _is_title(candidate: Candidate, start: int, title_cells: int) -> bool:
+    """Return whether the rows above the header-like row `start` can only be a title."""
+    rows = candidate.rows
+    first, above, header, below = rows[0], rows[:start], rows[start], rows[start + 1 :]
+    if _fit(above[1:], _width(first)) == 1 and has_typed_column(first, above[1:], rows_min=2):
+        return False  # The file holds two tables.
+    is_set_apart = header[0] > above[-1][0] + max(1, above[-1][1].count(b"\n"))
+    is_comment = title_cells == 0
+    if has_typed_column(header, below):
+        return is_set_apart or title_cells * 2 <= len(_filled(header))
+    # With only text below it, the row could be data. It is the header if the first row cannot be.
+    is_padded = len(first[2]) == len(header[2]) and title_cells * 2 <= len(_filled(header))
+    is_one_column = candidate.dialect.delimiter != "," and b"," not in first[1]
+    if is_comment:
+        return first[1].startswith(b"```") or start > 1 or _width(first) < _width(header)
+    return is_padded or (is_set_apart and not (is_one_column and _width(first) == 1))
+
+
+def _is_header(row: Row, below: Sequence[Row]) -> bool:
+    """Return whether a row has distinct names and the width of the rows below it."""
+    names = _filled(row)
+    return (
+        len(set(names)) == len(names)
+        and sum(map(is_number_or_date, names)) == 0
+        and _fit(below, _width(row)) > 1 / 2
+    )
+
+
+def has_typed_column(header: Row, below: Sequence[Row], *, rows_min: int = 1) -> bool:
+    """Return whether some column has text in `header`, but mostly numbers or dates below it."""
+    for at, name in enumerate(header[2]):
+        values = [row[2][at] for row in below if at < len(row[2]) and row[2][at].strip()]
+        typed = sum(map(is_number_or_date, values))
+        is_name = name.strip() and not is_number_or_date(name)
+        if is_name and typed >= rows_min and typed * 3 >= len(values) * 2:
+            return True
+    return False
+
+
+def is_number_or_date(text: str) -> bool:
+    """Return whether a field looks like a number, date or time in any common notation."""
+    return _NUMBER_OR_DATE.fullmatch(text[:40]) is not None
+
+
+def _choose(comma: Candidate, others: Sequence[Candidate], options: ReadOptions) -> Candidate:
+    tables = [item for item in (comma, *others) if _is_table(item)]
+    if not tables:
+        return comma
+    best_fit = max(item.fit for item in tables)
+    chosen, *rivals = (item for item in tables if item.fit == best_fit)
+    if not chosen.data:
+        return max((chosen, *rivals), key=lambda item: item.width)
+    rivals = [item for item in rivals if item.data and best_fit > 1 / 2]
+    if rivals:
+        rival = max(rivals, key=lambda item: item.width)
+        message = (
+            f"the delimiter is ambiguous: {chosen.dialect.delimiter!r} gives {chosen.width} "
+            f"columns and {rival.dialect.delimiter!r} gives {rival.width}; set layout.delimiter"
+        )
+        if chosen is not comma or (rival.width > comma.width and rival.start <= comma.start):
+            raise UnreadableInput(message)
+        options.report.warn(f"{message} (the file was read with commas)")
+    return chosen
+
+
+def _is_table(candidate: Candidate) -> bool:
+    """Return whether the delimiter divides the header, and most rows unless it is the comma."""
+    if candidate.width <= 1:
+        return False
+    divided = sum(len(row[2]) > 1 for row in candidate.data)
+    return candidate.dialect.delimiter == "," or divided * 2 > len(candidate.data) - 1
+
+
+def _warn_about_one_column(others: Sequence[Candidate], options: ReadOptions) -> None:
+    for other in others:
+        delimiter = other.dialect.delimiter
+        if start := other.start or other.possible_start:
+            options.report.warn(
+                f"the file was read as one column, but line {other.rows[start][0]} may be a "
+                f"header with the delimiter {delimiter!r}; if so, set layout.first_row and "
+                "layout.delimiter"
+            )
+        elif other.width > 1:
+            options.report.warn(
+                f"the file was read as one column, but its header contains {delimiter!r}; if that "
+                "is the delimiter, set layout.delimiter"
+            )
+
+
+def _fit(rows: Sequence[Row], width: int) -> float:
+    fitting = sum(_width(row) <= width <= len(row[2]) for row in rows)
+    return fitting / len(rows) if rows else 1.0
+
+
+def _width(row: Row) -> int:
+    """Return the number of fields up to the last one that is not blank."""
+    fields = row[2]
+    return next((at for at in range(len(fields), 0, -1) if fields[at - 1].strip()), 0)
+
+
+def _filled(row: Row) -> list[str]:
+    return [text for field in row[2] if (text := field.strip())]

@@ -1,0 +1,174 @@
+"""Read delimited text (RFC 4180 and its common variations) as records.
+
+A row is a bad record if it has the wrong number of fields, cannot be decoded, exceeds the size
+limit, has a stray quote or has a value that contradicts its column's kind.
+"""
+
+import csv
+import re
+from collections import deque
+from collections.abc import Iterable, Iterator
+from typing import Any, Final
+
+from molecule.component.formats.delimited.detection import COMMENT_PREFIXES
+from molecule.component.formats.delimited.layout import CsvLayout
+from molecule.component.formats.delimited.rows import Row, RowReader, is_blank, split_line
+from molecule.component.formats.delimited.table import Table, read_table
+from molecule.component.formats.delimited.typed_values import FieldTypes
+from molecule.component.formats.records import (
+    EXCERPT_BYTES,
+    BadRecord,
+    ReadOptions,
+    ReadResult,
+    Record,
+)
+from molecule.component.formats.text_input import NumberedLine
+
+_TOTAL: Final = re.compile(
+    r"\s*(?:(?:grand |sub)?totals?|sum|summe|gesamt|totaal|totale):?\s*", re.IGNORECASE
+)
+
+
+def csv_records(
+    lines: Iterator[NumberedLine],
+    options: ReadOptions,
+    layout: CsvLayout,
+    resumed: Iterator[NumberedLine] | None = None,
+) -> Iterator[ReadResult]:
+    """Yield each row as a mapping of column names to values.
+
+    If `resumed` is set, the rows come from it, and `lines` only determines the table's structure.
+    Raises `UnreadableInput` if the header is invalid or the structure is ambiguous.
+    """
+    table, below_header = read_table(lines, options, layout)
+    rows: Iterable[Row] = RowReader(
+        resumed or below_header,
+        table.dialect,
+        table.widths,
+        options.record_bytes_max,
+        options.report.warn,
+    )
+    if layout.footer_rows:
+        rows = _without_footer(rows, layout.footer_rows, table)
+    yield from _RecordBuilder(table, options, layout).records(rows)
+
+
+def _without_footer(rows: Iterable[Row], count: int, table: Table) -> Iterator[Row]:
+    held: deque[Row] = deque()
+    for row in rows:
+        if not is_blank(row, table.dialect):
+            held.append(row)
+            if len(held) > count:
+                yield held.popleft()
+
+
+class _RecordBuilder:
+    """Turns the rows of one table into records."""
+
+    def __init__(self, table: Table, options: ReadOptions, layout: CsvLayout) -> None:
+        self._table = table
+        self._options = options
+        self._layout = layout
+        self._widths = table.widths
+        self._types = FieldTypes(layout)
+        self._converted = [
+            (at, name, layout.kinds.get(name))
+            for at, name in enumerate(table.names)
+            if name and (layout.nulls or name in layout.kinds)
+        ]
+        self._unnamed = [at for at, name in enumerate(table.names) if not name]
+
+    def records(self, rows: Iterable[Row]) -> Iterator[ReadResult]:
+        """Yield a result for each row that is neither blank nor a comment."""
+        names, dialect = self._table.names, self._table.dialect
+        width, bytes_max = len(names), self._options.record_bytes_max
+        is_plain = not (self._converted or self._unnamed or dialect.trim)
+        number, last = 0, None
+        for row in rows:
+            line, content, fields, error = row
+            is_regular = len(fields) == width and fields[0].strip(" \t\x1a")
+            if not is_regular and self._is_skipped(row):
+                # Numbers are part of idempotency keys and checkpoints, so the numbers of later
+                # records must not depend on which rows a release skips.
+                number += bool(content.strip(b"\r\n"))
+                continue
+            last = row
+            if is_regular and is_plain and len(content) <= bytes_max and not error:
+                yield Record(number, line, dict(zip(names, fields, strict=True)), len(content))
+                number += 1
+                continue
+            for part in self._split_at_carriage_returns(row):
+                yield self._record(number, part)
+                number += 1
+        if last is not None and not self._layout.footer_rows:
+            self._warn_about_totals(last)
+
+    def _is_skipped(self, row: Row) -> bool:
+        content = row[1]
+        if len(self._table.names) == 1:
+            return not content.strip(b"\r\n\x1a" + self._table.dialect.delimiter.encode())
+        is_comment = len(row[2]) == 1 and content.startswith(COMMENT_PREFIXES)
+        if is_comment:
+            self._options.report.warn("comment lines between or below the rows were skipped")
+        return is_comment or is_blank(row, self._table.dialect)
+
+    def _split_at_carriage_returns(self, row: Row) -> list[Row]:
+        """Split an invalid row into valid ones, for a file that mixes CR with other line ends."""
+        line, content, fields, _ = row
+        if len(fields) in self._widths or b"\r" not in content.rstrip(b"\r\n"):
+            return [row]
+        dialect, parts = self._table.dialect, []
+        for piece in filter(None, content.splitlines()):
+            try:
+                fields, is_open = split_line(piece.decode(dialect.codec), dialect)
+            except (csv.Error, UnicodeDecodeError):
+                return [row]
+            if is_open or len(fields) not in self._widths:
+                return [row]
+            parts.append((line, piece, fields, ""))
+        return parts
+
+    def _record(self, number: int, row: Row) -> ReadResult:
+        line, content, fields, _ = row
+        reason, column = self._structure_problem(row), 0
+        if not reason:
+            if self._table.dialect.trim:
+                fields = [text.strip() for text in fields]
+            value: dict[str, Any] = dict(zip(self._table.names, fields, strict=False))
+            value.pop("", None)
+            for at, name, kind in self._converted:
+                try:
+                    value[name] = self._types.parse(fields[at], kind)
+                except ValueError as error:
+                    reason, column = f"column {name!r}: {error}", at + 1
+                    break
+            else:
+                return Record(number, line, value, len(content))
+        return BadRecord(number, line, reason, content[:EXCERPT_BYTES], column)
+
+    def _structure_problem(self, row: Row) -> str:
+        _, content, fields, error = row
+        options = self._options
+        if len(content) > options.record_bytes_max:
+            return f"the row is longer than the limit of {options.record_bytes_max} bytes"
+        if error:
+            return error
+        if len(fields) not in self._widths:
+            source = "the header" if self._layout.has_header else "layout.columns"
+            hint = self._table.hint
+            if not hint and len(fields) == 1 and " " in fields[0].strip():
+                hint = "; if it is a footer, set layout.footer_rows"
+            return f"the row has {len(fields)} fields, but {source} has {self._widths.start}{hint}"
+        for at in self._unnamed:
+            if at < len(fields) and fields[at].strip():
+                return f"column {at + 1} has a value but no name"
+        return ""
+
+    def _warn_about_totals(self, last: Row) -> None:
+        line, _, fields, _ = last
+        label = next((text for text in fields if text.strip()), "")
+        if len(fields) > 1 and _TOTAL.fullmatch(label):
+            self._options.report.warn(
+                f"the last row, on line {line}, looks like a row of totals; to skip "
+                "it, set layout.footer_rows"
+            )
