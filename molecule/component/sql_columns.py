@@ -20,6 +20,9 @@ TYPES: Final = re.compile(
 )
 """The column types that a process designer may declare."""
 _INTEGER_TYPES: Final = ("INTEGER", "BIGINT", "HUGEINT")
+_DATE_TYPES: Final = ("DATE", "TIMESTAMP", "TIMESTAMPTZ")
+_SHORT_YEAR: Final = re.compile(r"\s*-?[0-9]{1,3}(?![0-9])")
+"""DuckDB takes the first number of a date as its year, so `01/03/26` would be in the year 1."""
 _EXACT_MAX: Final = 2**53 - 1
 _BIGINT_MAX: Final = 2**63 - 1
 
@@ -107,6 +110,8 @@ def _declared_column(name: str, kind: str) -> Column:
     if kind in _INTEGER_TYPES or kind.startswith("DECIMAL"):
         places = int(match["places"] or 0) if match else 0
         return Column(name, kind, "VARCHAR", _number_converter(name, kind, places))
+    if kind in _DATE_TYPES:
+        return Column(name, kind, "VARCHAR", _date_converter(name, kind))
     return Column(name, kind, "VARCHAR", _json if kind == "JSON" else _text)
 
 
@@ -119,6 +124,23 @@ def _number_converter(name: str, kind: str, places: int) -> Callable[[Any], str]
             where = f"columns.{name}"
             raise data_error(f"{where}: {format_value(value)} is not a valid {kind}", field=where)
         return format(number, "f")
+
+    return convert
+
+
+def _date_converter(name: str, kind: str) -> Callable[[Any], str]:
+    """Return a converter that rejects dates which do not start with a four-digit year."""
+
+    def convert(value: Any) -> str:
+        text = _text(value)
+        if _SHORT_YEAR.match(text):
+            where = f"columns.{name}"
+            raise data_error(
+                f"{where}: {format_value(value)} is not a valid {kind}; the date must have the "
+                "form YYYY-MM-DD",
+                field=where,
+            )
+        return text
 
     return convert
 

@@ -7,6 +7,7 @@ elements that openpyxl would keep in memory.
 Invariant: a file that passes the check can be read within these memory limits.
 """
 
+import re
 import struct
 import zipfile
 import zlib
@@ -26,6 +27,21 @@ sheet's one million rows.
 _TAGLESS_BYTES_MAX: Final = 16 * 1024 * 1024
 _CHUNK_BYTES: Final = 256 * 1024
 _OLE_SIGNATURE: Final = b"\xd0\xcf\x11\xe0"
+_PROBE_BYTES: Final = 4096
+_OTHER_FILES: Final = (
+    (rb"\Z", "it is empty"),
+    (rb"PK", "its zip archive is truncated or corrupt"),
+    (rb"(?s)<.*<(?:ss:)?Workbook\b", "it is an Excel 2003 XML spreadsheet; save it as .xlsx"),
+    (
+        rb"(?is)(?=<|MIME-Version).*<(?:html|table)\b",
+        "it is HTML; open it in Excel and save it as .xlsx",
+    ),
+    (rb"<", "it is XML; save it as .xlsx, or set `format: xml`"),
+    (rb"%PDF", "it is a PDF document"),
+    (rb"[^\1-\10\16-\31]*\Z", "it is plain text; if it is CSV, set `format: csv`"),
+    (rb"", "it is not an .xlsx workbook; if it is compressed, set `compression`"),
+)
+"""Patterns for the start of a file that is not a workbook, with the explanation for each."""
 _PARSED_SUFFIXES: Final = (".xml", ".rels")
 _IGNORED_PREFIXES: Final = (
     "customXml/", "xl/charts/", "xl/comments", "xl/drawings/", "xl/embeddings/", "xl/media/",
@@ -51,11 +67,7 @@ def has_formulas(content: bytes) -> bool:
 
     Raises `UnreadableInput` if the file is corrupt or exceeds a limit.
     """
-    if content.startswith(_OLE_SIGNATURE):
-        raise UnreadableInput(
-            "legacy .xls and password-protected files are not supported; save the file as "
-            ".xlsx without a password"
-        )
+    _check_signature(content)
     any_formulas, bytes_left = False, _UNPACKED_BYTES_MAX
     try:
         with zipfile.ZipFile(BytesIO(content)) as archive:
@@ -64,6 +76,7 @@ def has_formulas(content: bytes) -> bool:
             raise UnreadableInput(
                 f"invalid Excel file: the archive has more than {_PARTS_MAX} parts"
             )
+        _check_parts({part.filename for part in parts})
         for part in parts:
             name = part.filename
             is_read = name.endswith(_PARSED_SUFFIXES) and not name.startswith(_IGNORED_PREFIXES)
@@ -81,6 +94,31 @@ def has_formulas(content: bytes) -> bool:
     except _CORRUPTION_ERRORS as error:
         raise UnreadableInput(f"invalid Excel file: {error}") from None
     return any_formulas
+
+
+def _check_signature(content: bytes) -> None:
+    """Name the actual type of a file that is not a zip archive. Many exports only end in .xls."""
+    if content.startswith(_OLE_SIGNATURE):
+        raise UnreadableInput(
+            "legacy .xls and password-protected files are not supported; save the file as "
+            ".xlsx without a password"
+        )
+    if zipfile.is_zipfile(BytesIO(content)):
+        return
+    text = content[:_PROBE_BYTES].lstrip(b"\xef\xbb\xbf\xff\xfe").replace(b"\0", b"").strip()
+    reason = next(reason for pattern, reason in _OTHER_FILES if re.match(pattern, text))
+    raise UnreadableInput(f"invalid Excel file: {reason}")
+
+
+def _check_parts(names: set[str]) -> None:
+    if "xl/workbook.bin" in names or {"mimetype", "content.xml"} <= names:
+        raise UnreadableInput(
+            "binary .xlsb and OpenDocument files are not supported; save the file as .xlsx"
+        )
+    if not any(name.endswith(_PARSED_SUFFIXES) for name in names):
+        raise UnreadableInput(
+            "invalid Excel file: it is a zip archive of other files; set `compression: zip`"
+        )
 
 
 class _ElementCounter:

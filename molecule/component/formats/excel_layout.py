@@ -7,7 +7,8 @@ from typing import Final
 
 from molecule.component.formats.settings_reader import SettingsReader, named_columns
 
-_ROWS_MAX: Final = 1_048_576
+ROWS_MAX: Final = 1_048_576
+COLUMNS_MAX: Final = 16_384
 _SHEET: Final = re.compile(r"(?!')[^\[\]:*?/\\]{1,31}(?<!')")
 CELL_KINDS: Final = ("text", "number", "boolean", "date", "date_time")
 
@@ -22,6 +23,8 @@ class ExcelLayout:
     first_row: int = 1
     kinds: Mapping[str, str] = field(default_factory=dict)
     """The cell type of each column, by name. Each is one of `CELL_KINDS`."""
+    skips_title: bool = True
+    """True if `first_row` was not set, so the reader may find the header below a title."""
 
 
 def excel_layout(settings: SettingsReader) -> ExcelLayout:
@@ -34,11 +37,11 @@ def excel_layout(settings: SettingsReader) -> ExcelLayout:
             "and no apostrophe at either end",
         )
     columns, has_header = named_columns(settings)
-    first_row = settings.integer("first_row", minimum=1, maximum=_ROWS_MAX, default=1)
+    first_row = settings.integer("first_row", minimum=1, maximum=ROWS_MAX, default=1)
     kinds = {}
     if settings.has("kinds"):
         inner = settings.nested("kinds")
         kinds = {name: inner.choice(name, CELL_KINDS, "") for name in inner.names()}
         if columns and (unknown := kinds.keys() - set(columns)):
             raise inner.error(min(unknown), "this column is not listed in layout.columns")
-    return ExcelLayout(sheet, columns, has_header, first_row, kinds)
+    return ExcelLayout(sheet, columns, has_header, first_row, kinds, not settings.has("first_row"))

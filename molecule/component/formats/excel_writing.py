@@ -12,12 +12,13 @@ from io import BytesIO
 from typing import Any, Final
 
 from molecule.component.formats import decimal_strings
-from molecule.component.formats.excel_layout import ExcelLayout
-from molecule.component.formats.excel_reading import COLUMNS_MAX, ROWS_MAX, missing_library_error
+from molecule.component.formats.excel_cells import DIGITS
+from molecule.component.formats.excel_layout import COLUMNS_MAX, ROWS_MAX, ExcelLayout
+from molecule.component.formats.excel_workbook import missing_library_error
 from molecule.expression.expression import data_error
 
 _TEXT_LENGTH_MAX: Final = 32_767
-_UNWRITABLE: Final = re.compile("[\x00-\x08\x0b-\x1f\ufffe\uffff\ud800-\udfff]")
+_UNWRITABLE: Final = re.compile("[\x00\ufffe\uffff\ud800-\udfff]")
 _FIRST_YEAR: Final = 1900
 _FIXED_CREATION_TIME: Final = dt.datetime(2000, 1, 1, tzinfo=dt.UTC)
 _NUMBER_FORMATS: Final = {"date": "yyyy-mm-dd", "date_time": "yyyy-mm-dd hh:mm:ss"}
@@ -76,7 +77,14 @@ class _Writer:
                 at = _instant(value, kind)
                 self._sheet.write_datetime(line, column, at, self._forms[kind])
             case _:
-                self._sheet.write_string(line, column, _text(value))
+                self._write_text(line, column, _text(value))
+
+    def _write_text(self, line: int, column: int, text: str) -> None:
+        if text.startswith("<r>") and text.endswith("</r>"):
+            # xlsxwriter would take this string for its own rich text markup and not escape it.
+            self._sheet.write_rich_string(line, column, "<", "r", text[2:])
+        else:
+            self._sheet.write_string(line, column, text)
 
 
 def _kind_of(value: Any) -> str:
@@ -99,10 +107,11 @@ def _text(value: Any) -> str:
 def _number(value: Any) -> float:
     text = decimal_strings.format_decimal(value)
     number = float(text)
-    if Decimal(repr(number)) != Decimal(text):
+    digits = text.replace(".", "").strip("-0")
+    if len(digits) > DIGITS or Decimal(repr(number)) != Decimal(text):
         raise ValueError(
-            f"{text[:40]} has more digits than an Excel number can store; round it or write "
-            "it as text"
+            f"{text[:40]} has more digits than an Excel number can store (more than "
+            f"{DIGITS} digits); round it, or set the column to `text` in layout.kinds"
         )
     return number
 

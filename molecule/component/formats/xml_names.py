@@ -2,7 +2,7 @@
 
 The prefixes used in a file are ignored. An element is named by its local name, plus the prefix that
 `layout` assigns to its namespace, if any. Attribute names start with `_`, and an element's text is
-stored under `_`.
+stored under `_`. An element whose own name starts with `_` is therefore stored as `:_NAME`.
 """
 
 import re
@@ -57,8 +57,8 @@ class XmlNames:
     def tag(self, name: str, *, is_attribute: bool = False) -> str:
         """Convert a field name to an lxml tag. Raises `ValueError` for an undeclared prefix."""
         prefix, colon, local = name.rpartition(":")
-        if not colon:
-            return name if is_attribute or not self.default else f"{{{self.default}}}{name}"
+        if not colon or (not prefix and local.startswith("_")):
+            return local if is_attribute or not self.default else f"{{{self.default}}}{local}"
         namespace = {**self.namespaces, **_XML}.get(prefix)
         if namespace is None:
             raise ValueError(f"the prefix {prefix} is not declared in layout.namespaces")

@@ -7,7 +7,11 @@ External resources are never loaded and entities are never expanded. Finished el
 from the tree, so only one record is held in memory.
 """
 
+import re
+from collections import Counter
 from collections.abc import Iterable, Iterator
+from difflib import get_close_matches
+from itertools import chain
 from typing import Any, Final
 
 from molecule.component.formats.records import (
@@ -19,7 +23,7 @@ from molecule.component.formats.records import (
     UnreadableInput,
 )
 from molecule.component.formats.xml_layout import XmlLayout
-from molecule.component.formats.xml_names import TEXT, import_etree
+from molecule.component.formats.xml_names import TEXT, XmlNames, import_etree
 
 _FEED_BYTES: Final = 32 * 1024
 """A fixed feed size, so that results do not depend on how the input is chunked."""
@@ -30,6 +34,21 @@ and an endless tag or comment would exhaust memory.
 _DEPTH_MAX: Final = 100
 """Keeps records within the nesting limit of documents, where each list also adds a level."""
 _WARNINGS_MAX: Final = 1_000
+_PATHS_MAX: Final = 200
+_PATHS_SHOWN: Final = 5
+_SIMILARITY_MIN: Final = 0.8
+_PROLOG: Final = re.compile(rb"(?:\xef\xbb\xbf)?(\s*)(<\?xml\s[^>]*>)")
+_WIDE_ENCODING: Final = re.compile(
+    rb"encoding\s*=\s*.(?:utf-?(?:16|32)|ucs|unicode)", re.IGNORECASE
+)
+_PADDING: Final = b"\0\x1a"
+_EXPLANATIONS: Final = {
+    "Excessive depth": f"elements are nested more than {_DEPTH_MAX} levels deep",
+    "XML_PARSE_HUGE": "a text, attribute or comment is longer than the limit of 10 MB",
+    "Invalid bytes": "Invalid bytes for the encoding; set `charset` to the encoding of the file",
+    "EntityRef": "an & does not start an entity; write it as &amp;",
+}
+"""Replacements for parser messages that name an internal option, or no fix."""
 _FATAL_WARNINGS: Final = {
     "WAR_UNDECLARED_ENTITY": "an entity is not declared",
     "NS_ERR_UNDEFINED_NAMESPACE": "a namespace prefix is not declared",
@@ -55,7 +74,14 @@ def xml_records(
     encoding declaration applies if the process sets no charset.
     """
     etree = import_etree()
+    pieces = _rechunk(chunks)
+    first = next(pieces, b"")
     is_declared = options.charset == "utf-8" and not options.is_text
+    if prolog := _PROLOG.match(first):
+        # Moving leading whitespace behind the declaration keeps the line numbers.
+        first = prolog[2] + prolog[1] + first[prolog.end() :]
+        # A declaration that is legible as ASCII cannot be UTF-16, whatever it claims.
+        is_declared = is_declared and not _WIDE_ENCODING.search(prolog[2])
     parser = etree.XMLPullParser(
         events=("start", "end"),
         encoding=None if is_declared else "utf-8",
@@ -67,7 +93,7 @@ def xml_records(
         remove_pis=True,
     )
     reader = _RecordReader(parser, options, layout)
-    for piece in _rechunk(chunks):
+    for piece in chain((first,) if first else (), pieces):
         try:
             parser.feed(piece)
         except etree.XMLSyntaxError as error:
@@ -81,6 +107,35 @@ def xml_records(
         # Closing the parser makes unclosed elements look complete, so do not yield them.
         raise UnreadableInput(f"invalid XML: {reader.first_error() or error}") from None
     yield from reader.records(0)
+    reader.check_record_was_found()
+
+
+def detect_record(beginning: bytes) -> str:
+    """Suggest `layout.record` from the start of a file: the outermost element that repeats.
+
+    Returns the root element if no element with children or attributes repeats.
+    """
+    etree, names = import_etree(), XmlNames()
+    parser = etree.XMLParser(recover=True, resolve_entities=False, no_network=True)
+    try:
+        root = etree.fromstring(beginning.lstrip(), parser)
+    except etree.XMLSyntaxError:
+        root = None
+    if root is None:
+        # The reader explains what is wrong with the file.
+        return "record"
+    level = [(names.field_name(root.tag), root)]
+    while level:
+        level = [
+            (f"{path}/{names.field_name(child.tag)}", child)
+            for path, parent in level
+            for child in parent.iterchildren(etree.Element)
+            if len(child) or child.attrib
+        ]
+        for path, count in Counter(path for path, _ in level).most_common(1):
+            if count > 1:
+                return path
+    return names.field_name(root.tag)
 
 
 def _rechunk(chunks: Iterable[bytes]) -> Iterator[bytes]:
@@ -90,6 +145,9 @@ def _rechunk(chunks: Iterable[bytes]) -> Iterator[bytes]:
         while len(buffer) >= _FEED_BYTES:
             yield bytes(buffer[:_FEED_BYTES])
             del buffer[:_FEED_BYTES]
+    # Some systems pad files with NUL or Ctrl-Z. In UTF-16, a NUL is part of the last character.
+    if b"\0" not in (content := buffer.rstrip(_PADDING)) and content.rstrip().endswith(b">"):
+        buffer = content
     if buffer:
         yield bytes(buffer)
 
@@ -107,6 +165,9 @@ class _RecordReader:
         self._fed = 0
         self._tagless = 0
         self._record_fed = 0
+        self._report = options.report
+        self._other_paths: Counter[str] = Counter()
+        """The paths of the elements before the first record."""
 
     def records(self, fed: int) -> Iterator[ReadResult]:
         """Yield the records that were completed by the last `fed` bytes."""
@@ -130,7 +191,34 @@ class _RecordReader:
     def first_error(self) -> str:
         """Return the parser's first error. Later errors are usually caused by it."""
         errors = self._parser.feed_error_log.filter_from_errors()
-        return f"line {errors[0].line}: {errors[0].message.strip()}" if len(errors) else ""
+        if not len(errors):
+            return ""
+        message = errors[0].message.strip()
+        reason = next((text for part, text in _EXPLANATIONS.items() if part in message), message)
+        return f"line {errors[0].line}: {reason}"
+
+    def check_record_was_found(self) -> None:
+        """Raise `UnreadableInput` if there was no record, but an element that was probably meant.
+
+        A file with only unrelated elements may be an export without records, so it gets a warning.
+        """
+        if self._number:
+            return
+        name = _bare_name(self._layout.record[-1])
+        similar = [
+            path
+            for path, count in self._other_paths.items()
+            if _bare_name(path) == name
+            or (count > 1 and get_close_matches(name, [_bare_name(path)], cutoff=_SIMILARITY_MIN))
+        ]
+        message = (
+            f"no element matches layout.record ({'/'.join(self._layout.record)}); the file has "
+            f"{', '.join((similar or list(self._other_paths))[:_PATHS_SHOWN])}"
+        )
+        if similar:
+            raise UnreadableInput(message)
+        if len(self._other_paths) > 1:
+            self._report.warn(message)
 
     def _is_long(self) -> bool:
         return self._fed - self._record_fed > self._bytes_max + _FEED_BYTES
@@ -150,6 +238,10 @@ class _RecordReader:
         if self._record is None and tuple(candidate) == path:
             self._record = element
             self._record_fed = self._fed
+        elif self._record is None and not self._number:
+            other = "/".join(self._path)
+            if other in self._other_paths or len(self._other_paths) < _PATHS_MAX:
+                self._other_paths[other] += 1
 
     def _finish_record(self, element: Any) -> ReadResult:
         number, line = self._number, element.sourceline
@@ -203,15 +295,14 @@ class _ElementConverter:
         tags: dict[str, str] = {}
         for child in element:
             name = self._names.field_name(child.tag)
-            if name.startswith("_"):
-                raise _InvalidElement(
-                    child.sourceline,
-                    f"{name}: element names cannot start with _, which is reserved for attributes",
-                )
+            is_list = name in self._lists
+            name = f":{name}" if name.startswith("_") else name
             if tags.setdefault(name, child.tag) != child.tag:
                 raise _InvalidElement(child.sourceline, _ambiguous_name_message(name))
             self._count(line, name)
-            self._add(fields, name, self.convert(child, depth + 1))
+            _add_child(
+                fields, name, self.convert(child, depth + 1), is_list=is_list or name in self._lists
+            )
             text += child.tail or ""
         if tags and text.strip():
             reason = (
@@ -224,18 +315,23 @@ class _ElementConverter:
             fields[TEXT] = text
         return fields
 
-    def _add(self, fields: dict[str, Any], name: str, value: dict[str, Any]) -> None:
-        if name not in fields:
-            fields[name] = [value] if name in self._lists else value
-        elif isinstance(fields[name], list):
-            fields[name].append(value)
-        else:
-            fields[name] = [fields[name], value]
-
     def _count(self, line: int, *texts: str) -> None:
         self.bytes_left -= sum(map(len, texts))
         if self.bytes_left < 0:
             raise _InvalidElement(line, self.too_long)
+
+
+def _bare_name(path: str) -> str:
+    return path.rpartition("/")[2].rpartition(":")[2].casefold()
+
+
+def _add_child(fields: dict[str, Any], name: str, value: dict[str, Any], *, is_list: bool) -> None:
+    if name not in fields:
+        fields[name] = [value] if is_list else value
+    elif isinstance(fields[name], list):
+        fields[name].append(value)
+    else:
+        fields[name] = [fields[name], value]
 
 
 def _ambiguous_name_message(name: str) -> str:

@@ -16,7 +16,13 @@ import xlsxwriter
 from molecule.component.formats import decompression, excel_archive
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read
-from molecule.component.formats.records import BadRecord, ReadOptions, Record, UnreadableInput
+from molecule.component.formats.records import (
+    BadRecord,
+    ReadOptions,
+    ReadReport,
+    Record,
+    UnreadableInput,
+)
 from molecule.component.formats.writing import write
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
@@ -102,6 +108,9 @@ def test_each_row_is_a_document_with_the_types_of_its_cells() -> None:
         (at(2026, 3, 1), "dd.mm.yyyy hh:mm", "2026-03-01T00:00:00"),
         (at(2026, 3, 1, 12, 30), "yyyy-mm-dd", "2026-03-01T12:30:00"),
         (dt.date(1900, 1, 1), "yyyy-mm-dd", "1900-01-01"),
+        (dt.date(2026, 3, 1), "DD.MM.YYYY", "2026-03-01"),
+        (dt.date(2026, 3, 1), '[$-x-sysdate]dddd "the" d', "2026-03-01"),
+        (at(2026, 3, 1), "DD.MM.YYYY HH:MM", "2026-03-01T00:00:00"),
         (dt.time(8, 5), "h:mm", "08:05:00"),
         (dt.timedelta(hours=30, minutes=1, seconds=2), "[h]:mm:ss", "PT30H1M2S"),
     ],
@@ -176,7 +185,13 @@ def test_a_cell_that_cannot_be_read_spoils_its_row_alone() -> None:
     book = a_book(["a", "b"], [1, "#DIV/0!"], [2, 3], [4, 5, "more"], [6, "=1+1"])
     assert bad_records(book) == [
         ("Orders!B2", "the cell contains the Excel error #DIV/0!"),
-        ("Orders!C4", "the cell has a value but is beyond the last column"),
+        (
+            "Orders!C4",
+            (
+                "the cell has a value, but its column has no name in the header (row 1); name the "
+                "column, or set layout.first_row if the header is another row"
+            ),
+        ),
         (
             "Orders!B5",
             (
@@ -191,6 +206,99 @@ def test_a_cell_that_cannot_be_read_spoils_its_row_alone() -> None:
     assert bad_records(a_book(["a"], ["x" * 11]), bytes_max=10) == [
         ("Orders!A2", "the row is longer than the limit of 10 characters")
     ]
+
+
+def test_an_east_asian_date_format_is_a_date() -> None:
+    book = a_book(["day"], [46082], form="0.00")
+    book = changed(book, "xl/styles.xml", 'numFmtId="2"', 'numFmtId="31"')
+    assert values(book) == [{"day": "2026-03-01"}]
+
+
+def test_a_formula_whose_result_is_the_empty_string_is_an_empty_cell() -> None:
+    book = changed(a_book(["a", "b"], [1, '=""']), SHEET, '<c r="B2"', '<c t="str" r="B2"')
+    assert values(book) == [{"a": 1, "b": None}]
+
+
+@pytest.mark.parametrize(
+    ("form", "shown"),
+    [
+        ("00000", "01067"),
+        ("000", "1067"),
+        ("000\\-000", "001-067"),
+        ('"D-"00000', "D-01067"),
+        ("0.00", "1067"),
+    ],
+)
+def test_a_text_column_keeps_the_digits_that_excel_shows(form: str, shown: str) -> None:
+    assert values(a_book(["zip"], [1067], form=form), kinds={"zip": "text"}) == [{"zip": shown}]
+
+
+TABLE = [["id", "customer", "town"], [1, "Ann", "Halle"], [2, "Bob", None]]
+
+
+@pytest.mark.parametrize(
+    "rows",
+    [
+        [["Orders"], *TABLE],
+        [[None, "Orders"], ["March"], [], *TABLE],
+        [["Orders"], ["Date:", "2026-03-01"], [], *TABLE],
+        [[], *([None, *row] for row in TABLE)],
+        [[" id", "customer\xa0 ", "town", " "], *([*row, "", " "] for row in TABLE[1:])],
+        [TABLE[0], [], TABLE[1], [" ", " "], TABLE[2]],
+        [[row[0], None, *row[1:]] for row in TABLE],
+    ],
+)
+def test_titles_margins_and_blanks_do_not_change_the_records(rows: Any) -> None:
+    assert values(a_book(*rows)) == values(a_book(*TABLE))
+    assert values(a_book(*rows), columns=TABLE[0]) == values(a_book(*TABLE))
+
+
+def test_a_skipped_title_is_reported_and_first_row_overrides_it() -> None:
+    book, report = a_book(["Orders"], [], *TABLE), ReadReport()
+    list(read([book], ReadOptions("excel", layout=read_layout("excel", None), report=report)))
+    assert report.layout == {"first_row": 3}
+    assert "row 3 is read as the header" in report.warnings[0]
+    assert bad_records(book, first_row=1)[0][0] == "Orders!B3"
+
+
+@pytest.mark.parametrize(
+    "rows",
+    [
+        [["name"], ["Ann"], ["Bob"], ["Eve", "left"]],
+        [["name", "town"], ["Ann", "Halle", "new"], ["Bob", "Jena", "old"]],
+        [["n"], [1], [2], [], ["id", "name"], [1, "Ann"]],
+        [[None, "name"], ["first", "Ann"], ["second", "Bob"]],
+    ],
+)
+def test_data_is_never_skipped_as_a_title(rows: Any) -> None:
+    assert "header (row 1)" in bad_records(a_book(*rows))[0][1]
+
+
+def test_a_table_without_a_header_may_have_a_margin() -> None:
+    book = a_book([], [None, 1, "Ann"])
+    assert values(book, header=False, columns=["id", "who"]) == [{"id": 1, "who": "Ann"}]
+    assert values(book, header=False, columns=["a", "b", "c"]) == [{"a": None, "b": 1, "c": "Ann"}]
+
+
+@pytest.mark.parametrize("header", [["id", "Day"], ["Cover page"]])
+def test_kinds_that_miss_their_columns_are_refused(header: list[str]) -> None:
+    with pytest.raises(UnreadableInput, match=f"kinds names .*day, but .* has {', '.join(header)}"):
+        read_records(a_book(header), kinds={"id": "text", "day": "date"})
+
+
+@pytest.mark.parametrize(
+    ("content", "reason"),
+    [
+        (b"<html><table></table></html>", "it is HTML"),
+        ("a\tb\r\n".encode("utf-16"), "set `format: csv`"),
+        (b"<?xml version='1.0'?><Workbook><Table/></Workbook>", "Excel 2003 XML"),
+        (b"", "it is empty"),
+        (b"PK\3\4", "truncated"),
+    ],
+)
+def test_the_actual_type_of_another_file_is_named(content: bytes, reason: str) -> None:
+    with pytest.raises(UnreadableInput, match=reason):
+        read_records(content)
 
 
 def test_a_formula_has_the_result_that_was_saved() -> None:
@@ -214,7 +322,6 @@ def test_what_a_file_says_of_its_extent_does_not_cut_rows_off() -> None:
     ("rows", "told"),
     [
         ([], "every column needs a unique, non-empty name"),
-        ([["a", None, "b"]], "every column needs a unique, non-empty name"),
         ([["a", "a"]], "every column needs a unique, non-empty name"),
         (
             [["a", "#REF!"]],
@@ -346,7 +453,8 @@ def test_what_is_written_is_read_again_and_a_text_stays_one() -> None:
     rows = [
         {"a": text, "b": number}
         for text, number in [
-            ("=1+1", 1), ("http://x.invalid", 0.1), ("007", -5), ("_x0041_ ü\n ", 2**53 - 1),
+            ("=1+1", 1), ("http://x.invalid", 0.1), ("007", -5), ("_x0041_ ü\n ", 10**15 - 1),
+            ("Main Street 1\r\nHalle", 2), ("a\vb _x000D_ x005F_1", 3), ("<r>a & b</r>", 4),
             ("#N/A", 1e300), ("{=1}", 1e-7), ("x" * 32_767, None),
         ]
     ]  # fmt: skip
@@ -381,7 +489,7 @@ def test_equal_documents_give_equal_bytes() -> None:
     [
         ("x" * 32_768, "", "longer than Excel's limit of 32767 characters"),
         ("a\x00b", "", r"cannot contain the character '\\x00'"),
-        ("a\rb", "", r"cannot contain the character '\\r'"),
+        (1234567890123456, "", "more than 15 digits"),
         (0.1 + 0.2, "", "more than 15 significant digits; round it"),
         ("12345678901234567890", "number", "more digits than an Excel number can store"),
         ("much", "number", "expected a number"),

@@ -144,6 +144,9 @@ def test_it_reaches_no_other_file() -> None:
     [
         ([{"a": "12.345"}], {"a": "DECIMAL(9,2)"}, "columns.a: .* is not a valid DECIMAL"),
         ([{"a": "soon"}], {"a": "DATE"}, "format parquet: "),
+        ([{"a": "01/03/26"}], {"a": "DATE"}, "columns.a: .*01/03/26.* the form YYYY-MM-DD"),
+        ([{"a": " 26-03-01 10:00:00"}], {"a": "TIMESTAMP"}, "the form YYYY-MM-DD"),
+        ([{"a": "1/3/26 10:00:00+01"}], {"a": "TIMESTAMPTZ"}, "the form YYYY-MM-DD"),
         ([7], {}, "requires each document to be an object"),
         ([{}], {}, "requires at least one column"),
         ([{"a": 2**70}], {}, "a has integers beyond 2\\^63; declare its type in layout.columns"),

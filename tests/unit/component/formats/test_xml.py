@@ -12,8 +12,15 @@ from lxml import etree  # type: ignore[import-untyped]  # it has none
 
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read
-from molecule.component.formats.records import ReadOptions, ReadResult, Record, UnreadableInput
+from molecule.component.formats.records import (
+    ReadOptions,
+    ReadReport,
+    ReadResult,
+    Record,
+    UnreadableInput,
+)
 from molecule.component.formats.writing import write
+from molecule.component.formats.xml_reading import detect_record
 from molecule.model.errors import InvalidConfig, StepError
 
 ORDERS = b"""<?xml version="1.0"?>
@@ -62,12 +69,59 @@ def test_each_record_element_is_a_map_of_maps() -> None:
 def test_a_record_is_named_by_its_path_or_wherever_it_stands() -> None:
     assert values(ORDERS, {"record": "who"}) == [{"_": "Ann"}, {}]
     assert values(ORDERS, {"record": "orders/order/who"}) == [{"_": "Ann"}, {}]
-    assert values(ORDERS, {"record": "orders/who"}) == []
     assert values(b"<a><a/></a>", {"record": "a"}) == [{"a": {}}]
     with pytest.raises(
         UnreadableInput, match=r"the root element is orders, but layout\.record expects all"
     ):
         values(ORDERS, {"record": "all/order"})
+
+
+@pytest.mark.parametrize(
+    ("record", "found"),
+    [("Order", "orders/order"), ("orders/who", "orders/order/who"), ("oder", "orders/order")],
+)
+def test_a_misspelled_or_misplaced_record_is_refused(record: str, found: str) -> None:
+    with pytest.raises(
+        UnreadableInput, match=rf"layout.record \({record}\); the file has {found}$"
+    ):
+        values(ORDERS, {"record": record})
+
+
+def test_a_file_without_records_is_empty_and_other_content_is_a_warning() -> None:
+    report = ReadReport()
+    assert values(b"<orders/>", report=report) == report.warnings == []
+    assert values(b"<orders><count>0</count></orders>", report=report) == []
+    assert report.warnings[0].endswith("the file has orders, orders/count")
+
+
+def test_the_outermost_repeated_element_is_suggested_as_the_record() -> None:
+    assert detect_record(ORDERS[:-20]) == "orders/order"
+    assert detect_record(b"<order><id>1</id></order>") == "order"
+
+
+def test_an_element_name_may_start_with_an_underscore() -> None:
+    layout = {"record": "IDOC", "lists": ["_-A_-E1"]}
+    row = {"_BEGIN": "attribute", ":_-A_-E1": [{"_": "element"}]}
+    assert b'<IDOC BEGIN="attribute"><_-A_-E1>element</_-A_-E1></IDOC>' in written(row, layout)
+    assert values(written(row, layout), layout) == [row]
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        "<?xml version='1.0' encoding='utf-16'?><a>Köln</a>".encode(),
+        "<?xml version='1.0' encoding='utf-16'?><a>Köln</a>".encode("utf-16"),
+        "\r\n <?xml version='1.0'?><a>Köln</a>".encode("utf-8-sig"),
+        "<a>Köln</a>\r\n\x1a".encode(),
+    ],
+)
+def test_a_wrong_declaration_or_padding_does_not_change_the_record(content: bytes) -> None:
+    assert values(content, {"record": "a"}) == [{"_": "Köln"}]
+
+
+def test_an_oversized_text_names_the_limit() -> None:
+    with pytest.raises(UnreadableInput, match="longer than the limit of 10 MB"):
+        values(b"<a>%b</a>" % (b"x" * 10_100_000), {"record": "a"})
 
 
 def test_names_have_the_prefixes_of_the_layout_and_never_those_of_the_file() -> None:
@@ -86,7 +140,6 @@ def test_names_have_the_prefixes_of_the_layout_and_never_those_of_the_file() -> 
         ),
         (b'<b/><q:b xmlns:q="urn:q"/>', "the name b is used in two namespaces"),
         (b'<b x="1" q:x="2" xmlns:q="urn:q"/>', "the name _x is used in two namespaces"),
-        (b"<_b/>", "_b: element names cannot start with _"),
         (b"<b>" * 100 + b"</b>" * 100, "elements are nested more than 100 levels deep"),
         (b"<b>%b</b>" % (b"x" * 5_000), "the record is longer than the limit of 5000 bytes"),
     ],
@@ -134,14 +187,14 @@ def bomb(inner: bytes) -> bytes:
         (b'<!DOCTYPE a SYSTEM "a.dtd"><a b="1&nbsp;2"/>', "an entity is not declared"),
         (b"<a>&nbsp;</a>", "invalid XML: line 1: Entity 'nbsp' not defined"),
         (b"<q:a/>", "a namespace prefix is not declared"),
-        (b"<a>" * 100_000, "invalid XML: line 1: Excessive depth"),
+        (b"<a>" * 100_000, "invalid XML: line 1: elements are nested more than 100 levels deep"),
+        (b"<a>Q & A</a>", "write it as &amp;"),
         (b"<a>\0</a>", "invalid XML"),
         (b"<a/><a/>", "invalid XML: line 1: Extra content"),
         (b"", "invalid XML: no element found"),
         (b" \n", "invalid XML"),
         (b"hello", "invalid XML: line 1: Start tag expected"),
         (b"<a>K\xf6ln</a>", "invalid XML: line 1: Invalid bytes"),
-        (b"<?xml version='1.0' encoding='utf-16'?><a/>", "invalid XML"),
         (b"<?xml version='1.0' encoding='none'?><a/>", "invalid XML: line 1: Unsupported encoding"),
     ],
 )  # fmt: skip

@@ -1,0 +1,163 @@
+"""Convert the cells of openpyxl to document values."""
+
+import datetime as dt
+import re
+from collections.abc import Callable
+from decimal import Decimal
+from typing import Any, Final
+
+from molecule.component.exact_numbers import decimal_of, document_value
+
+DIGITS: Final = 15
+"""The significant digits that Excel keeps. Any further digits are rounding noise."""
+EAST_ASIAN_DATE_FORMATS: Final = frozenset((*range(27, 37), *range(50, 59)))
+"""The ids of the built-in date and time formats of Chinese, Japanese and Korean Excel."""
+_EXACT_MAX: Final = 2**53 - 1
+_ESCAPE: Final = re.compile(r"_x([0-9A-Fa-f]{4})_")
+_FORMAT_LITERALS: Final = re.compile(r'"[^"]*"|\[[^\]]*\]|[\\_*].')
+_DIGIT_MASK_TOKEN: Final = re.compile(r'(0)|"([^"]*)"|\\(.)|([- ()/+])')
+
+
+class InvalidCell(ValueError):
+    """A cell cannot be converted to a document value."""
+
+
+def is_blank(cell: Any) -> bool:
+    """Return whether a cell is empty or holds only whitespace."""
+    return cell.value is None or (isinstance(cell.value, str) and not cell.value.strip())
+
+
+def typed_value(cell: Any, kind: str) -> Any:
+    """Convert a cell to a value of the column's kind, if it has one. Raises `InvalidCell`."""
+    if kind == "text":
+        return padded_digits(cell) or _text(cell_value(cell))
+    if not kind:
+        return cell_value(cell)
+    return None if is_blank(cell) else _CONVERTERS[kind](cell_value(cell))
+
+
+def padded_digits(cell: Any) -> str:
+    """Return a whole number as a format such as `00000` or `000-000` shows it, or else ""."""
+    value = cell.value
+    if cell.data_type != "n" or value is None or value < 0 or value % 1 or not cell.has_style:
+        return ""
+    mask = cell.number_format.partition(";")[0]
+    if "00" not in mask or _DIGIT_MASK_TOKEN.sub("", mask):
+        return ""
+    digits, shown = list(str(int(value))), []
+    tokens = _DIGIT_MASK_TOKEN.findall(mask)
+    zeros = sum(bool(zero) for zero, *_ in tokens)
+    for zero, *literal in reversed(tokens):
+        zeros -= bool(zero)
+        if not zero:
+            shown.append("".join(literal))
+        elif zeros:
+            shown.append(digits.pop() if digits else "0")
+        else:
+            shown.append("".join(digits) or "0")
+    return "".join(reversed(shown))
+
+
+def cell_value(cell: Any) -> Any:
+    """Convert a cell to a document value. Raises `InvalidCell`."""
+    value = cell.value
+    if cell.data_type == "e":
+        raise InvalidCell(f"the cell contains the Excel error {value}")
+    if cell.data_type == "f":
+        raise InvalidCell(
+            "the cell's formula has no saved result, and formulas are not evaluated; "
+            "recalculate and save the file in Excel"
+        )
+    match value:
+        case None | bool():
+            return value
+        case str():
+            return _unescape(value) if "_x" in value else value
+        case int():
+            return document_value(Decimal(value), as_text=False)
+        case float():
+            return int(value) if value.is_integer() and abs(value) <= _EXACT_MAX else value
+        case dt.datetime():
+            has_time = _shows_time(cell.number_format) or value.time() != dt.time()
+            return value.isoformat() if has_time else value.date().isoformat()
+        case dt.time() | dt.date():
+            return value.isoformat()
+        case dt.timedelta():
+            return _duration(value)
+        case _:
+            raise InvalidCell(f"the cell has an unsupported value type: {type(value).__name__}")
+
+
+def _unescape(text: str) -> str:
+    """Decode the `_xHHHH_` escapes, with which Excel stores characters that XML cannot hold."""
+    units = _ESCAPE.sub(lambda match: chr(int(match[1], 16)), text)
+    try:
+        return units.encode("utf-16", "surrogatepass").decode("utf-16")
+    except UnicodeDecodeError:
+        raise InvalidCell("the cell contains an unpaired surrogate") from None
+
+
+def _shows_time(number_format: str) -> bool:
+    return not {"h", "s"}.isdisjoint(_FORMAT_LITERALS.sub("", number_format).lower())
+
+
+def _duration(value: dt.timedelta) -> str:
+    """Format a duration as ISO 8601, in hours, minutes and seconds."""
+    sign = "-" if value < dt.timedelta() else ""
+    seconds, rest = divmod(abs(value), dt.timedelta(seconds=1))
+    minutes, seconds = divmod(seconds, 60)
+    hours, minutes = divmod(minutes, 60)
+    fraction = f".{rest.microseconds:06}".rstrip("0") if rest else ""
+    return f"{sign}PT{hours}H{minutes}M{seconds}{fraction}S"
+
+
+def _text(value: Any) -> str:
+    """Convert a value to the string that Excel shows. IDs are often stored as numbers."""
+    match value:
+        case None:
+            return ""
+        case bool():
+            return "true" if value else "false"
+        case float():
+            return format(Decimal(f"{value:.{DIGITS}g}"), "f")
+        case _:
+            return str(value)
+
+
+def _number(value: Any) -> Any:
+    number = None if isinstance(value, bool) else decimal_of(value)
+    if number is None:
+        raise InvalidCell(f"expected a number, got {_preview(value)}")
+    return document_value(number, as_text=False)
+
+
+def _boolean(value: Any) -> bool:
+    if not isinstance(value, bool):
+        raise InvalidCell(f"expected true or false, got {_preview(value)}")
+    return value
+
+
+def _date(value: Any) -> str:
+    try:
+        return dt.date.fromisoformat(value).isoformat()
+    except (TypeError, ValueError):
+        raise InvalidCell(f"expected a date, got {_preview(value)}") from None
+
+
+def _date_time(value: Any) -> str:
+    try:
+        return dt.datetime.fromisoformat(value).isoformat()
+    except (TypeError, ValueError):
+        raise InvalidCell(f"expected a date and time, got {_preview(value)}") from None
+
+
+def _preview(value: Any) -> str:
+    return repr(value)[:40]
+
+
+_CONVERTERS: Final[dict[str, Callable[[Any], Any]]] = {
+    "number": _number,
+    "boolean": _boolean,
+    "date": _date,
+    "date_time": _date_time,
+}
