@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from molecule.cli.local import cluster_folder, process_sessions
+from molecule.cli.local.local_cluster import LocalClusterError
 from molecule.cli.local.process_sessions import ProcessIdentity
 from molecule.demo import reconciliation
 from molecule.demo.reconciliation import Counts, LateFlight
@@ -40,6 +41,8 @@ class ExternalSystems:
         self.inbox = folder / "inbox"
         self._table = folder / "warehouse.db"
         self._ledger = folder / "airline-desk.jsonl"
+        self._log = folder / "airline-desk.log"
+        self._service: ProcessIdentity | None = None
         self._port = cluster_folder.free_ports(1, first=None)[0]
         self.airline_url = f"http://{cluster_folder.HOST}:{self._port}"
 
@@ -57,8 +60,16 @@ class ExternalSystems:
         """Start the mock airline service as a separate process."""
         command = [sys.executable, "-P", "-m", "molecule.demo.target", "--port", str(self._port)]
         command += ["--file", str(self._ledger)]
-        log = self._folder / "airline-desk.log"
-        return process_sessions.start(command, log=log, environ=self._environ)
+        self._service = process_sessions.start(command, log=self._log, environ=self._environ)
+        return self._service
+
+    def check_airline_service(self) -> None:
+        """Raise `LocalClusterError` with the service's last output if it has exited."""
+        if self._service is None or process_sessions.is_running(self._service):
+            return
+        output = self._log.read_text(encoding="utf-8", errors="replace").strip()
+        cause = output.rpartition("\n")[2] or "it printed nothing, so a signal probably killed it"
+        raise LocalClusterError(f"the mock airline service exited: {cause}\nSee {self._log}")
 
     def deliver(self) -> None:
         """Place the flight data file in the inbox atomically."""

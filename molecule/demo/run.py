@@ -20,7 +20,6 @@ from molecule.cli.client.polling import poll_until
 from molecule.cli.local import cluster_folder as local_cluster_folder
 from molecule.cli.local import process_sessions
 from molecule.cli.local.local_cluster import LocalCluster, LocalClusterError, down, up
-from molecule.cli.local.process_sessions import ProcessIdentity
 from molecule.demo import external_systems, fault_plan, report
 from molecule.demo.cluster_observer import Observer
 from molecule.demo.external_systems import ENVIRONMENT, FLIGHTS_FILE, ExternalSystems
@@ -59,7 +58,7 @@ class Demo:
         self._external.prepare()
         airline_service = self._external.start_airline_service()
         try:
-            await self._wait_for_airline_service(airline_service)
+            await self._wait_for_airline_service()
             cluster = await up(cluster_folder, nodes=NODES, report=self._view.add_message)
             async with Observer(cluster) as observer:
                 ended = await self._run_workload(cluster, observer)
@@ -150,6 +149,7 @@ class Demo:
         return record
 
     async def _refresh_view(self, observer: Observer) -> ClusterView | None:
+        self._external.check_airline_service()
         view = await observer.poll()
         seconds = asyncio.get_running_loop().time() - self._started_at
         self._view.show(work=self._work, seconds=seconds, cluster=view)
@@ -192,15 +192,11 @@ class Demo:
             f"applied {', '.join(sorted(path for path in files if PROBE not in path))}"
         )
 
-    async def _wait_for_airline_service(self, airline_service: ProcessIdentity) -> None:
+    async def _wait_for_airline_service(self) -> None:
         async with httpx2.AsyncClient(trust_env=False) as client:
 
             async def check() -> bool | None:
-                if not process_sessions.is_running(airline_service):
-                    message = (
-                        f"the mock airline service exited; see {self._folder / 'airline-desk.log'}"
-                    )
-                    raise LocalClusterError(message)
+                self._external.check_airline_service()
                 try:
                     return (await client.get(self._external.airline_url)).is_success or None
                 except httpx2.TransportError:

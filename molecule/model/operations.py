@@ -33,6 +33,10 @@ class Operation:
 class ReadOperation(Operation):
     """A request for a resource, given its name and query parameters. It is always safe to retry."""
 
+    _: KW_ONLY
+    whole_list: bool = False
+    """Whether the handler returns every item, leaving `limit` and `cursor` to the query router."""
+
 
 @dataclass(frozen=True, slots=True)
 class ActionOperation(Operation, Generic[ArgumentsT]):
@@ -153,7 +157,7 @@ class DryRunArguments(TypedDict, total=False):
     at: str | int | None
 
 
-LIST_PROCESSES = ReadOperation("processes")
+LIST_PROCESSES = ReadOperation("processes", whole_list=True)
 GET_PROCESS = ReadOperation("process")
 PAUSE_PROCESS = ActionOperation("pause", PauseArguments, idempotent=True)
 FREEZE_PROCESS = ActionOperation("freeze", PauseArguments, idempotent=True)
@@ -240,7 +244,7 @@ class BulkArguments(ReasonArguments, total=False):
 
 LIST_DEAD_LETTERS = ReadOperation("deadletters")
 GET_DEAD_LETTER = ReadOperation("deadletter")
-LIST_BULK_ACTIONS = ReadOperation("bulks")
+LIST_BULK_ACTIONS = ReadOperation("bulks", whole_list=True)
 GET_BULK_ACTION = ReadOperation("bulk")
 LIST_BULK_ITEMS = ReadOperation("bulk_items")
 DISCARD_DEAD_LETTER = ActionOperation("discard", ReasonArguments, idempotent=True)
@@ -264,7 +268,7 @@ class OverrideArguments(ReasonArguments, total=False):
 
 CredentialArguments = TypedDict("CredentialArguments", {"value": str, "if": NotRequired[str]})
 
-LIST_CONNECTIONS = ReadOperation("connections")
+LIST_CONNECTIONS = ReadOperation("connections", whole_list=True)
 GET_CONNECTION = ReadOperation("connection")
 LIST_CREDENTIALS = ReadOperation("credentials")
 OVERRIDE_CONNECTION = ActionOperation("steer", OverrideArguments, idempotent=True)
@@ -286,12 +290,12 @@ class RewindArguments(ReasonArguments, total=False):
     to: str
 
 
-LIST_TABLES = ReadOperation("tables")
+LIST_TABLES = ReadOperation("tables", whole_list=True)
 LIST_ROWS = ReadOperation("rows")
 GET_ROW = ReadOperation("row")
-LIST_QUEUES = ReadOperation("queues")
+LIST_QUEUES = ReadOperation("queues", whole_list=True)
 LIST_QUEUE_ITEMS = ReadOperation("items")
-LIST_TRIGGERS = ReadOperation("triggers")
+LIST_TRIGGERS = ReadOperation("triggers", whole_list=True)
 GET_TRIGGER = ReadOperation("trigger")
 PUT_ROW = ActionOperation("table_put", RowArguments, idempotent=False)
 DELETE_ROW = ActionOperation("table_delete", NoArguments, idempotent=False)
@@ -375,7 +379,7 @@ class TransferArguments(TypedDict, total=False):
     to: str
 
 
-LIST_NODES = ReadOperation("nodes")
+LIST_NODES = ReadOperation("nodes", whole_list=True)
 GET_NODE = ReadOperation("node")
 GET_CHECKUP = ReadOperation("checkup")
 LIST_CERTIFICATES = ReadOperation("certificates")

@@ -137,9 +137,11 @@ class HistoryQuery:
     """A filter for finished executions. None matches anything; `ended_to_ms` is exclusive."""
 
     process: str | None = None
-    state: str | None = None
+    states: tuple[str, ...] = ()
+    """Match any of these states. Empty matches all."""
     environment: str | None = None
-    track: tuple[str, str] | None = None
+    track: tuple[tuple[str, str], ...] = ()
+    """Match only executions that have all of these business keys."""
     ended_from_ms: int | None = None
     ended_to_ms: int | None = None
     part_of: str | None = None

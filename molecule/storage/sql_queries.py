@@ -71,14 +71,14 @@ def history(query: HistoryQuery, cursor: str, limit: int) -> tuple[str, list[Any
 
     if query.process is not None:
         add("h.process = ?", query.process)
-    if query.state is not None:
-        add("h.state = ?", query.state)
+    if query.states:
+        add(f"h.state IN ({', '.join('?' * len(query.states))})", *query.states)
     if query.environment is not None:
         add("h.environment = ?", query.environment)
-    if query.track is not None:
+    for pair in query.track:
         add(
             "h.execution IN (SELECT execution FROM history_track WHERE name = ? AND value = ?)",
-            *query.track,
+            *pair,
         )
     if query.ended_from_ms is not None:
         add("h.ended_at_ms >= ?", query.ended_from_ms)
@@ -101,12 +101,13 @@ def matches_history_query(row: HistoryRow, query: HistoryQuery, cursor: str) -> 
     """Return whether a row not yet written to SQLite meets the `history` query's conditions."""
     wanted = (
         (query.process, row.process),
-        (query.state, row.state),
         (query.environment, row.environment),
     )
     if any(expected not in (None, actual) for expected, actual in wanted):
         return False
-    if query.track is not None and query.track not in row.track:
+    if query.states and row.state not in query.states:
+        return False
+    if any(pair not in row.track for pair in query.track):
         return False
     if part_ids.parent_of(row.execution) != query.part_of:
         return False

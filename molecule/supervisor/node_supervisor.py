@@ -10,15 +10,12 @@ reported to the cluster, because that report lets the leader reassign their work
 
 import asyncio
 import contextlib
-import hashlib
 import json
 import os
 import secrets
 import signal
 import socket
-import stat
 import sys
-import tempfile
 import time
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -26,6 +23,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
+from molecule.supervisor import runtime_folder
 from molecule.supervisor.child_programs import (
     Backoff,
     Programs,
@@ -77,29 +75,6 @@ def run(settings: str) -> NoReturn:
     """Replace this process with the supervisor for a validated JSON configuration."""
     command, environ = supervisor_command(settings)
     os.execve(sys.executable, command, environ)  # noqa: S606
-
-
-def socket_folder(data: str) -> Path:
-    """Return a private (0700) folder for this node's Unix socket, creating it if needed.
-
-    The folder is in the user's runtime directory, to stay within the 107-byte limit on socket
-    paths. Its name is derived from the data directory, so a restart reuses whatever a killed node
-    left. Raises `PermissionError` if another user owns it.
-    """
-    parent = os.environ.get("XDG_RUNTIME_DIR") or tempfile.gettempdir()
-    name = hashlib.sha256(str(Path(data).resolve()).encode()).hexdigest()[:16]
-    folder = Path(parent) / f"molecule-{os.getuid()}-{name}"
-    with contextlib.suppress(FileExistsError):
-        folder.mkdir(mode=0o700)
-    status = folder.lstat()
-    if not stat.S_ISDIR(status.st_mode) or status.st_uid != os.getuid():
-        message = (
-            f"{folder} belongs to another user or is not a directory; remove it or set "
-            "XDG_RUNTIME_DIR"
-        )
-        raise PermissionError(message)
-    folder.chmod(0o700)
-    return folder
 
 
 def grace_s(settings: Mapping[str, Any]) -> float:
@@ -388,16 +363,20 @@ def _log(event: str, **facts: object) -> None:
 
 async def main() -> int:
     settings = json.loads(os.environ["MOLECULE_NODE_CONFIG"])
-    data = settings["data"]
-    try:
-        folder = socket_folder(data)
-    except OSError as error:
-        print(f"molecule serve: {error}", file=sys.stderr)  # noqa: T201
-        return EXIT_CONFIG
+    with contextlib.ExitStack() as stack:
+        try:
+            folder = stack.enter_context(runtime_folder.claimed(settings["data"]))
+        except OSError as error:
+            print(f"molecule serve: {error}", file=sys.stderr)  # noqa: T201
+            return EXIT_CONFIG
+        return await _supervise(settings, folder)
+
+
+async def _supervise(settings: Mapping[str, Any], folder: Path) -> int:
     # A worker node has no replica to serve requests from, so it has no gateway.
     supervisor = Supervisor(
         folder,
-        Programs().for_node(settings["id"], data),
+        Programs().for_node(settings["id"], settings["data"]),
         has_gateway=settings.get("role") != "worker",
         grace_s=grace_s(settings),
     )
@@ -406,9 +385,4 @@ async def main() -> int:
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, supervisor.stop)
-    try:
-        return await supervisor.run()
-    finally:
-        # This fails if another node process still has its socket there.
-        with contextlib.suppress(OSError):
-            folder.rmdir()
+    return await supervisor.run()

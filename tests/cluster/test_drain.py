@@ -2,6 +2,7 @@
 
 import pytest
 
+from molecule.api.schemas.membership import DrainPlanShape
 from tests.cluster.cluster import Cluster
 from tests.cluster.members import drain, drained, wait_until_draining
 from tests.cluster.placement import several_held_at
@@ -107,5 +108,6 @@ async def test_a_drain_that_leaves_documents_with_too_few_voters_is_refused(
     assert answer.status_code == 409, answer.text
     assert "less than a majority" in answer.json()["detail"]
     plan = await cluster.read(f"nodes/{node}/drain-plan", at=leader)
+    assert DrainPlanShape.model_validate(plan).node == node
     assert plan["refused"]
     assert plan["documents_endangered"] > 0

@@ -117,6 +117,13 @@ class FakeGatewayService:
             raise self.troubles.popleft()
         return reply
 
+    @property
+    def forwarded(self) -> list[Any]:
+        """The calls, without those that only check a token."""
+        return [
+            call for call in self.calls if not isinstance(call, AwaitRequest) or call.executions
+        ]
+
     async def wait_for(self, request: AwaitRequest, *, timeout_s: float) -> AwaitReply:
         self._enter(request, timeout_s, request.credentials)
         results = []

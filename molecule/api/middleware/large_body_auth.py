@@ -1,6 +1,8 @@
-"""Authenticate the caller before reading a large request body.
+"""Authenticate the caller before reading a large request body, or reporting an invalid request.
 
-Otherwise, unauthenticated clients could make the gateway buffer one large body per allowed request.
+The node process authenticates the requests that reach it. Without this check, unauthenticated
+clients could make the gateway buffer one large body per allowed request, and would get validation
+errors instead of a 401.
 
 Invariant: this check never rejects a caller that the node process would accept.
 """
@@ -9,7 +11,7 @@ import hashlib
 from typing import Final
 
 from starlette.requests import Request
-from starlette.types import ASGIApp, Receive, Scope, Send
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from molecule.api.http.api_context import request_caller
 from molecule.api.http.node_client import NodeClient
@@ -20,8 +22,9 @@ from molecule.wire.v1.door_pb2 import AwaitRequest
 
 _LARGE_BYTES: Final = 16 * 1024
 _API: Final = "/api/v1/"
-_JOIN: Final = "/api/v1/cluster/join"
+_PUBLIC_PATHS: Final = frozenset({"/api/v1/cluster/join", "/api/v1/cluster/authority"})
 """A joining node has no API token. Its join secret is in the request body."""
+_INVALID_REQUEST_STATUSES: Final = frozenset({400, 413, 415, 422})
 
 
 class LargeBodyAuthenticator:
@@ -37,8 +40,11 @@ class LargeBodyAuthenticator:
 
     async def check(self, request: Request) -> None:
         """Raise `Unauthenticated` if the request has a large body and an invalid API token."""
-        if not _is_large(request.scope):
-            return
+        if _is_large(request.scope):
+            await self.check_token(request)
+
+    async def check_token(self, request: Request) -> None:
+        """Raise `Unauthenticated` if the request has an invalid API token."""
         caller = request_caller(request)
         digest = hashlib.sha256(caller.bearer.encode()).digest()
         if digest == self._accepted_digest:
@@ -55,21 +61,39 @@ class LargeBodyAuthenticator:
 
 
 class LargeBodyAuthMiddleware:
-    """ASGI middleware that authenticates large API requests. Listeners apply their own rules."""
+    """ASGI middleware that authenticates large and invalid API requests, but not listeners."""
 
     def __init__(self, app: ASGIApp, node_client: NodeClient, limits: Limits) -> None:
         self._app, self._authenticator = app, LargeBodyAuthenticator(node_client, limits)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Handle one ASGI request."""
-        if scope["type"] == "http" and scope["path"].startswith(_API) and scope["path"] != _JOIN:
-            try:
-                await self._authenticator.check(Request(scope))
-            except Unauthenticated as error:
-                refusal = problem_from_error(error).response(request=scope["state"]["request_id"])
-                await refusal(scope, receive, send)
-                return
-        await self._app(scope, receive, send)
+        path = scope.get("path", "")
+        if scope["type"] != "http" or not path.startswith(_API) or path in _PUBLIC_PATHS:
+            await self._app(scope, receive, send)
+            return
+        if _is_large(scope) and await self._refuse_invalid_token(scope, receive, send):
+            return
+        is_refused = False
+
+        async def send_unless_refused(message: Message) -> None:
+            nonlocal is_refused
+            if message.get("status") in _INVALID_REQUEST_STATUSES:
+                is_refused = await self._refuse_invalid_token(scope, receive, send)
+            if not is_refused:
+                await send(message)
+
+        await self._app(scope, receive, send_unless_refused)
+
+    async def _refuse_invalid_token(self, scope: Scope, receive: Receive, send: Send) -> bool:
+        """Send a 401 response if the request's token is invalid, and return whether it was."""
+        try:
+            await self._authenticator.check_token(Request(scope))
+        except Unauthenticated as error:
+            refusal = problem_from_error(error).response(request=scope["state"]["request_id"])
+            await refusal(scope, receive, send)
+            return True
+        return False
 
 
 def _is_large(scope: Scope) -> bool:

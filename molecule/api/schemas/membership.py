@@ -28,6 +28,8 @@ class DrainPlanShape(_Answer):
     draining: bool
     refused: bool
     refusals: list[str]
+    safe_to_restart: bool
+    restart_because: str
     notes: list[str]
     held: int
     moves: dict[str, int]

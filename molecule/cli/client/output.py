@@ -20,7 +20,7 @@ SHORT_VERSION_LENGTH: Final = 12
 _VERSION_FIELDS: Final = frozenset({"version", "replaced"})
 _TIMESTAMP_SUFFIXES: Final = (
     *("_at_ms", "_since_ms", "_from_ms", "_to_ms", "_until_ms", "_before_ms", "_sent_after_ms"),
-    *("_now_ms", "_time_ms"),
+    *("_now_ms", "_time_ms", "_may_lack_after_ms"),
 )
 """Suffixes of fields that hold timestamps. Any other field in milliseconds is a duration."""
 

@@ -1,6 +1,7 @@
 """The `molecule execution` commands that submit, list, show, follow and signal executions."""
 
-from collections.abc import Iterator, Sequence
+import textwrap
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Annotated, Any, Final
 
@@ -28,6 +29,7 @@ _COLUMNS: Final = (
     *("id", "process", "environment", "durability", "state", "node", "attempts", "accepted_at_ms"),
     "track",
 )
+_ERROR_WIDTH: Final = 300
 _WAIT_MS_MAX: Final = 30_000
 """Longest wait in a single request. Longer waits use several requests."""
 _BATCH_SIZE: Final = 500
@@ -166,9 +168,14 @@ def list_(
         Parameter(help=("Show only the execution that was submitted with this idempotency key.")),
     ] = "",
     track: Annotated[
-        str,
-        Parameter(help=("Show only executions with this business key, such as `plane=N14228`.")),
-    ] = "",
+        tuple[str, ...],
+        Parameter(
+            help=(
+                "Show only executions with this business key, such as `plane=N14228`. Repeat it "
+                "to require several keys."
+            )
+        ),
+    ] = (),
     part_of: Annotated[
         str,
         Parameter(
@@ -197,18 +204,30 @@ def list_(
     query |= non_empty(
         since=resolve_relative_time(since), until=resolve_relative_time(until), part_of=part_of
     )
-    if track:
-        name, equals, value = track.partition("=")
-        if not equals or not name:
+    for pair in filter(None, track):
+        name, equals, value = pair.partition("=")
+        if not equals or not name or f"track.{name}" in query:
+            problem = f"repeats the key {name}" if equals and name else ""
             raise Failure(
-                f"--track {track} is not in the form NAME=VALUE",
-                hint="use a value such as --track plane=N14228",
+                f"--track {pair} {problem or 'is not in the form NAME=VALUE'}",
+                hint="use one value for each key, such as --track plane=N14228",
                 code=ExitCode.WRONG_USAGE,
             )
         query[f"track.{name}"] = value
-    shared.request_and_print(
-        ApiRequest("list executions", "GET", PATH, query=query | page.query()), columns=_COLUMNS
-    )
+    with shared.cluster() as cluster:
+        call = ApiRequest("list executions", "GET", PATH, query=query | page.query())
+        listed = cluster.request(call).value
+    output.show(listed, form=shared.output, columns=_COLUMNS)
+    if shared.output == "table":
+        _print_errors(listed["items"])
+
+
+def _print_errors(executions: Sequence[Mapping[str, Any]]) -> None:
+    """Print each failure on a line of its own, because a table column would be too narrow."""
+    for execution in executions:
+        if error := execution.get("error"):
+            line = textwrap.shorten(error, _ERROR_WIDTH, placeholder=" ...")
+            print(output.escape_control_characters(f"  {execution['id']}: {line}"))
 
 
 @app.command

@@ -13,18 +13,20 @@ import json
 import os
 import signal
 import ssl
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
 import httpx2
 
+from molecule.cli.client.failures import Failure
 from molecule.cli.client.polling import PollTimeout, poll_until
 from molecule.cli.local import ca_files, cluster_folder, node_log, process_sessions, serve
 from molecule.cli.local.cluster_folder import ClusterFolder, Layout, LocalNode
 from molecule.cli.local.process_sessions import ProcessIdentity
 from molecule.model.errors import InvalidConfig
 from molecule.supervisor import node_supervisor as supervisor
+from molecule.supervisor import runtime_folder
 
 READY_WITHIN_S: Final = 120.0
 """How long to wait for a node to become ready. The limit is generous, to suit a busy machine. A
@@ -38,6 +40,20 @@ _LOST_WITHIN_S: Final = 20.0
 
 class LocalClusterError(Exception):
     """Raised when a local cluster cannot be started or stopped. The message suggests a fix."""
+
+
+class NodeCannotRun(LocalClusterError):
+    """Raised when a node exits or keeps crashing during startup."""
+
+
+class NodesNotStarted(LocalClusterError):
+    """Raised by `up` when some nodes did not start. The other nodes are left running."""
+
+    def __init__(
+        self, errors: Mapping[str, str], running: Sequence[str], *, has_majority: bool
+    ) -> None:
+        super().__init__("\n".join(errors.values()))
+        self.failed, self.running, self.has_majority = tuple(errors), running, has_majority
 
 
 def _silent(_line: str) -> None: ...
@@ -93,9 +109,8 @@ class LocalCluster:
         with contextlib.suppress(OSError, InvalidConfig):
             ca_files.reissue_expired(config, self.files.folder / "ca.key")
         command, environ = supervisor.supervisor_command(config.model_dump_json())
+        environ = _without_login_folder(environ)
         environ[serve.FILE_VARIABLE] = str(node.config)
-        if environ.get("XDG_RUNTIME_DIR", "").startswith(_LOGIN_RUNTIME_PREFIX):
-            del environ["XDG_RUNTIME_DIR"]
         self._log_offsets[node.id] = node_log.size(node.log)
         identity = process_sessions.start(command, log=node.log, environ=environ)
         try:
@@ -130,11 +145,11 @@ class LocalCluster:
             async def check() -> bool | None:
                 nonlocal reasons
                 if self.running_supervisor(node) is None:
-                    raise LocalClusterError(
+                    raise NodeCannotRun(
                         f"node {node.id} exited during startup.\n{self._log_excerpt(node)}"
                     )
                 if node_log.is_crash_looping(node.log, since=log_offset):
-                    raise LocalClusterError(
+                    raise NodeCannotRun(
                         f"node {node.id} keeps crashing.\n{self._log_excerpt(node)}"
                     )
                 try:
@@ -162,7 +177,7 @@ class LocalCluster:
 
             async def check() -> bool | None:
                 if self.running_supervisor(node) is None:
-                    raise LocalClusterError(
+                    raise NodeCannotRun(
                         f"node {node.id} exited during startup.\n{self._log_excerpt(node)}"
                     )
                 for voter in voters:
@@ -211,6 +226,13 @@ class LocalCluster:
         )
 
 
+def _without_login_folder(environ: Mapping[str, str]) -> dict[str, str]:
+    node_environ = dict(environ)
+    if node_environ.get("XDG_RUNTIME_DIR", "").startswith(_LOGIN_RUNTIME_PREFIX):
+        del node_environ["XDG_RUNTIME_DIR"]
+    return node_environ
+
+
 @contextlib.contextmanager
 def _start_lock(node: LocalNode) -> Iterator[None]:
     """Lock a node against concurrent starts, which would orphan the first supervisor."""
@@ -237,7 +259,8 @@ async def up(
 ) -> LocalCluster:
     """Start the cluster in `folder`, creating it if needed, and wait until it accepts work.
 
-    `without` lists nodes to leave stopped. The remaining voters must form a majority.
+    `without` lists nodes to leave stopped. The remaining voters must form a majority. Raises
+    `NodesNotStarted` if any other node does not start.
     """
     layout = Layout(
         nodes=nodes,
@@ -251,30 +274,67 @@ async def up(
     report(f"{'creating' if is_new else 'starting'} a {count}-node cluster in {folder}")
     left_out = [cluster.node(node_id) for node_id in without]
     to_start = [node for node in cluster.files.nodes if node not in left_out]
-    voters = [node for node in cluster.files.nodes if node.role == "voter"]
-    if 2 * sum(node in to_start for node in voters) <= len(voters):
+    if not _is_majority(cluster, to_start):
         raise LocalClusterError(
             f"without {', '.join(without)}, the remaining voters do not form a majority"
         )
-    for node in to_start:
-        cluster.start(node)
-    startup_error = ""
-    try:
-        async with asyncio.TaskGroup() as group:
-            for node in to_start:
-                group.create_task(cluster.wait_until_ready(node))
-    except* LocalClusterError as errors:
-        # Raise it below, because an exception raised here would be wrapped in a group.
-        startup_error = str(errors.exceptions[0])
-    if startup_error:
-        await down(folder)
-        raise LocalClusterError(startup_error)
-    for node in left_out:
-        await cluster.wait_until_lost(node, by=next(voter for voter in voters if voter in to_start))
-    for node in to_start:
-        where = f"ready at {node.url}" if node.role == "voter" else "a worker node"
-        report(f"{node.id} is {where}, log {node.log}")
+    errors = await _start_nodes(cluster, to_start)
+    healthy = [node for node in to_start if node.id not in errors]
+    has_majority = _is_majority(cluster, healthy)
+    if has_majority:
+        voter = next(node for node in healthy if node.role == "voter")
+        for node in cluster.files.nodes:
+            if node not in healthy:
+                await cluster.wait_until_lost(node, by=voter)
+        for node in healthy:
+            where = f"ready at {node.url}" if node.role == "voter" else "a worker node"
+            report(f"{node.id} is {where}, log {node.log}")
+    if errors:
+        running = [node.id for node in to_start if cluster.running_supervisor(node)]
+        raise NodesNotStarted(errors, running, has_majority=has_majority)
     return cluster
+
+
+async def _start_nodes(cluster: LocalCluster, nodes: Sequence[LocalNode]) -> dict[str, str]:
+    """Start the nodes, wait until they are ready, and return the errors of those that are not.
+
+    The wait ends early once too many voters have failed for the others to become ready.
+    """
+    errors: dict[str, str] = {}
+    for node in nodes:
+        try:
+            cluster.start(node)
+        except Failure as failure:
+            errors[node.id] = f"node {node.id} has an invalid configuration.\n{failure.why}"
+        except OSError as error:
+            errors[node.id] = f"node {node.id} could not be launched: {error}"
+
+    def remaining() -> list[LocalNode]:
+        return [node for node in nodes if node.id not in errors]
+
+    async def wait_for(node: LocalNode) -> None:
+        try:
+            await cluster.wait_until_ready(node)
+        except LocalClusterError as error:
+            errors[node.id] = str(error)
+            if isinstance(error, NodeCannotRun):
+                broken.append(node)
+            for other in () if _is_majority(cluster, remaining()) else waits:
+                other.cancel()
+
+    broken: list[LocalNode] = []
+    if _is_majority(cluster, remaining()):
+        async with asyncio.TaskGroup() as group:
+            waits = [group.create_task(wait_for(node)) for node in remaining()]
+    # A supervisor that keeps restarting its node would not read a corrected configuration.
+    for node in broken:
+        await cluster.stop(node)
+    return errors
+
+
+def _is_majority(cluster: LocalCluster, nodes: Collection[LocalNode]) -> bool:
+    voters = [node for node in cluster.files.nodes if node.role == "voter"]
+    return 2 * sum(node in nodes for node in voters) > len(voters)
 
 
 async def start_joined_node(
@@ -321,6 +381,7 @@ async def down(folder: Path, *, report: Callable[[str], None] = _silent) -> int:
     report("stopping; nodes hand over their work first, which may take a few seconds")
     async with asyncio.TaskGroup() as group:
         stopping = [group.create_task(cluster.stop(node)) for node in cluster.files.nodes]
+    runtime_folder.remove_abandoned(_without_login_folder(os.environ))
     stopped = sum(task.result() for task in stopping)
     report(f"stopped {stopped} of {len(stopping)} nodes; data is kept in {folder}")
     return stopped

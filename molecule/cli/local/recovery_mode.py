@@ -14,11 +14,13 @@ from molecule.cli.local import ca_files, cluster_folder
 from molecule.cli.local.ca_files import CertificateSubject
 from molecule.cli.local.cluster_folder import write_private
 from molecule.config import NodeConfig, TlsFiles
+from molecule.supervisor.runtime_folder import socket_folder
 
 
 def prepare_recovery(config: NodeConfig) -> tuple[NodeConfig, Path]:
     """Return the recovery configuration and the path of a context file for querying the node."""
-    folder = Path(tempfile.mkdtemp(prefix="molecule-recovery-"))
+    # The credentials are deleted with the node's temporary folder.
+    folder = Path(tempfile.mkdtemp(prefix="recovery-", dir=socket_folder(config.data)))
     ca, key = ca_files.create_ca(config.cluster, folder)
     subject = CertificateSubject(config.cluster, config.id, (cluster_folder.HOST, "localhost"))
     ca_files.issue_new(ca_files.load_ca(ca, key), subject, folder)

@@ -1,6 +1,7 @@
 """The `molecule up` and `molecule down` commands, implemented by `local_cluster`."""
 
 import asyncio
+import shlex
 from pathlib import Path
 from typing import Annotated, Final, Literal
 
@@ -9,7 +10,7 @@ from cyclopts import Parameter
 from molecule.cli.client import output
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.local import cluster_folder, local_cluster
-from molecule.cli.local.local_cluster import LocalClusterError
+from molecule.cli.local.local_cluster import LocalClusterError, NodesNotStarted
 
 FOLDER: Final = Path(".molecule")
 """The default cluster folder, where other commands find the context automatically."""
@@ -17,10 +18,6 @@ FOLDER: Final = Path(".molecule")
 _DEFAULT_NODES: Final = 3
 _VOTER_COUNTS: Final = (1, 3, 5, 7)
 _PORTS: Final = range(1, 65_536)
-_REPLACE_NODE_HINT: Final = (
-    "\nor, if a node's data cannot be repaired, start without it: molecule up --without "
-    "NODE\nand then remove it: molecule cluster leave NODE --dead"
-)
 
 
 def up(
@@ -92,9 +89,10 @@ def up(
                 report=output.print_status,
             )
         )
+    except NodesNotStarted as error:
+        raise _partial_failure(error, folder) from None
     except LocalClusterError as error:
-        more = "" if without else _REPLACE_NODE_HINT
-        raise _failure("the cluster did not start", str(error), more) from None
+        raise _failure("the cluster did not start", str(error)) from None
     except OSError as error:
         why = f"{error.filename or folder}: {error.strerror or error}"
         raise _failure("the cluster did not start", why) from None
@@ -135,5 +133,21 @@ def _validate_options(nodes: int | None, worker_nodes: int, first_port: int | No
     raise Failure(wrong[0], hint=wrong[1], code=ExitCode.WRONG_USAGE)
 
 
-def _failure(what: str, why: str, more: str = "") -> Failure:
-    return Failure(what, why=why, hint=f"fix the problem and retry the command{more}")
+def _partial_failure(error: NodesNotStarted, folder: Path) -> Failure:
+    what = f"{', '.join(error.failed)} did not start"
+    option = "" if folder == FOLDER else f" --folder {shlex.quote(str(folder))}"
+    hint = f"fix the problem, then start the missing nodes: molecule up{option}"
+    if error.running:
+        work = "accepts work" if error.has_majority else "has no majority and accepts no work"
+        what += f"; the cluster keeps running on {', '.join(error.running)}, and {work}"
+        hint += f"\nor stop the others: molecule down{option}"
+    if error.has_majority:
+        hint += (
+            "\nor, if its data cannot be repaired, remove the node: "
+            f"molecule cluster leave {error.failed[0]} --dead"
+        )
+    return Failure(what, why=str(error), hint=hint)
+
+
+def _failure(what: str, why: str) -> Failure:
+    return Failure(what, why=why, hint="fix the problem and retry the command")

@@ -73,6 +73,7 @@ class _OptionsParser:
     def options(self) -> Options:
         by, limit, on_park = self._concurrency()
         require, prefer, zone, spread = self._placement()
+        window_ms = self._dedup_window()
         return Options(
             failover=self._choice("failover", _FAILOVER),
             hold_for_ms=self._hold_for(),
@@ -90,8 +91,8 @@ class _OptionsParser:
             spread=spread,
             timeout_ms=self._duration("timeout"),
             expires_ms=self._duration("expires"),
-            dedup_window_ms=self._dedup_window(),
-            retain_ms=self._retain(),
+            dedup_window_ms=window_ms,
+            retain_ms=self._retain(window_ms or self.reader.limits.dedup_window_ms),
             deadline=self._deadline(),
             crash_budget=self._integer("crash_budget", 3, 1, _CRASH_BUDGET_MAX),
             max_failed=self._max_failed(),
@@ -149,10 +150,12 @@ class _OptionsParser:
             else None
         )
 
-    def _retain(self) -> int:
-        retain_ms, where = self._duration("retain"), "options.retain"
-        window_ms = self._duration("dedup_window") or self.reader.limits.dedup_window_ms
-        if "retain" in self.items and retain_ms < window_ms:
+    def _retain(self, window_ms: int) -> int:
+        field_node, where = self.items.get("retain"), "options.retain"
+        retain_ms = self.reader.duration(field_node, where) if field_node else None
+        if retain_ms is None:
+            return 0
+        if retain_ms < window_ms:
             what = (
                 "must be at least as long as the deduplication window of "
                 f"{window_ms // 1_000} seconds"

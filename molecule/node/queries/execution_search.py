@@ -30,7 +30,7 @@ class Search:
     environment: str
     key: str
     states: frozenset[ExecutionState]
-    track: tuple[str, str] | None
+    track: tuple[tuple[str, str], ...]
     since_ms: int
     until_ms: int
     limit: int
@@ -60,10 +60,10 @@ class Search:
     @property
     def history_query(self) -> HistoryQuery:
         """The equivalent query for the history store."""
-        terminal = sorted(self.states & TERMINAL)
+        terminal = self.states & TERMINAL
         return HistoryQuery(
             process=self.process or None,
-            state=terminal[0].value if len(terminal) == 1 else None,
+            states=tuple(sorted(terminal)) if terminal != TERMINAL else (),
             environment=self.environment or None,
             track=self.track,
             ended_from_ms=self.since_ms or None,
@@ -74,22 +74,16 @@ class Search:
 
 def parse_search(query: Mapping[str, str], *, page_size_max: int) -> Search:
     """Parse query parameters into a search. Raises `InvalidInput` for an invalid parameter."""
-    track = None
-    for name, value in query.items():
-        if name.startswith("track."):
-            if track is not None:
-                raise InvalidInput("a search can filter by only one business key")
-            track = (name.removeprefix("track."), value)
+    track = tuple(
+        (name.removeprefix("track."), value)
+        for name, value in query.items()
+        if name.startswith("track.")
+    )
     cursor = query.get("cursor", "")
     is_active = cursor.startswith(_ACTIVE) and cursor.removeprefix(_ACTIVE).isdecimal()
     if cursor and not is_active and not cursor.startswith(_ENDED):
         raise InvalidInput("cursor must be the `next` value of the previous page", field="cursor")
     states = _parse_states(query.get("state", ""))
-    if 1 < len(states & TERMINAL) < len(TERMINAL):
-        raise InvalidInput(
-            "a search can filter by one terminal state or by all of them, but not by some",
-            field="state",
-        )
     return Search(
         process=query.get("process", ""),
         environment=query.get("environment", ""),
@@ -201,7 +195,7 @@ def _matches(execution: Execution, search: Search) -> bool:
         (not search.process or execution.process == search.process)
         and (not search.environment or execution.environment == search.environment)
         and (not search.states or execution.state in search.states)
-        and (search.track is None or search.track in execution.track)
+        and all(pair in execution.track for pair in search.track)
         and (not search.since_ms or execution.accepted_at_ms >= search.since_ms)
         and (not search.until_ms or execution.accepted_at_ms < search.until_ms)
     )

@@ -21,6 +21,7 @@ from molecule.node.queries.cluster_status import ClusterQueries
 from molecule.node.queries.dead_letters import DeadLetterQueries
 from molecule.node.queries.deployments import DeploymentQueries
 from molecule.node.queries.executions import ExecutionQueries
+from molecule.node.queries.list_pages import page_of
 from molecule.node.queries.queues import QueueQueries
 from molecule.node.queries.tables import TableQueries
 from molecule.node.queries.triggers_bulk_changes import OperatorControlQueries
@@ -100,7 +101,10 @@ class QueryRouter:
         handler = self.handlers.get(resource)
         if handler is None:
             raise NotFound(f"there is no resource {resource}")
-        return await handler.method(name, query)
+        view = await handler.method(name, query)
+        if isinstance(handler.operation, ReadOperation) and handler.operation.whole_list:
+            return page_of(view["items"], query)
+        return view
 
     def _confirmed_leader(self) -> str | None:
         """Return the leader, or None if no majority has confirmed it within one lease."""

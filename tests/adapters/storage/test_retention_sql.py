@@ -82,7 +82,7 @@ async def test_with_history_everything_goes_but_dead_letters(store: StateStore) 
     assert await _with_payload(store) == ["e4", "e5", "e6"]
     assert await store.timeline("e1", limit=10) == ()
     assert await store.history_one("e2") is None
-    found = await store.history(HistoryQuery(track=("order", "e1")), limit=10)
+    found = await store.history(HistoryQuery(track=(("order", "e1"),)), limit=10)
     assert found.rows == ()
     letters = await store.dead_letters(DeadLetterQuery(execution="e1"), limit=10)
     assert letters.rows == (a_dead_letter(execution="e1"),)

@@ -126,7 +126,7 @@ async def test_snapshot_installed_elsewhere_is_the_same_store(
         assert one.mark == a_mark(9)
         assert len(list(one.snapshot_rows())) == 500
         assert await one.timeline("e1", limit=9) == (an_event(),)
-        found = await one.history(HistoryQuery(track=("order", "7")), limit=9)
+        found = await one.history(HistoryQuery(track=(("order", "7"),)), limit=9)
         assert found.rows == (an_end(track=(("order", "7"),)),)
         assert await one.payload("e1", "input") == a_payload()
         named = await one.payload("e2", "input")

@@ -169,13 +169,16 @@ async def ended(store: StateStore, *, on_disk: int) -> None:
     [
         (HistoryQuery(), "e4 e3 e2 e1"),
         (HistoryQuery(process="bills"), "e2"),
-        (HistoryQuery(state="FAILED"), "e3"),
+        (HistoryQuery(states=("FAILED",)), "e3"),
+        (HistoryQuery(states=("CANCELLED", "FAILED")), "e3"),
+        (HistoryQuery(states=("COMPLETED", "FAILED")), "e4 e3 e2 e1"),
+        (HistoryQuery(track=(("customer", "7"), ("customer", "8"))), ""),
         (HistoryQuery(environment="prod"), "e4"),
-        (HistoryQuery(track=("customer", "7")), "e4 e1"),
-        (HistoryQuery(track=("customer", "7' OR 1=1 --")), ""),
+        (HistoryQuery(track=(("customer", "7"),)), "e4 e1"),
+        (HistoryQuery(track=(("customer", "7' OR 1=1 --"),)), ""),
         (HistoryQuery(ended_from_ms=2_000, ended_to_ms=3_000), "e3 e2"),
         (HistoryQuery(part_of="e4"), "e4~2 e4~10"),
-        (HistoryQuery(process="orders", track=("customer", "7"), ended_to_ms=3_000), "e1"),
+        (HistoryQuery(process="orders", track=(("customer", "7"),), ended_to_ms=3_000), "e1"),
     ],
 )
 async def test_history_is_searched_newest_first(

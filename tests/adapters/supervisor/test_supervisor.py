@@ -16,7 +16,8 @@ import pytest
 from molecule.component.formats import reading
 from molecule.config import NodeConfig, TlsFiles
 from molecule.supervisor.child_programs import Programs
-from molecule.supervisor.node_supervisor import EXIT_CONFIG, EXIT_RESTART, Supervisor, socket_folder
+from molecule.supervisor.node_supervisor import EXIT_CONFIG, EXIT_RESTART, Supervisor
+from molecule.supervisor.runtime_folder import claimed, socket_folder
 
 CHILDREN = str(Path(__file__).with_name("children.py"))
 PATIENCE_S = 120
@@ -245,6 +246,24 @@ def test_folder_of_the_socket_goes_with_the_supervisor(tmp_path: Path) -> None:
     )
     assert ended.returncode == EXIT_CONFIG, ended.stderr
     assert list(runtime.iterdir()) == []
+
+
+def test_the_folder_of_a_killed_node_is_deleted_and_those_of_running_nodes_are_kept(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path))
+    script = (
+        "import os\nfrom molecule.supervisor.runtime_folder import claimed\n"
+        "with claimed('killed') as folder:\n"
+        "    (folder / 'node.sock').touch(); (folder / 'recovery').mkdir(); os.kill(os.getpid(), 9)"
+    )
+    without_lock = socket_folder("earlier-release")
+    with claimed("running") as running:
+        assert subprocess.run([sys.executable, "-c", script], check=False).returncode == -9
+        assert len(list(tmp_path.iterdir())) == 3
+        with claimed("starting") as starting:
+            assert set(tmp_path.iterdir()) == {without_lock, running, starting}
+    assert list(tmp_path.iterdir()) == [without_lock]
 
 
 def test_folder_of_the_socket_that_is_a_link_is_refused(

@@ -91,7 +91,7 @@ async def test_all_faults_of_a_body_are_told_at_once_and_unknown_fields_by_name(
         {"field": "version", "what": "input should be a valid string"},
         {"field": "proces", "what": "unknown field"},
     ]
-    assert node_client.calls == []
+    assert node_client.forwarded == []
 
 
 async def test_input_and_documents_together_are_refused(http: httpx2.AsyncClient) -> None:
@@ -128,7 +128,7 @@ async def test_query_that_cannot_be_meant_is_refused(
 
     assert answer.status_code == 400
     assert answer.json()["detail"].startswith(detail)
-    assert node_client.calls == []
+    assert node_client.forwarded == []
 
 
 async def test_page_over_the_limit_names_it(http: httpx2.AsyncClient) -> None:
@@ -192,7 +192,7 @@ async def test_apply_refuses_paths_that_leave_the_repository(
     answer = await http.post("/api/v1/apply?environment=dev", json={"files": {path: "x"}})
 
     assert answer.status_code == 400
-    assert node_client.calls == []
+    assert node_client.forwarded == []
 
 
 async def test_a_maintenance_for_longer_than_the_log_can_hold_is_refused(
@@ -203,7 +203,7 @@ async def test_a_maintenance_for_longer_than_the_log_can_hold_is_refused(
     )
 
     assert (answer.status_code, answer.json()["faults"][0]["field"]) == (400, "for_ms")
-    assert node_client.calls == []
+    assert node_client.forwarded == []
 
 
 async def test_apply_needs_an_environment(http: httpx2.AsyncClient) -> None:
@@ -337,7 +337,7 @@ async def test_resolve_refuses_answers_that_say_nothing_or_too_much(
     answer = await http.post(f"{EXECUTIONS}/e1/resolve", json=body)
 
     assert answer.status_code == 400
-    assert node_client.calls == []
+    assert node_client.forwarded == []
 
 
 async def test_resolve_passes_the_answers_on(

@@ -197,7 +197,7 @@ async def test_batch_refuses_a_key_given_twice(
     assert answer.json()["detail"] == (
         "submissions.1: idempotency key a appears more than once in this batch"
     )
-    assert node_client.calls == []
+    assert node_client.forwarded == []
 
 
 async def test_batch_of_1001_is_refused_with_the_name_of_the_limit(
@@ -208,7 +208,7 @@ async def test_batch_of_1001_is_refused_with_the_name_of_the_limit(
     assert answer.status_code == 413
     assert answer.json()["limit"] == "submissions_per_batch_max"
     assert answer.json()["allowed"] == 1000
-    assert node_client.calls == []
+    assert node_client.forwarded == []
 
 
 async def test_batch_of_1000_is_accepted(http: httpx2.AsyncClient) -> None:

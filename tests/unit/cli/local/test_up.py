@@ -1,5 +1,6 @@
 """`molecule up` refuses what cannot be a cluster before it makes any file."""
 
+import asyncio
 import os
 import shutil
 import signal
@@ -107,17 +108,38 @@ def test_who_starts_a_node_that_somebody_else_is_starting_finds_it(
             process_sessions.signal_all(mark, signal.SIGKILL)
 
 
-async def test_a_cluster_of_which_a_node_cannot_run_says_so_and_ends(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize(
+    ("broken", "summary"),
+    [
+        (["n1"], "n1 did not start; the cluster keeps running on n2, n3, and accepts work"),
+        (["n1", "n2"], "n1, n2 did not start; the cluster keeps running on n3, and has no majo"),
+    ],
+)
+def test_healthy_nodes_keep_running_when_others_cannot_start(
+    shell: Shell, monkeypatch: pytest.MonkeyPatch, broken: list[str], summary: str
 ) -> None:
-    async def not_ready(_: LocalCluster, node: LocalNode, **__: object) -> None:
-        raise LocalClusterError(f"node {node.id} cannot run.")
+    running: set[str] = set()
 
-    monkeypatch.setattr(LocalCluster, "start", lambda *_: None)
-    monkeypatch.setattr(LocalCluster, "wait_until_ready", not_ready)
+    async def wait_until_ready(_: LocalCluster, node: LocalNode) -> None:
+        if node.id in broken:
+            raise local_cluster.NodeCannotRun(f"node {node.id} keeps crashing.")
+        if len(broken) > 1:
+            await asyncio.Event().wait()
 
-    with pytest.raises(LocalClusterError, match="node n1 cannot run"):
-        await local_cluster.up((tmp_path / "c").resolve())
+    async def stop(_: LocalCluster, node: LocalNode) -> None:
+        running.remove(node.id)
+
+    monkeypatch.setattr(LocalCluster, "start", lambda _, node: running.add(node.id))
+    monkeypatch.setattr(LocalCluster, "running_supervisor", lambda _, node: node.id in running)
+    monkeypatch.setattr(LocalCluster, "wait_until_ready", wait_until_ready)
+    monkeypatch.setattr(LocalCluster, "wait_until_lost", lambda *_, **__: asyncio.sleep(0))
+    monkeypatch.setattr(LocalCluster, "stop", stop)
+
+    result = shell.run("up", "--folder", "c")
+
+    assert (result.code, running) == (1, {"n1", "n2", "n3"} - set(broken))
+    for text in (summary, "node n1 keeps crashing", "molecule up --folder c"):
+        assert text in result.stderr
 
 
 async def test_a_node_that_is_left_out_is_not_started_and_a_majority_has_to_be(

@@ -85,7 +85,9 @@ def test_search_finds_an_execution_by_its_business_key() -> None:
 def test_terminal_state_is_looked_for_in_history_only() -> None:
     search = a_search(state="FAILED", process="orders", since="5")
     assert (search.includes_active, search.includes_history) == (False, True)
-    assert search.history_query == HistoryQuery(process="orders", state="FAILED", ended_from_ms=5)
+    assert search.history_query == HistoryQuery(
+        process="orders", states=("FAILED",), ended_from_ms=5
+    )
 
 
 def test_state_that_goes_on_is_looked_for_in_memory_only() -> None:
@@ -105,11 +107,9 @@ def test_page_size_stays_within_its_bounds(asked: str, given: int) -> None:
         {"cursor": "active:e1"},
         {"cursor": "active:"},
         {"state": "RUNNING"},
-        {"state": "FAILED,CANCELLED"},
         {"since": "yesterday"},
         {"until": "-1"},
         {"limit": "many"},
-        {"track__a": "1", "track__b": "2"},
     ],
 )
 def test_parameter_that_cannot_be_read_is_refused(query: dict[str, str]) -> None:
@@ -171,3 +171,10 @@ def test_parts_are_found_by_their_execution_and_those_that_wait_for_people_alway
 def test_before_the_first_instant_there_is_nothing_and_not_everything() -> None:
     assert found(three(), until="0")[0] == []
     assert a_search(until="0").history_query.ended_to_ms == 1
+
+
+def test_several_states_and_business_keys_reach_the_history_query() -> None:
+    search = a_search(state="FAILED,CANCELLED", track__a="1", track__b="2")
+    assert search.history_query == HistoryQuery(
+        states=("CANCELLED", "FAILED"), track=(("a", "1"), ("b", "2"))
+    )
