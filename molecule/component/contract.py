@@ -139,6 +139,12 @@ class Reply:
     detail: str = ""
     ends: bool = False
     """If True, the document is dropped after this step, regardless of `output`."""
+    next_request: Request | None = field(default=None, kw_only=True)
+    """The request for the next page, if `values` is only one page of the result. The engine collects
+    the pages in its checkpoints, and gives each request its own timeout, retries and permit.
+    """
+    may_quote_secrets: bool = field(default=False, kw_only=True)
+    """If True, known secrets are removed from `values`, as they are from an error."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,6 +170,8 @@ class CallContext:
     """True if this request may already have been executed, because its response or the worker that
     sent it was lost.
     """
+    fetch: Callable[[DocumentRef], Awaitable[bytes]] | None = field(default=None, kw_only=True)
+    """Returns one chunk of a `Stored` value."""
 
 
 @dataclass(frozen=True, slots=True)

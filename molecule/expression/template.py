@@ -56,7 +56,7 @@ class StringTemplate:
     def _interpolate(self, part: Expression, document: Document, names: Names) -> str:
         value = self._evaluate(part, document, names)
         if isinstance(value, str | int | float):
-            return _format_scalar(value)
+            return format_scalar(value)
         raise data_error(
             f"{self.field}: ${{{part.source}}} must return a string, number or boolean, "
             f"but returned {format_value(value)}",
@@ -97,11 +97,11 @@ class Template:
 
     def _text_of(self, name: str, value: Any) -> str:
         if isinstance(value, str | int | float):
-            return _format_scalar(value)
+            return format_scalar(value)
         raise data_error(f"{self.field}.{name}: must be a string or a number", field=self.field)
 
 
-def _format_scalar(value: str | float) -> str:
+def format_scalar(value: str | float) -> str:
     """Format a scalar like JSON, but without quotes or an exponent."""
     if isinstance(value, bool):
         return "true" if value else "false"

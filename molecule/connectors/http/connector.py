@@ -9,7 +9,7 @@ import asyncio
 import functools
 import ssl
 import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass
 from http import HTTPStatus
@@ -34,6 +34,7 @@ from molecule.connectors.http.oauth2.token_cache import TokenCache
 from molecule.connectors.support.lenient_utf8 import decode_with_latin1_fallback
 from molecule.connectors.support.target_errors import missing_library
 from molecule.connectors.support.unreachable import unreachable
+from molecule.model.document import Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
@@ -48,6 +49,7 @@ _BODY_MAX: Final = 64 * 1024 * 1024
 SAFE_METHODS: Final = frozenset({"GET", "HEAD", "OPTIONS"})
 _HEADER_BYTES_MAX: Final = 256 * 1024
 _HEADERS_MAX: Final = 256
+_SINGLE_VALUED: Final = frozenset({"content-type", "date", "etag", "location", "retry-after"})
 _TEST_TIMEOUT_S: Final = 10
 _NOT_READY: Final = (502, 503, 504)
 
@@ -274,18 +276,26 @@ class Http:
     ) -> tuple[int, dict[str, str], bytes | None]:
         """Send a request and return the status, lower-case headers and body of the response.
 
-        The body is None if it exceeds `response_bytes_max`. Raises `StepError` if no response
-        arrives.
+        A body that exceeds `response_bytes_max` is None if the status is 2xx, and is otherwise cut
+        off one byte after that limit. Raises `StepError` if no response arrives.
         """
 
         async def read_response(
             response: "ClientResponse", headers: dict[str, str]
         ) -> tuple[int, dict[str, str], bytes | None]:
-            return response.status, headers, await self._read_body(response)
+            content = await read_at_most(response, self.response_bytes_max + 1)
+            is_dropped = len(content) > self.response_bytes_max and response.status in range(
+                200, 300
+            )
+            return response.status, headers, None if is_dropped else content
 
         status, headers, content = await self.exchange(body, call, read_response)
         if status >= HTTPStatus.BAD_REQUEST and content:
             content = self.redact_token(content)
+        if status >= HTTPStatus.BAD_REQUEST:
+            headers = {
+                name: self.redact_token(value.encode()).decode() for name, value in headers.items()
+            }
         return status, headers, content
 
     def redact_token(self, content: bytes) -> bytes:
@@ -348,6 +358,10 @@ class Http:
             self._credential_header,
         )
         _REQUEST_STATE.set(state)
+        if isinstance(body["content"], list) and self._auth and self._auth["type"] == "hmac":
+            message = "body: stored content is too large to sign with `auth: {type: hmac}`"
+            raise StepError(message, error_class=ErrorClass.DATA)
+        data, length = _upload(body["content"], call)
         try:
             url = URL(self.base_url + body["path"], encoded=True)
             credential_headers = (
@@ -359,25 +373,21 @@ class Http:
                 self._session.request(
                     body["method"],
                     url,
-                    data=body["content"],
-                    headers={**_with_call_headers(body["headers"], call), **credential_headers},
+                    data=data,
+                    headers={
+                        **_with_call_headers(body["headers"], call),
+                        **length,
+                        **credential_headers,
+                    },
                     allow_redirects=body["redirects"],
                 ) as response,
             ):
                 state.status = response.status
                 if may_renew and response.status == 401 and not response.history:
                     raise _TokenRejected
-                headers = {
-                    name.lower(): decode_with_latin1_fallback(message)
-                    for name, message in response.headers.items()
-                }
-                if "link" in headers:  # Servers often send one header line per link.
-                    headers["link"] = decode_with_latin1_fallback(
-                        ", ".join(response.headers.getall("Link"))
-                    )
                 if response.method != body["method"] and response.status not in range(200, 300):
                     raise _not_sent_error(f"a redirect led to {response.status}", state)
-                return await receive(response, headers)
+                return await receive(response, _response_headers(response))
         except TimeoutError:
             raise _no_response_error("timed_out", "timed out", state) from None
         except (aiohttp.ClientConnectorCertificateError, aiohttp.ClientConnectorSSLError) as error:
@@ -390,14 +400,48 @@ class Http:
         except (aiohttp.ClientError, OSError) as error:
             raise _transport_error(error, state) from None
 
-    async def _read_body(self, response: "ClientResponse") -> bytes | None:
-        content = bytearray()
-        async for chunk in response.content.iter_any():
-            content += chunk
-            if len(content) > self.response_bytes_max:
-                response.close()
-                return None
-        return bytes(content)
+
+async def read_at_most(response: "ClientResponse", size_bytes: int) -> bytes:
+    """Return the body of a response, or its first `size_bytes` bytes."""
+    content = bytearray()
+    async for chunk in response.content.iter_any():
+        content += chunk
+        if len(content) >= size_bytes:
+            response.close()
+            break
+    return bytes(memoryview(content)[:size_bytes])
+
+
+def _response_headers(response: "ClientResponse") -> dict[str, str]:
+    """Return the headers by lower-case name, with the values of a repeated header joined."""
+    values: dict[str, dict[str, None]] = {}
+    for name, value in response.headers.items():
+        values.setdefault(name.lower(), {})[decode_with_latin1_fallback(value)] = None
+    return {
+        name: list(distinct)[-1] if name in _SINGLE_VALUED else ", ".join(distinct)
+        for name, distinct in values.items()
+    }
+
+
+def _upload(content: Any, call: CallContext) -> tuple[Any, dict[str, str]]:
+    """Return the body to give to aiohttp and its extra headers. Stored content is streamed."""
+    if not isinstance(content, list):
+        return content, {}
+    fetch = call.fetch
+    if fetch is None:
+        raise StepError("stored content can be sent only by a cluster", error_class=ErrorClass.DATA)
+    parts = [
+        part
+        for segment in content
+        for part in (segment.parts if isinstance(segment, Stored) else (segment,))
+    ]
+
+    async def chunks() -> AsyncIterator[bytes]:
+        for part in parts:
+            yield part if isinstance(part, bytes) else await fetch(part)
+
+    size = sum(len(part) if isinstance(part, bytes) else part.size_bytes for part in parts)
+    return chunks(), {"Content-Length": str(size)}
 
 
 @functools.cache

@@ -14,8 +14,9 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.file.connector import File, as_step_error, check_name
 from molecule.connectors.file.partial_download import PartialFile
-from molecule.connectors.http.connector import Http
-from molecule.connectors.http.messages import REQUEST_HEAD_FIELDS, RequestHead, status_error
+from molecule.connectors.http.connector import Http, read_at_most
+from molecule.connectors.http.error_responses import ERROR_BYTES_MAX, status_error
+from molecule.connectors.http.messages import REQUEST_HEAD_FIELDS, RequestHead
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
@@ -27,7 +28,6 @@ if TYPE_CHECKING:
 _BYTES_DEFAULT: Final = 1024**3
 _BYTES_MAX: Final = 1024**4
 _BUFFER_BYTES: Final = 1024 * 1024
-_ERROR_BODY_BYTES: Final = 1024
 _SHA256: Final = re.compile(r"[0-9a-f]{64}")
 _RANGE: Final = re.compile(r"bytes (?:([0-9]+)-[0-9]+|\*)/([0-9]+|\*)")
 _OK, _PARTIAL_CONTENT, _RANGE_NOT_SATISFIABLE = 200, 206, 416
@@ -197,7 +197,7 @@ class HttpDownload:
                 part, "the server's content is shorter than the part already downloaded"
             )
         else:
-            error_body = http.redact_token(await response.content.read(_ERROR_BODY_BYTES))
+            error_body = http.redact_token(await read_at_most(response, ERROR_BYTES_MAX + 1))
             raise status_error(request, response.status, headers, error_body)
         if part.size_bytes + (response.content_length or 0) > self._bytes_max:
             raise await self._discard_too_large(part)

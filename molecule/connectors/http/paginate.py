@@ -1,7 +1,8 @@
 """The `http.paginate` operation, which fetches all pages of a list as documents.
 
 Each response determines the next page, so the expressions are evaluated against response bodies and
-not against the document.
+not against the document. Each call fetches one page and returns the next request. The engine
+checkpoints that request with the items so far, and applies retries and rate limits to each page.
 
 Invariant: pagination always terminates, and never requests a URL outside the connection.
 """
@@ -9,6 +10,7 @@ Invariant: pagination always terminates, and never requests a URL outside the co
 import asyncio
 import re
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any, Final
 from urllib.parse import SplitResult, unquote, urldefrag, urljoin, urlsplit
 
@@ -17,14 +19,15 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.http.connector import Http
+from molecule.connectors.http.error_responses import status_error
 from molecule.connectors.http.messages import (
     REQUEST_HEAD_FIELDS,
     RequestHead,
-    parse_body_async,
     sanitize_path,
-    status_error,
     with_query,
 )
+from molecule.connectors.http.request_bodies import BodyEncoder
+from molecule.connectors.http.response_bodies import parse_body_async
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.names import Names
 from molecule.model.document import Document
@@ -38,6 +41,10 @@ _BYTES_MAX: Final = 64 * 1024 * 1024
 _LINK: Final = re.compile(r"<([^>]*)>([^<]*)")
 _REL: Final = re.compile(r";\s*rel\s*=\s*(?:\"([^\"]*)\"|([^\s;,\"]+))", re.IGNORECASE)
 _PORTS: Final = {"http": 80, "https": 443}
+_Page = dict[str, Any]
+"""The request for one page, with the totals of the `pages`, `items` and `bytes` before it."""
+_COUNTED: Final = {"page": "pages", "offset": "items"}
+"""The modes that count, and the total of `_Page` that each adds to `first`."""
 
 
 @operation(
@@ -45,18 +52,31 @@ _PORTS: Final = {"http": 80, "https": 443}
     Spec(
         summary="Fetch all pages of a paginated list and output its items.",
         fields={
+            "method": Field.choice(
+                "HTTP method. A POST must only read, because pages are retried.",
+                ("GET", "POST"),
+                default="GET",
+            ),
             **REQUEST_HEAD_FIELDS,
+            "body": Field.template(
+                "Body of each POST, encoded as in `http.request`. Defaults to `{}`.", required=False
+            ),
             "by": Field.choice(
                 "How to find the next page. `link` follows the `Link` header. `next` "
                 "follows the URL that the `next` expression returns. `cursor` sends that "
-                "expression's result in the query parameter named by `parameter`. `page` "
-                "increments that parameter until a page is empty.",
-                ("link", "next", "cursor", "page"),
+                "expression's result in `parameter`. `page` increments that parameter, and "
+                "`offset` advances it by the number of items, until a page is empty.",
+                ("link", "next", "cursor", "page", "offset"),
                 default="link",
             ),
             "next": Field.expression(
                 "Expression on the page body that returns the next URL or cursor. No "
                 "value, null, false or an empty string ends the list.",
+                required=False,
+                of_answer=True,
+            ),
+            "more": Field.expression(
+                "Condition on the page body. If it is false, the page is the last one.",
                 required=False,
                 of_answer=True,
             ),
@@ -67,10 +87,20 @@ _PORTS: Final = {"http": 80, "https": 443}
                 of_answer=True,
             ),
             "parameter": Field.text(
-                "Query parameter that carries the cursor or page number.", default="page"
+                "Name of the parameter that carries the cursor, page number or offset. In a body, "
+                "dots separate nested fields. Defaults to `offset` with `by: offset`, else `page`.",
+                required=False,
             ),
-            "first": Field.integer(
-                "With `by: page`: the number of the first page.", default=1, maximum=_FIRST_MAX
+            "parameter_in": Field.choice(
+                "Where to send `parameter`. Defaults to `query` for GET and `body` for POST.",
+                ("query", "body"),
+                required=False,
+            ),
+            "first": replace(
+                Field.integer(
+                    "First page number (default 1) or first offset (default 0).", maximum=_FIRST_MAX
+                ),
+                required=False,
             ),
             "pages_max": Field.integer(
                 "Fail if the list has more than this many pages.",
@@ -82,16 +112,14 @@ _PORTS: Final = {"http": 80, "https": 443}
         effect=None,
         connection=True,
         reads_outside=True,
-        sends_many=True,
         errors=(
             "The same as `http.request` for each page, plus the following. limit: more "
             "than `pages_max` pages or 64 MB. data: the page contains no list. "
             "permanent: the URL of the next page is outside the connection's `base_url`. "
-            "A retry after transient.definite or transient.unknown starts at the first "
-            "page. The step is not allowed on a connection with a `rate` limit, because "
-            "the limit cannot count individual pages."
+            "`timeout`, `retry` and the connection's `rate` apply to each page, and a retry "
+            "requests only the page that failed."
         ),
-        across_failover="All pages are fetched again, and they may have changed.",
+        across_failover="The step continues after the last page that was checkpointed.",
         example=Example(
             config="""
                 type: http.paginate
@@ -122,24 +150,34 @@ _PORTS: Final = {"http": 80, "https": 443}
     ),
 )
 class HttpPaginate:
-    """Fetches all pages of a list. `timeout` applies to all pages together."""
+    """Fetches a list, one page per call. `timeout` and `retry` apply to each page."""
 
     effect = Effect.PURE
     default_output = "replace"
 
     def __init__(self, config: Config) -> None:
         self._head = RequestHead(config)
+        self._method = config.text("method")
+        self._body = config.optional_template("body")
+        self._encoder = BodyEncoder()
         self._by = config.text("by")
         self._next = config.optional_expression("next")
+        self._more = config.optional_expression("more")
         self._items = config.optional_expression("items")
-        self._parameter = config.text("parameter")
-        self._first = config.integer("first")
+        is_offset = self._by == "offset"
+        self._parameter = config.optional_text("parameter") or ("offset" if is_offset else "page")
+        self._first = config.integer("first") if config.has("first") else 0 if is_offset else 1
         self._pages_max = config.integer("pages_max")
+        is_post = self._method == "POST"
+        location = config.optional_text("parameter_in") or ("body" if is_post else "query")
+        self._is_in_body = location == "body"
+        if not is_post and (self._body is not None or self._is_in_body):
+            raise InvalidConfig("method: must be POST with `body` or `parameter_in: body`")
         if (self._next is not None) != (self._by in ("next", "cursor")):
             raise InvalidConfig(
                 "next: is required with `by: next` and `by: cursor`, and not allowed otherwise"
             )
-        for expression in (self._next, self._items):
+        for expression in (self._next, self._more, self._items):
             if expression is not None and expression.program.names:
                 name = expression.program.names[0]
                 raise InvalidConfig(
@@ -148,50 +186,49 @@ class HttpPaginate:
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request for the first page."""
-        path = self._head.path(document, context.names)
-        if self._by == "page":
-            path = _set_query_parameter(path, self._parameter, str(self._first))
-        return Request(
-            f"GET {path}",
-            {
-                "method": "GET",
-                "path": path,
-                "headers": self._head.headers(document, context.names),
-                "content": None,
-                "redirects": False,
-                "now_ms": context.names.now_ms,
-            },
-        )
+        page = {
+            "method": self._method,
+            "path": self._head.path(document, context.names),
+            "headers": self._head.headers(document, context.names),
+            "content": None,
+            "redirects": False,
+            "now_ms": context.names.now_ms,
+        }
+        if self._method == "POST":
+            page["value"] = self._body.value(document, context.names) if self._body else {}
+        if self._by in _COUNTED:
+            page = self._with_parameter(page, self._first)
+        return _request_for(page)
 
     async def perform(self, client: Http, request: Request, call: CallContext) -> Reply:
-        """Return the items of all pages in order; never return a partial list."""
-        names = Names(now_ms=request.body["now_ms"])
-        path, size = request.body["path"], 0
-        all_items: list[Any] = []
-        for number in range(1, self._pages_max + 1):
-            page_request = Request(f"GET {path}", {**request.body, "path": path})
-            headers, content = await _fetch_page(client, page_request, call)
-            size += len(content)
-            if size > _BYTES_MAX:
-                raise _limit_error(
-                    f"the pages total more than {_BYTES_MAX} bytes", "response_bytes_max"
-                )
-            body = await parse_body_async(content, headers)
-            items = await self._extract_items(body, names)
-            all_items += items
-            if self._by == "page":
-                next_number = str(self._first + number)
-                next_path = (
-                    _set_query_parameter(path, self._parameter, next_number) if items else None
-                )
-            else:
-                next_path = await self._next_path(client, path, headers, body=body, names=names)
-            if next_path is None:
-                return Reply(tuple(all_items), f"{number} pages, {len(all_items)} documents")
-            path = next_path
-        raise _limit_error(
-            f"the list has more than {self._pages_max} pages (pages_max)", "pages_max"
-        )
+        """Return the items of one page, and the request for the next page if there is one."""
+        page = request.body
+        names = Names(now_ms=page["now_ms"])
+        sent = page
+        if "value" in page:
+            content, headers = self._encoder.encode(page["value"], page["headers"])
+            sent = {**page, "content": content, "headers": headers}
+        response_headers, received = await _fetch_page(client, Request(request.target, sent), call)
+        size = page.get("bytes", 0) + len(received)
+        if size > _BYTES_MAX:
+            raise _limit_error(
+                f"the pages total more than {_BYTES_MAX} bytes", "response_bytes_max"
+            )
+        body = await parse_body_async(received, response_headers)
+        items = await self._extract_items(body, names)
+        pages, count = page.get("pages", 0) + 1, page.get("items", 0) + len(items)
+        page = {**page, "pages": pages, "items": count, "bytes": size}
+        detail = f"{pages} pages, {count} documents"
+        if (self._by in _COUNTED and not items) or not await self._has_more(body, names):
+            return Reply(tuple(items), detail)
+        following = await self._next_page(client, page, response_headers, body=body, names=names)
+        if following is None:
+            return Reply(tuple(items), detail)
+        if pages >= self._pages_max:
+            raise _limit_error(
+                f"the list has more than {self._pages_max} pages (pages_max)", "pages_max"
+            )
+        return Reply(tuple(items), detail, next_request=_request_for(following))
 
     async def _extract_items(self, body: Any, names: Names) -> list[Any]:
         if self._items is None:
@@ -208,23 +245,53 @@ class HttpPaginate:
             )
         return items if isinstance(items, list) else [items]
 
-    async def _next_path(
-        self, client: Http, path: str, headers: Mapping[str, str], *, body: Any, names: Names
-    ) -> str | None:
-        """Return the path of the next page, or None after the last page."""
-        if self._next is None:
-            address = _next_link(headers.get("link", ""))
-            return None if address is None else _relative_path(client.base_url, path, address)
-        next_value = await _evaluate(self._next, body, names)
-        if next_value is NOTHING or next_value is None or next_value is False or next_value == "":
-            return None
-        if isinstance(next_value, bool) or not isinstance(next_value, str | int):
+    async def _has_more(self, body: Any, names: Names) -> bool:
+        if self._more is None:
+            return True
+        more = await _evaluate(self._more, body, names)
+        if not isinstance(more, bool):
             raise data_error(
-                f"next: must return a string, got {format_value(next_value)}", field="next"
+                f"more: must return true or false, got {format_value(more)}", field="more"
             )
-        if self._by == "next":
-            return _relative_path(client.base_url, path, str(next_value))
-        return _set_query_parameter(path, self._parameter, str(next_value))
+        return more
+
+    async def _next_page(
+        self, client: Http, page: _Page, headers: Mapping[str, str], *, body: Any, names: Names
+    ) -> _Page | None:
+        """Return the page that follows `page`, or None after the last one."""
+        if self._by in _COUNTED:
+            return self._with_parameter(page, self._first + page[_COUNTED[self._by]])
+        if self._next is None:
+            position: Any = _next_link(headers.get("link", ""))
+        else:
+            position = await _evaluate(self._next, body, names)
+        if position is NOTHING or position is None or position is False or position == "":
+            return None
+        takes_any_value = self._by == "cursor" and self._is_in_body
+        if position is True or not (takes_any_value or isinstance(position, str | int)):
+            raise data_error(
+                f"next: must return a string, got {format_value(position)}", field="next"
+            )
+        if self._by == "cursor":
+            return self._with_parameter(page, position)
+        return {**page, "path": _relative_path(client.base_url, page["path"], str(position))}
+
+    def _with_parameter(self, page: _Page, value: Any) -> _Page:
+        if self._is_in_body:
+            return {**page, "value": _set_field(page["value"], self._parameter.split("."), value)}
+        return {**page, "path": _set_query_parameter(page["path"], self._parameter, str(value))}
+
+
+def _request_for(page: _Page) -> Request:
+    return Request(f"{page['method']} {page['path']}", page)
+
+
+def _set_field(body: Any, names: list[str], value: Any) -> dict[str, Any]:
+    """Return a copy of `body` with `value` at the path `names`."""
+    if not isinstance(body, dict):
+        raise data_error(f"body: must be a map, to hold the parameter {names[0]}", field="body")
+    name, *rest = names
+    return {**body, name: _set_field(body.get(name) or {}, rest, value) if rest else value}
 
 
 async def _fetch_page(
@@ -232,7 +299,9 @@ async def _fetch_page(
 ) -> tuple[Mapping[str, str], bytes]:
     status, headers, content = await client.send(request.body, call)
     if status not in range(200, 300):
-        raise status_error(request, status, headers, content or b"")
+        raise status_error(
+            request, status, headers, content or b"", bytes_max=client.response_bytes_max
+        )
     if content is None:
         limit_text = f"{client.response_bytes_max} bytes (response_bytes_max)"
         raise _limit_error(

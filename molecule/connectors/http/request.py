@@ -3,23 +3,19 @@
 The method, path, headers and body are fixed before sending, so that a retry is identical.
 """
 
+from collections.abc import Mapping
 from typing import Any, Final
-
-import orjson
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.connectors.http import request_bodies
 from molecule.connectors.http.connector import SAFE_METHODS, Http
-from molecule.connectors.http.messages import (
-    REQUEST_HEAD_FIELDS,
-    RequestHead,
-    parse_body,
-    parse_body_async,
-    status_error,
-)
-from molecule.expression.expression import data_error
+from molecule.connectors.http.content_types import ContentType
+from molecule.connectors.http.error_responses import status_error
+from molecule.connectors.http.messages import REQUEST_HEAD_FIELDS, RequestHead
+from molecule.connectors.http.response_bodies import FORMATS, parse_body, parse_body_async
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
@@ -37,7 +33,24 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
             "method": Field.choice("HTTP method.", _METHODS, default="GET"),
             **REQUEST_HEAD_FIELDS,
             "body": Field.template(
-                "Request body to send as JSON instead of the document.", required=False
+                "Request body to send instead of the document. It is encoded as the `Content-Type` "
+                "header says: JSON (the default), form, multipart, XML, CSV or text.",
+                required=False,
+            ),
+            **request_bodies.FIELDS,
+            "response": Field.choice(
+                "Result of the step: the response's `body`, or `full` for "
+                "`{status, headers, body}`.",
+                ("body", "full"),
+                default="body",
+            ),
+            "response_format": Field.choice(
+                "How to read the response body. `auto` follows its `Content-Type`.",
+                FORMATS,
+                default="auto",
+            ),
+            "accept_status": Field.any(
+                "Statuses other than 2xx that are results and not errors, such as `[404, 409]`."
             ),
             "follow_redirects": Field.boolean("Follow HTTP redirects."),
         },
@@ -45,7 +58,8 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
         connection=True,
         reads_outside=True,
         errors=(
-            "transient.definite: connection failure, 429, or a 503 if the request is a "
+            "transient.definite: connection failure, 429, 403 with `Retry-After`, "
+            "or a 503 if the request is a "
             "read, the response has `Retry-After` or `treat_503_as_definite` is set. "
             "transient.unknown: timeout or reset after sending, 408, other 5xx except "
             "501 and 505, or, for a write, a status from 301 to 303 or any failure after "
@@ -90,6 +104,10 @@ class HttpRequest:
         self._method = config.text("method")
         self._head = RequestHead(config)
         self._body = config.optional_template("body")
+        self._encoder = request_bodies.BodyEncoder(config.anything("layout"))
+        self._is_full = config.text("response") == "full"
+        self._format = config.text("response_format")
+        self._accepted = _read_statuses(config.anything("accept_status"))
         self._redirects = config.boolean("follow_redirects")
         self._in_verify = config.in_verify
         self.effect = (
@@ -101,15 +119,16 @@ class HttpRequest:
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the method, path, query, headers and body."""
-        path = self._head.path(document, context.names)
-        headers = self._head.headers(document, context.names)
+        # Expressions cannot read stored content, so they see its name and size.
+        visible = document.summarized()
+        path = self._head.path(visible, context.names)
+        headers = self._head.headers(visible, context.names)
         content = None
         if self._method not in SAFE_METHODS and not (
             self._method == "DELETE" and self._body is None
         ):
-            body = self._body.value(document, context.names) if self._body else document.value
-            content, media_type = _encode_body(body)
-            headers = {"Content-Type": media_type, **headers}
+            body = self._body.value(visible, context.names) if self._body else document.value
+            content, headers = self._encoder.encode(body, headers, document)
         return Request(
             f"{self._method} {path}",
             {
@@ -122,46 +141,57 @@ class HttpRequest:
         )
 
     async def perform(self, client: Http, request: Request, call: CallContext) -> Reply:
-        """Return the response body, or the whole response inside `verify`."""
+        """Return the body or the whole response, as `response` says."""
         status, headers, content = await client.send(request.body, call)
         detail = f"{request.target} -> {status}"
-        if self._in_verify:
-            body = parse_body(content or b"", headers, strict=False)
-            return Reply(({"status": status, "headers": headers, "body": body},), detail)
-        if status in _GONE and self._method == "DELETE" and call.may_repeat:
-            # An earlier attempt may have deleted the resource. Without one, a 404 could also come
-            # from a proxy that has just started and has no routes yet.
-            return Reply((None,), f"{detail}: already deleted")
-        if status not in range(200, 300):
-            treat_503_as_definite = client.treat_503_as_definite
+        is_success = status in range(200, 300)
+        if not (is_success or self._in_verify or status in self._accepted):
+            if status in _GONE and self._method == "DELETE" and call.may_repeat:
+                # An earlier attempt may have deleted the resource. Without one, a 404 could also
+                # come from a proxy that has just started and has no routes yet.
+                return Reply((self._result(status, headers, None),), f"{detail}: already deleted")
             raise status_error(
                 request,
                 status,
                 headers,
                 content or b"",
-                treat_503_as_definite=treat_503_as_definite,
+                treat_503_as_definite=client.treat_503_as_definite,
+                bytes_max=client.response_bytes_max,
             )
-        is_read = self._method in SAFE_METHODS
-        if content is None and is_read:
-            raise StepError(
+        is_read = self._method in SAFE_METHODS and not self._in_verify
+        if content is None or (not is_success and len(content) > client.response_bytes_max):
+            too_large = (
                 f"the response is larger than {client.response_bytes_max} bytes "
-                "(response_bytes_max)",
-                error_class=ErrorClass.LIMIT,
-                error_code="response_bytes_max",
+                "(response_bytes_max)"
             )
-        if is_read:
-            return Reply((await parse_body_async(content or b"", headers),), detail)
-        # The write has taken effect, so neither a malformed response nor a timeout during parsing
-        # may fail the step.
-        return Reply((parse_body(content or b"", headers, strict=False),), detail)
+            if is_read:
+                raise StepError(
+                    too_large, error_class=ErrorClass.LIMIT, error_code="response_bytes_max"
+                )
+            content, detail = b"", f"{detail}: {too_large}"
+        format_ = self._format_of(headers)
+        if is_read and is_success:
+            body = await parse_body_async(content, headers, format_)
+        else:
+            # A write has taken effect, so neither a malformed response nor a timeout during parsing
+            # may fail the step.
+            body = parse_body(content, headers, strict=False, format_=format_)
+        result = self._result(status, headers, body)
+        return Reply((result,), detail, may_quote_secrets=not is_success)
+
+    def _format_of(self, headers: Mapping[str, str]) -> str:
+        """Return the response format. In a full response, XML is text that expressions can read."""
+        is_xml = ContentType.parse(headers.get("content-type", "")).is_xml
+        return "text" if self._format == "auto" and self._is_full and is_xml else self._format
+
+    def _result(self, status: int, headers: Mapping[str, str], body: Any) -> Any:
+        if self._is_full or self._in_verify:
+            return {"status": status, "headers": headers, "body": body}
+        return body
 
 
-def _encode_body(value: Any) -> tuple[bytes, str]:
-    if isinstance(value, bytes):
-        return value, "application/octet-stream"
-    try:
-        # Sort keys as a checkpoint does, because targets compare the bodies of requests with the
-        # same idempotency key.
-        return orjson.dumps(value, option=orjson.OPT_SORT_KEYS), "application/json"
-    except orjson.JSONEncodeError as error:
-        raise data_error(f"body: cannot be sent as JSON: {error}", field="body") from None
+def _read_statuses(listed: Any) -> frozenset[int]:
+    statuses = listed if isinstance(listed, list) else [] if listed is None else [listed]
+    if not all(isinstance(status, int) and status in range(200, 600) for status in statuses):
+        raise InvalidConfig("accept_status: must list HTTP statuses, such as [404, 409]")
+    return frozenset(statuses)

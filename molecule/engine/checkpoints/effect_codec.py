@@ -1,17 +1,19 @@
 """Serialize the progress of an operation step (its frame) for a checkpoint, and restore it.
 
 Invariant: the request of an in-flight `once` effect is stored in the checkpoint, so that a repeat
-sends the same request. Other requests are computed again.
+sends the same request. So is the request for the next page of a result. Other requests are computed
+again.
 """
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Any
 
 from molecule.component.contract import Request
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
 from molecule.engine.state.document_lists import Block, DocumentList, block_of
-from molecule.engine.state.frames import Effects, Sequence
+from molecule.engine.state.frames import Effects, Pages, Sequence
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding import payload
 from molecule.model.naming.ids import EffectKey
@@ -37,7 +39,14 @@ def encode(
         "executions": frame.started,
     }
     if frame.failed is not None:
-        tree["failed"] = frame.failed.to_dict()
+        # Only the timeline reads this failure, and a response would enlarge every checkpoint.
+        tree["failed"] = replace(frame.failed, response="").to_dict()
+    if frame.pages is not None:
+        tree["pages"] = {
+            "count": frame.pages.count,
+            "items": documents(frame.pages.items),
+            "next": block(block_of(encode_request(frame.pages.next_request))),
+        }
     if frame.may_be_done:
         tree["unsure"] = True
     if frame.due_ms:
@@ -73,6 +82,8 @@ def restore(
     frame.started = tree.get("executions", {})
     frame.held_at = tree.get("held_at", "")
     frame.held_by = WaitReason(tree.get("held_by", WaitReason.RETRY))
+    if pages := tree.get("pages"):
+        frame.pages = Pages(request(pages["next"]), pages["count"], documents(pages["items"]))
     if "request" in tree:
         frame.key = EffectKey(tree["key"])
         frame.request = request(tree["request"])

@@ -12,7 +12,7 @@ from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.definition.process.model import StepNode, WhenEmpty
 from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
 from molecule.engine.protocol import failures
-from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.failures import Failure, as_variable
 from molecule.engine.state.document_lists import DocumentList, lineage
 from molecule.engine.state.frames import (
     CATCH,
@@ -102,7 +102,7 @@ class NameResolver:
         if isinstance(caught, DocumentList):
             entry = caught.find_ancestor(document.id) if document is not None else None
             caught = entry.value if entry is not None else None
-        return caught if caught is not None else _error_of(document)
+        return as_variable(caught) if caught is not None else _error_of(document)
 
     def _parent(self, document: Document) -> object:
         above = document.id.rpartition(".")[0]

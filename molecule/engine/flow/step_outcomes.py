@@ -11,7 +11,7 @@ from molecule.definition.process.model import OnError, OutputMode, StepNode, Whe
 from molecule.engine.flow import error_catching
 from molecule.engine.flow.missing_documents import mark_missing
 from molecule.engine.flow.step_contexts import EMPTY, ERROR_PROPERTY
-from molecule.engine.protocol.failures import MAY_NOT_RECUR, Failure
+from molecule.engine.protocol.failures import MAY_NOT_RECUR, Failure, as_variable
 from molecule.engine.state.frames import Scope, Sequence
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, Stored
@@ -95,7 +95,7 @@ def apply_on_error(
             mark_lost(sequence, document)
             return []
         case OnError.CONTINUE:
-            properties = {**document.properties, ERROR_PROPERTY: failure.to_dict()}
+            properties = {**document.properties, ERROR_PROPERTY: as_variable(failure.to_dict())}
             return [replace(document, properties=properties)]
         case OnError.DROP:
             mark_lost(sequence, document, is_wanted=True)

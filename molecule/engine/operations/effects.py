@@ -14,6 +14,7 @@ from dataclasses import replace
 
 from molecule.component.contract import Request
 from molecule.component.dispatch_client import ExecutionStarted
+from molecule.component.paging import page_key
 from molecule.component.queue_clients import TakenItems
 from molecule.engine.flow import compensation, error_catching, step_contexts, step_outcomes
 from molecule.engine.operations import (
@@ -122,7 +123,7 @@ def perform(run: Run, frame: Effects) -> None:
             run.next_number(),
             frame.node,
             request,
-            frame.key,
+            page_key(frame.key, frame.pages.count) if frame.pages else frame.key,
             request_deadlines.timeout_ms(run, frame),
             frame.tries,
             _may_repeat(run, frame),
@@ -166,9 +167,14 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     frame.duration_us += event.duration_us
     frame.detail = event.reply.detail
     operation_progress.count_result(run, frame)
+    if event.reply.next_request is not None and not frame.sequence.dropped:
+        operation_progress.add_page(run, frame, event.reply.values, event.reply.next_request)
+        send(run, frame)
+        return
+    values = operation_progress.with_earlier_pages(frame, event.reply.values)
     if frame.node.effect is Effect.ONCE or operation_progress.is_reply_retained(frame):
         run.confirm(frame.key, "sent")
-    compensation.register_effect(run, frame, event.reply.values)
+    compensation.register_effect(run, frame, values)
     if isinstance(event.reply, TakenItems) and event.reply.is_older and not run.facts.assume:
         # The cluster stores this, so later owners start with the same assumption.
         run.facts = replace(run.facts, assume="verify")
@@ -188,7 +194,7 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
         operation_progress.finish_document(frame, [])
         proceed(run, frame)
         return
-    _finish_with_values(run, frame, event.reply.values)
+    _finish_with_values(run, frame, values)
 
 
 def _finish_with_values(run: Run, frame: Effects, values: tuple[object, ...] | None) -> None:
@@ -386,7 +392,7 @@ def _start_request(run: Run, frame: Effects, document: Document, request: Reques
     if shared_effect_keys.must_wait(run, frame, key):
         return
     frame.key = key
-    frame.request = request
+    frame.request = frame.pages.next_request if frame.pages else request
     intent = run.open.get(key)
     if intent is not None:
         _resolve(run, frame, intent)

@@ -3,10 +3,13 @@
 `effects.py` decides when a request may be sent.
 """
 
+from typing import Any
+
+from molecule.component.contract import Request
 from molecule.engine.operations import dispatch_results, waits
 from molecule.engine.protocol.instructions import StepNote
 from molecule.engine.state.document_lists import DocumentList, in_input_order
-from molecule.engine.state.frames import NO_KEY, Effects, Stage
+from molecule.engine.state.frames import NO_DOCUMENT, NO_KEY, Effects, Pages, Stage
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 from molecule.model.effect import Effect
@@ -21,6 +24,25 @@ def finish_document(frame: Effects, outputs: list[Document]) -> None:
     frame.stage = Stage.IDLE
     frame.key, frame.request, frame.tries, frame.due_ms = NO_KEY, None, 0, 0
     frame.delays, frame.is_known_not_done, frame.may_be_done = 0, False, False
+    frame.pages = None
+
+
+def add_page(run: Run, frame: Effects, values: tuple[Any, ...], next_request: Request) -> None:
+    """Keep one page of the current document's result, and make the next page the current request."""
+    pages = frame.pages = frame.pages or Pages(next_request)
+    pages.items.extend(Document(NO_DOCUMENT, value) for value in values)
+    pages.count += 1
+    frame.request = pages.next_request = next_request
+    frame.tries, frame.may_be_done = 0, False
+    # The next request does not wait for this checkpoint.
+    run.wants_commit = True
+
+
+def with_earlier_pages(frame: Effects, values: tuple[Any, ...]) -> tuple[Any, ...]:
+    """Return the values of all pages, given those of the last one."""
+    if frame.pages is None:
+        return values
+    return (*(item.value for item in frame.pages.items), *values)
 
 
 def count_result(run: Run, frame: Effects) -> None:

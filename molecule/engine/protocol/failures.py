@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding import payload
 from molecule.model.errors import StepError
 
 CERTAINLY_NOT_DONE: Final = frozenset(
@@ -39,6 +40,10 @@ class Failure:
     step: str = ""
     after_ms: int = 0
     """The delay that the target system requested before the next try."""
+    response: str = ""
+    """Further fields of `$error` that describe the target's response (`encode_response`). They stay
+    encoded, because readers of a checkpoint would mistake their keys for its own.
+    """
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "message", escape_invalid(self.message))
@@ -56,13 +61,32 @@ class Failure:
         return any(name in (self.error_class.value, self.code) for name in wanted)
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the value that expressions see as `$error`."""
-        return {
+        """Return the failure as checkpoints store it. `as_variable` turns this into `$error`."""
+        stored = {
             "class": self.error_class.value,
             "code": self.code,
             "message": self.message,
             "step": self.step,
         }
+        return {**stored, "response": self.response} if self.response else stored
+
+
+def as_variable(stored: dict[str, Any]) -> dict[str, Any]:
+    """Return the value that expressions see as `$error`, given the result of `Failure.to_dict`."""
+    if "response" not in stored:
+        return stored
+    own = {name: value for name, value in stored.items() if name != "response"}
+    return {**decode_response(stored["response"]), **own}
+
+
+def encode_response(fields: Mapping[str, Any]) -> str:
+    """Encode the fields that describe a response, for `Failure.response`."""
+    return payload.encode_value(fields).decode()
+
+
+def decode_response(encoded: str) -> dict[str, Any]:
+    """Decode the result of `encode_response`."""
+    return dict(payload.decode_value(encoded.encode()))
 
 
 def escape_invalid(text: str) -> str:
@@ -75,9 +99,17 @@ def from_error(error: StepError) -> Failure:
     step = str(error.facts.get("failed_step", ""))
     after = error.facts.get("retry_after_ms")
     after_ms = after if isinstance(after, int) else 0
-    return Failure(error.error_class, error.error_code, error.message, step, after_ms)
+    fields = error.facts.get("response")
+    response = encode_response(fields) if fields and isinstance(fields, dict) else ""
+    return Failure(error.error_class, error.error_code, error.message, step, after_ms, response)
 
 
 def from_dict(bound: Mapping[str, Any]) -> Failure:
     """Rebuild a failure from the result of `Failure.to_dict`."""
-    return Failure(ErrorClass(bound["class"]), bound["code"], bound["message"], bound["step"])
+    return Failure(
+        ErrorClass(bound["class"]),
+        bound["code"],
+        bound["message"],
+        bound["step"],
+        response=bound.get("response", ""),
+    )

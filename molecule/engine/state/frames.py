@@ -108,6 +108,16 @@ class Prepared:
 
 
 @dataclass(slots=True, eq=False)
+class Pages:
+    """The pages of a result that have arrived, and the request for the next one."""
+
+    next_request: Request
+    count: int = 0
+    items: DocumentList = field(default_factory=DocumentList)
+    """The values so far, held as documents so that a checkpoint stores only the new blocks."""
+
+
+@dataclass(slots=True, eq=False)
 class Effects:
     """The progress of an operation step, which handles one document at a time.
 
@@ -125,6 +135,8 @@ class Effects:
     """The current request. For `once` it is stored in the position, so a repeat sends the
     same one.
     """
+    pages: Pages | None = None
+    """The pages received for the current document, if its result has more."""
     is_fresh: bool = False
     """Whether the in-doubt request was sent by this owner."""
     tries: int = 0

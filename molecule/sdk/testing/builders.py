@@ -13,6 +13,7 @@ from textwrap import dedent, indent
 from typing import Any
 
 from molecule.component.contract import CallContext, Emit, Reply, StepContext, Table
+from molecule.component.paging import perform_all
 from molecule.component.registry import Registry, discover
 from molecule.component.spec import former_names
 from molecule.component.triggering import Trigger
@@ -136,11 +137,10 @@ def make_call(
 
 
 async def run_operation(client: Any, config: str, value: Any, **call: Any) -> Reply:
-    """Prepare and perform an operation on one value. Other arguments go to `make_call`."""
+    """Perform an operation on one value, with all its pages. Other arguments go to `make_call`."""
     operation = make_step(config).component
     request = operation.prepare(make_document(value), make_context())
-    reply: Reply = await operation.perform(client, request, make_call(**call))
-    return reply
+    return await perform_all(operation, client, request, make_call(**call))
 
 
 def run_step(config: str, value: Any) -> list[Any]:

@@ -12,6 +12,7 @@ from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
+_RESPONSE_FIELDS: Final = ("status", "headers", "body", "truncated")
 _CODE: Final = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,63}")
 
 
@@ -65,4 +66,5 @@ class Raise:
             error_class=ErrorClass(error.get("class", ErrorClass.PERMANENT)),
             error_code=str(error.get("code", "")),
             failed_step=str(error.get("step", "")),
+            response={name: error[name] for name in _RESPONSE_FIELDS if name in error},
         )

@@ -4,6 +4,8 @@ They are created per attempt, because their commands carry the attempt's fencing
 """
 
 from molecule.definition.process.model import StepNode
+from molecule.model.document import DocumentRef
+from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client.assignment_client import AssignmentClient
 from molecule.worker.node_client.chunk_upload import ChunkUploader
@@ -32,6 +34,11 @@ class InternalClients:
     def new_uploader(self) -> ChunkUploader:
         """Return a new uploader for one call that stores a document in chunks."""
         return ChunkUploader(self._assignment, pin_ms=self._pin_ms)
+
+    async def fetch_chunk(self, chunk: DocumentRef) -> bytes:
+        """Return one chunk of a stored document."""
+        reference = c.DocumentRef(digest=chunk.digest, size_bytes=chunk.size_bytes)
+        return await self._assignment.fetch(reference)
 
     def client(self, step: StepNode) -> ClusterOperations | EnvironmentCache | None:
         """Return the step's internal client, or None if it uses the client of its connection."""

@@ -178,6 +178,7 @@ class RequestSender:
                 keep=keep,
                 trace=trace,
                 may_repeat=item.may_repeat,
+                fetch=self._internal_clients.fetch_chunk,
             )
             try:
                 result = await component_calls.perform(item, client, call)
@@ -196,4 +197,6 @@ class RequestSender:
                 self.has_left_doubt = True
             result = opened.credentials.redactor.failure(result)
             return RequestFailed(item.call, self._now_ms(), spent_us, result, guard.sent)
+        if result.may_quote_secrets:
+            result = await asyncio.to_thread(opened.credentials.redactor.reply, result)
         return RequestPerformed(item.call, self._now_ms(), spent_us, result)

@@ -24,13 +24,14 @@ from molecule.component.contract import (
     StepContext,
 )
 from molecule.component.http_answer import Answer
+from molecule.component.paging import perform_all
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import Outcome
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest, PrepareRequests, RunStep
 from molecule.model.document import Document
-from molecule.model.effect import ErrorClass
+from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import MoleculeError, StepError
 
 _BACKSTOP_S: Final = 0.1
@@ -98,7 +99,10 @@ async def perform(instruction: PerformRequest, client: Any, call: CallContext) -
     try:
         # Let the operation's own timeout fire first, because it knows whether anything was sent.
         async with asyncio.timeout(call.timeout_s + _BACKSTOP_S):
-            reply = await step.component.perform(client, instruction.request, call)
+            if step.effect is Effect.ONCE:  # One intent covers all pages.
+                reply = await perform_all(step.component, client, instruction.request, call)
+            else:
+                reply = await step.component.perform(client, instruction.request, call)
     except StepError as error:
         return failures.from_error(error).at(step.path)
     except TimeoutError:

@@ -13,7 +13,8 @@ from dataclasses import replace
 from typing import Any, Final, TextIO
 from urllib.parse import quote, quote_plus
 
-from molecule.engine.protocol.failures import Failure
+from molecule.component.contract import Reply
+from molecule.engine.protocol.failures import Failure, decode_response, encode_response
 from molecule.engine.protocol.instructions import FailedDocument, StepNote
 from molecule.model.document import Document
 
@@ -105,10 +106,21 @@ class Redactor:
         return "".join((*pieces, text[done:])) if pieces else text
 
     def failure(self, failure: Failure) -> Failure:
-        """Return the failure with its message redacted, safe to report and to catch."""
+        """Return the failure with its message and response redacted, safe to report and to catch."""
         if not self._replacements:
             return failure
+        if failure.response:
+            response = self._value(decode_response(failure.response))
+            if isinstance(response.get("body"), str) and response.get("truncated"):
+                response["body"] = self.text(response["body"])
+            failure = replace(failure, response=encode_response(response))
         return replace(failure, message=self.text(failure.message))
+
+    def reply(self, reply: Reply) -> Reply:
+        """Return the reply with its values redacted."""
+        if not self._replacements:
+            return reply
+        return replace(reply, values=tuple(self._value(value) for value in reply.values))
 
     def notes(self, notes: Sequence[StepNote]) -> Sequence[StepNote]:
         """Return the timeline entries with their errors and details redacted."""

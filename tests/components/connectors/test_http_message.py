@@ -8,8 +8,9 @@ from typing import Any
 import pytest
 
 from molecule.component.contract import Request
-from molecule.connectors.http import messages
-from molecule.connectors.http.messages import parse_body, status_error
+from molecule.connectors.http import response_bodies
+from molecule.connectors.http.error_responses import status_error
+from molecule.connectors.http.response_bodies import parse_body
 from molecule.engine.protocol import failures
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
@@ -72,6 +73,7 @@ async def test_a_delete_that_finds_nothing_is_done_only_where_it_may_have_happen
 
     class Target:
         treat_503_as_definite = False
+        response_bytes_max = 1000
 
         async def send(self, *_: Any) -> tuple[int, dict[str, str], bytes]:
             return 404, {}, b""
@@ -126,14 +128,14 @@ async def test_a_large_answer_is_read_beside_the_loop_which_renews_the_lease(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     threads: list[int] = []
-    read_there = messages.parse_body
+    read_there = response_bodies.parse_body
 
     def reading(*given: Any, **more: Any) -> Any:
         threads.append(threading.get_ident())
         return read_there(*given, **more)
 
-    monkeypatch.setattr(messages, "parse_body", reading)
+    monkeypatch.setattr(response_bodies, "parse_body", reading)
     large = b"[" + b"7," * 1_000_000 + b"7]"
     headers = {"content-type": "application/json"}
-    assert len(await messages.parse_body_async(large, headers)) == 1_000_001
+    assert len(await response_bodies.parse_body_async(large, headers)) == 1_000_001
     assert threads != [threading.get_ident()]

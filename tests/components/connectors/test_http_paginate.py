@@ -21,6 +21,7 @@ CURSOR = (
     "next: cursor, items: list}"
 )
 PAGE = "{type: http.paginate, connection: d, path: /page, by: page, first: 0}"
+OFFSET = "{type: http.paginate, connection: d, path: /page, by: offset}"
 ITEMS = [{"n": n} for n in range(5)]
 
 
@@ -30,6 +31,8 @@ class Shelf:
 
     url: str = ""
     asked: list[str] = field(default_factory=list)
+    posted: list[tuple[str, Any]] = field(default_factory=list)
+    """The idempotency key and the body of each POST."""
     links: list[str] = field(default_factory=list)
     """Sent as they are with each page of /odd."""
     breaks: list[Any] = field(default_factory=list)
@@ -38,7 +41,16 @@ class Shelf:
     async def answer(self, request: web.Request) -> web.StreamResponse:
         self.asked.append(request.raw_path)
         query = request.query
-        at = int(query.get("after") or query.get("at") or 2 * int(query.get("page", 0)))
+        if request.method == "POST":
+            body = await request.json()
+            self.posted.append((request.headers["Idempotency-Key"], body))
+            query = {**query, **body.get("variables", {})}
+        at = int(
+            query.get("after")
+            or query.get("at")
+            or query.get("offset")
+            or 2 * int(query.get("page", 0))
+        )
         if at and self.breaks:
             status = self.breaks.pop(0)
             if status == "reset" and request.transport is not None:
@@ -65,7 +77,7 @@ class Shelf:
 async def shelf() -> AsyncIterator[Shelf]:
     found = Shelf()
     app = web.Application()
-    app.router.add_get("/{rest:.*}", found.answer)
+    app.router.add_route("*", "/{rest:.*}", found.answer)
     runner = web.AppRunner(app, shutdown_timeout=0.1)
     await runner.setup()
     site = web.TCPSite(runner, "127.0.0.1", 0)
@@ -91,6 +103,15 @@ async def client(shelf: Shelf) -> AsyncIterator[Http]:
         (NEXT, ["/next", "/next?at=2", "/next?at=4"]),
         (CURSOR, ["/cursor?size=2", "/cursor?size=2&after=2", "/cursor?size=2&after=4"]),
         (PAGE, ["/page?page=0", "/page?page=1", "/page?page=2", "/page?page=3"]),
+        (OFFSET, [f"/page?offset={offset}" for offset in (0, 2, 4, 5)]),
+        (
+            OFFSET.replace("/page", "/cursor, items: list, more: cursor != null"),
+            [f"/cursor?offset={offset}" for offset in (0, 2, 4)],
+        ),
+        (
+            OFFSET.replace("/page", "/page, method: POST, parameter_in: query"),
+            [f"/page?offset={offset}" for offset in (0, 2, 4, 5)],
+        ),
     ],
 )
 async def test_the_items_of_all_pages_become_documents(
@@ -120,6 +141,19 @@ async def test_a_service_that_breaks_in_the_middle_gives_nothing_until_it_is_ask
     assert raised.value.error_class is error_class
     shelf.breaks.clear()
     assert (await performed(client, CURSOR, {})).values == tuple(ITEMS)
+
+
+async def test_a_post_sends_the_cursor_in_its_body_under_a_key_per_page(shelf, client):
+    config = CURSOR.replace(
+        "parameter: after",
+        "method: POST, parameter: variables.after, body: {variables: {of: '${of}'}}",
+    )
+    assert (await performed(client, config, {"of": "x"}, key="k")).values == tuple(ITEMS)
+    assert shelf.posted == [
+        ("k", {"variables": {"of": "x"}}),
+        ("k.page2", {"variables": {"of": "x", "after": 2}}),
+        ("k.page3", {"variables": {"of": "x", "after": 4}}),
+    ]
 
 
 async def test_a_service_that_always_has_more_ends_at_the_bound(shelf: Shelf, client: Http) -> None:
@@ -200,6 +234,7 @@ async def test_the_fence_is_asked_before_each_page(shelf: Shelf, client: Http) -
     ("more", "told"),
     [
         ("by: next", "next: is required with"),
+        ("body: {a: 1}", "must be POST"),
         ("next: a", "next: is required with"),
         ("items: $parent.a", "can refer only to the page body, not to $parent"),
     ],

@@ -30,12 +30,11 @@ def test_each_page_is_an_answer_and_a_repeat_hears_them_again(crash: str) -> Non
     assert problems(PAGES, CASE + crash) == []
 
 
-def test_a_page_that_fails_is_asked_for_again_from_the_first_one_on() -> None:
+def test_only_the_page_that_failed_is_requested_again() -> None:
     answers = """
   all:
     - {status: 200, headers: {link: '<?page=2>; rel=next'}, body: {orders: [{n: 1}]}}
     - {status: 503}
-    - {status: 200, headers: {link: '<?page=2>; rel=next'}, body: {orders: [{n: 1}]}}
     - {status: 200, body: {orders: [{n: 2}]}}
 """
     begin, end = CASE.index("\n  all:"), CASE.index("  keep: [")

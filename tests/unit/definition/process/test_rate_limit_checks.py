@@ -5,7 +5,7 @@ import pytest
 from molecule.definition.package import build
 from tests.unit.definition.builders import REGISTRY, format_findings
 
-STEP = "{id: all, type: http.paginate, connection: d}"
+STEP = "{id: all, type: http.paginate, connection: d, effect: once}"
 
 
 @pytest.mark.parametrize("steps", [STEP, f"{{id: each, type: foreach, steps: [{STEP}]}}"])
@@ -16,7 +16,7 @@ STEP = "{id: all, type: http.paginate, connection: d}"
         ("breaker: {failures: 3, within: 60s, open: 2s}", 0),
     ],
 )
-def test_pages_behind_a_rate_are_refused(steps: str, gate: str, faults: int) -> None:
+def test_pages_in_one_call_are_refused_behind_a_rate(steps: str, gate: str, faults: int) -> None:
     files = {
         "processes/a.yaml": f"molecule: 1\nprocess: a\nsteps: [{steps}]\n",
         "connections/d.yaml": f"connection: d\nconnector: http\n{gate}\n",

@@ -1,0 +1,30 @@
+"""Helpers for operations whose result arrives in pages (`Reply.next_request`)."""
+
+from dataclasses import replace
+from typing import Any
+
+from molecule.component.contract import CallContext, Operation, Reply, Request
+from molecule.model.naming.ids import EffectKey
+
+
+def page_key(key: EffectKey, page: int) -> EffectKey:
+    """Return the effect key of the zero-based `page`.
+
+    Pages need distinct keys, because a target repeats its response to a key that it has seen.
+    """
+    return EffectKey(f"{key}.page{page + 1}") if page else key
+
+
+async def perform_all(
+    operation: Operation, client: Any, request: Request, call: CallContext
+) -> Reply:
+    """Perform a request and those for its further pages within one call, and join the values."""
+    reply = await operation.perform(client, request, call)
+    values: list[Any] = []
+    page = 0
+    while isinstance(reply, Reply) and reply.next_request is not None:
+        values += reply.values
+        page += 1
+        page_call = replace(call, effect_key=page_key(call.effect_key, page))
+        reply = await operation.perform(client, reply.next_request, page_call)
+    return replace(reply, values=(*values, *reply.values)) if page else reply

@@ -1,0 +1,56 @@
+"""Parse `Content-Type` headers, and find the charset that a body declares."""
+
+import codecs
+import re
+from dataclasses import dataclass
+from typing import Final
+
+_CHARSET: Final = re.compile(r"charset\s*=\s*[\"']?([a-z0-9._:-]+)")
+_XML_ENCODING: Final = re.compile(rb"<\?xml\s[^>]{0,100}?encoding\s*=\s*[\"']([A-Za-z0-9._:-]+)")
+_BYTE_ORDER_MARKS: Final = (
+    (codecs.BOM_UTF8, "utf-8-sig"),
+    (codecs.BOM_UTF32_LE, "utf-32"),
+    (codecs.BOM_UTF32_BE, "utf-32"),
+    (codecs.BOM_UTF16_LE, "utf-16"),
+    (codecs.BOM_UTF16_BE, "utf-16"),
+)
+
+
+@dataclass(frozen=True, slots=True)
+class ContentType:
+    """A lower-case media type and its `charset` parameter. Either may be empty."""
+
+    media_type: str
+    charset: str
+
+    @classmethod
+    def parse(cls, header: str) -> "ContentType":
+        """Parse the value of a `Content-Type` header."""
+        media_type, _, parameters = header.lower().partition(";")
+        charset = _CHARSET.search(parameters)
+        return cls(media_type.strip(), charset[1] if charset else "")
+
+    @property
+    def is_json(self) -> bool:
+        """Whether the body is one JSON value."""
+        return self.media_type == "application/json" or self.media_type.endswith("+json")
+
+    @property
+    def is_xml(self) -> bool:
+        """Whether the body is an XML document."""
+        return self.media_type.endswith(("/xml", "+xml"))
+
+    def charset_of(self, content: bytes) -> str:
+        """Return a body's charset, in the order of precedence that RFC 7303 gives for XML."""
+        return marked_charset(content) or self.charset or xml_charset(content) or "utf-8"
+
+
+def marked_charset(content: bytes) -> str:
+    """Return the codec that reads and removes the byte order mark, or "" if there is none."""
+    return next((name for mark, name in _BYTE_ORDER_MARKS if content.startswith(mark)), "")
+
+
+def xml_charset(content: bytes) -> str:
+    """Return the encoding that a leading XML declaration names, or ""."""
+    declaration = _XML_ENCODING.match(content)
+    return declaration[1].decode().lower() if declaration else ""

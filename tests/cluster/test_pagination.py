@@ -1,0 +1,64 @@
+"""Pagination continues after throttling and after the death of its node."""
+
+import asyncio
+import json
+from collections import Counter
+
+import pytest
+from aiohttp import web
+
+pytestmark = pytest.mark.asyncio(loop_scope="session")
+
+PAGES, PAGE_SIZE, KILLED_AT = 24, 50, 15
+FILES = {
+    "connections/list.yaml": "connection: list\nconnector: http\nrate: {limit: 10, per: 1s}\n",
+    "processes/export.yaml": """
+molecule: 1
+process: export
+steps:
+  - {id: all, type: http.paginate, connection: list, by: page, timeout: 120s}
+  - {id: together, type: combine}
+""",
+}
+
+
+async def test_pagination_survives_throttling_a_rate_limit_and_the_death_of_its_node(cluster):
+    requests, served = [], Counter()
+    blocked, killed = asyncio.Event(), asyncio.Event()
+
+    async def respond(request):
+        page = int(request.query["page"])
+        requests.append(page)
+        if len(requests) % 11 == 0:
+            return web.Response(status=429, headers={"Retry-After": "1"})
+        if page == KILLED_AT:
+            blocked.set()
+            await killed.wait()
+        served[page] += 1
+        numbers = range((page - 1) * PAGE_SIZE, min(page, PAGES) * PAGE_SIZE)
+        return web.json_response([{"n": n} for n in numbers])
+
+    app = web.Application()
+    app.router.add_get("/", respond)
+    runner = web.AppRunner(app, shutdown_timeout=0.1)
+    await runner.setup()
+    try:
+        await web.TCPSite(runner, "127.0.0.1", 0).start()
+        connections = {"list": {"base_url": f"http://127.0.0.1:{runner.addresses[0][1]}"}}
+        environment = json.dumps({"environment": "pages", "connections": connections})
+        await cluster.deployed({**FILES, "environments/pages.yaml": environment}, "pages")
+        body = {"process": "export", "environment": "pages", "input": {}}
+        accepted = await cluster.post("/api/v1/executions", body, key=cluster.name("export"))
+        execution = accepted.json()["execution"]
+        await asyncio.wait_for(blocked.wait(), 120)
+        await cluster.kill((await cluster.show(execution))["node"])
+        killed.set()
+        await cluster.all_completed([execution], within_s=180)
+    finally:
+        killed.set()
+        await runner.cleanup()
+    (result,) = (await cluster.read(f"executions/{execution}/documents", fresh="true"))["items"]
+    assert result["value"] == [{"n": n} for n in range(PAGES * PAGE_SIZE)]
+    assert served[KILLED_AT] == 2
+    # The checkpoints of the pages just before the kill may have been in flight.
+    assert [served[page] for page in range(1, 11)] == [1] * 10
