@@ -140,8 +140,8 @@ class Reply:
     ends: bool = False
     """If True, the document is dropped after this step, regardless of `output`."""
     next_request: Request | None = field(default=None, kw_only=True)
-    """The request for the next page, if `values` is only one page of the result. The engine collects
-    the pages in its checkpoints, and gives each request its own timeout, retries and permit.
+    """The request for the next page, if `values` is only one page of the result. The engine
+    checkpoints the pages, and gives each request its own timeout, retries and permit.
     """
     may_quote_secrets: bool = field(default=False, kw_only=True)
     """If True, known secrets are removed from `values`, as they are from an error."""

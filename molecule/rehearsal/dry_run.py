@@ -103,7 +103,9 @@ class DryRunTargets(MockTargets):
         result = await self._send_real(item)
         self._has_failed = isinstance(result, Failure)
         redactor = self._opened.credentials.redactor
-        return redactor.failure(result) if isinstance(result, Failure) else result
+        if isinstance(result, Failure):
+            return redactor.failure(result)
+        return redactor.reply(result) if result.may_quote_secrets else result
 
     async def _send_real(self, item: PerformRequest) -> Reply | Failure:
         """Send the request the way a worker does for an execution, so that errors are the same."""

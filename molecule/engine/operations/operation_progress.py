@@ -28,7 +28,7 @@ def finish_document(frame: Effects, outputs: list[Document]) -> None:
 
 
 def add_page(run: Run, frame: Effects, values: tuple[Any, ...], next_request: Request) -> None:
-    """Keep one page of the current document's result, and make the next page the current request."""
+    """Keep one page of the current result, and make the next page the current request."""
     pages = frame.pages = frame.pages or Pages(next_request)
     pages.items.extend(Document(NO_DOCUMENT, value) for value in values)
     pages.count += 1

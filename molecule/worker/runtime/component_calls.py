@@ -96,6 +96,7 @@ async def perform(instruction: PerformRequest, client: Any, call: CallContext) -
     the effect may have happened.
     """
     step = instruction.step
+    reply: object
     try:
         # Let the operation's own timeout fire first, because it knows whether anything was sent.
         async with asyncio.timeout(call.timeout_s + _BACKSTOP_S):

@@ -106,7 +106,7 @@ class Redactor:
         return "".join((*pieces, text[done:])) if pieces else text
 
     def failure(self, failure: Failure) -> Failure:
-        """Return the failure with its message and response redacted, safe to report and to catch."""
+        """Return the failure with its message and response redacted."""
         if not self._replacements:
             return failure
         if failure.response:

@@ -112,7 +112,7 @@ async def test_a_post_sends_the_document_as_json_with_its_effect_key(
 ) -> None:
     reply = await send(client, POST, key="e1/tell/0")
     assert desk.applied == [("POST /late", "e1/tell/0", b'{"flight":"UA1"}')]
-    assert reply.values == ({"id": "9007199254740993", "ok": True},)
+    assert reply.values == ({"id": 9007199254740993, "ok": True},)
     assert desk.headers[0]["Content-Type"] == "application/json"
 
 

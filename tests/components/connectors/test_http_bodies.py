@@ -76,7 +76,7 @@ async def api():
         ("text/plain; charset=windows-1252", "5 €", b"5 \x80"),
         ("text/xml", LATIN_XML, LATIN_XML.encode("latin-1")),
         ("text/xml", b"\xff raw", b"\xff raw"),
-        ("text/csv", [{"a": 1, "b": "x,y"}], b'a,b\n1,"x,y"\n'),
+        ("text/csv", [{"a": 1, "b": "x,y"}], b'a,b\r\n1,"x,y"\r\n'),
         (FORM, {"b": "x&y=ü", "a": [1, True], "c": None}, b"a=1&a=true&b=x%26y%3D%C3%BC&c="),
         (FORM, {"i": [{"p": 5}], "m": {"k": ["v"]}}, b"i%5B0%5D%5Bp%5D=5&m%5Bk%5D%5B0%5D=v"),
         (f"{FORM}; charset=iso-8859-1", {"a": "ü"}, b"a=%FC"),
@@ -202,9 +202,11 @@ def error_for(content, content_type, **headers):
     [
         (
             "text/xml",
-            f'<s:Envelope xmlns:s="{"x" * 500}"><s:Header>id</s:Header><s:Body><s:Fault>'
-            "<faultcode>s:Client</faultcode><faultstring>A &amp; B ended</faultstring>"
-            "</s:Fault></s:Body></s:Envelope>",
+            (
+                f'<s:Envelope xmlns:s="{"x" * 500}"><s:Header>id</s:Header><s:Body><s:Fault>'
+                "<faultcode>s:Client</faultcode><faultstring>A &amp; B ended</faultstring>"
+                "</s:Fault></s:Body></s:Envelope>"
+            ),
             "s:Client A & B ended",
         ),
         ("text/html", f"<html><style>{'x' * 500}</style><h1>Bad\n gateway</h1>", "Bad gateway"),

@@ -56,7 +56,7 @@ def test_a_failed_list_outputs_none_of_its_pages():
 
 
 def caught(steps, catch, each="false"):
-    return f"type: try, each: {each}, steps: [{steps}], catch: [{{steps: [{catch}]}}]"
+    return f"type: try, each: {each}, body: [{steps}], catch: [{{steps: [{catch}]}}]"
 
 
 WAIT = "{id: pause, type: wait, for: 1h}"
@@ -76,7 +76,8 @@ RAISED_AGAIN = f"{{id: inner, {caught(ASK % '', '{id: again, type: raise}')}}}"
 def test_the_error_response_is_in_error_after_checkpoints(steps):
     headers = {"x-request-id": "r7", "content-type": "application/json"}
     expected = [{"status": 422, "headers": headers, "body": REFUSAL["body"]}] * 2
-    assert problems(steps, case({"ask": REFUSAL}, expected, 2), everywhere=True) == []
+    answers = {"ask": REFUSAL} | ({"save": {"status": 204}} if SAVE in steps else {})
+    assert problems(steps, case(answers, expected, 2), everywhere=True) == []
 
 
 def test_an_accepted_status_is_a_result():
