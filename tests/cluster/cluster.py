@@ -109,11 +109,12 @@ class Cluster:
     async def post(
         self, path: str, body: object, *, at: str = "", key: str = "", **query: str
     ) -> httpx2.Response:
-        """Send a POST request to node `at`, or to the first available node."""
+        """Send a POST request to node `at`, or to the first available node. Bytes are sent as is."""
         headers = {"idempotency-key": key} if key else {}
+        sent: dict[str, Any] = {"content" if isinstance(body, bytes) else "json": body}
         return await self._at(
             at,
-            lambda url: self._client.post(f"{url}{path}", json=body, headers=headers, params=query),
+            lambda url: self._client.post(f"{url}{path}", headers=headers, params=query, **sent),
         )
 
     async def put(self, path: str, body: object, *, at: str = "") -> httpx2.Response:

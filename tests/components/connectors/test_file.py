@@ -89,7 +89,7 @@ async def test_a_link_out_of_the_root_is_not_followed(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("format_", "content", "values"),
     [
-        ("json", b'{"id": 9007199254740993}', ({"id": "9007199254740993"},)),
+        ("json", b'{"id": 9007199254740993}', ({"id": 9007199254740993},)),
         ("json_lines", b'{"a":1}\n\n{"a":2}\n', ({"a": 1}, {"a": 2})),
         ("csv", b'a,b\n1,"x\ny"\n', ({"a": "1", "b": "x\ny"},)),
         ("text", "Köln".encode(), ("Köln",)),

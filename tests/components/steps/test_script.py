@@ -16,6 +16,7 @@ from molecule.definition.process.parser import parse_process
 from molecule.engine.protocol.instructions import RunStep
 from molecule.expression.names import Names
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import StepError
 from molecule.steps.transform import script, script_sandbox
 from molecule.steps.transform.script_sandbox import SandboxLost, SandboxPool, ScriptError
@@ -102,7 +103,6 @@ def test_bad_code_is_told_with_its_line_in_the_file(code: str, line: int, told: 
         ("return {1, 2}", None, "set is not JSON"),
         ("return lambda: 1", None, "not JSON"),
         ("return float('nan')", None, "not a valid document"),
-        ("return 2 ** 64", None, "64 bits"),
         ("x = document", None, "returned None"),
         ("x = []\nx.append(x)\nreturn x", None, "Circular"),
     ],
@@ -253,3 +253,11 @@ def test_a_sandbox_ends_with_its_worker_also_when_that_is_killed() -> None:
         process.kill()
         # The sandbox has this pipe, too: it is at its end when nobody is left.
         process.communicate(timeout=30)
+
+
+def test_a_script_keeps_the_digits_and_types_of_long_numbers() -> None:
+    text = '{"amount":12345678901234567.89,"id":123456789012345678901,"wei":1.000000000000000001}'
+    code = 'return {**document, "next": document["id"] + 1}'
+    result = gives(code, lossless_json.loads(text))
+    assert lossless_json.dumps(result.pop("next")) == b"123456789012345678902"
+    assert lossless_json.dumps(result).decode() == text

@@ -84,7 +84,7 @@ def test_columns_have_the_type_of_all_their_values() -> None:
     ]
     assert asked("FROM documents", *given) == [
         {**given[0], "m": "1", "f": 1.0, "d": None},
-        {**given[1], "i": "9007199254740992", "o": None, "n": None, "d": "YWI="},
+        {**given[1], "o": None, "n": None, "d": "YWI="},
     ]
 
 
@@ -92,7 +92,7 @@ def test_declared_columns_are_there_whatever_documents_hold() -> None:
     more = "columns: {price: 'DECIMAL(9,2)', n: BIGINT}"
     total = "SELECT sum(price) AS total, max(n) AS n FROM documents"
     given = [{"price": "0.10"}, {"price": 0.2}, {"price": 3, "n": "9007199254740993"}]
-    assert asked(total, *given, more=more) == [{"total": "3.30", "n": "9007199254740993"}]
+    assert asked(total, *given, more=more) == [{"total": "3.30", "n": 9007199254740993}]
     assert asked(total, {"x": 1}, more=more) == [{"total": None, "n": None}]
     for wrong in ({"price": 0.125}, {"price": "n/a"}, {"n": 1.5}, {"n": True}):
         refused(total, r"columns\.\w+: .* is not a valid ", ErrorClass.DATA, wrong, more=more)
@@ -109,14 +109,14 @@ def test_documents_without_fields_are_values() -> None:
 @pytest.mark.parametrize(
     ("expression", "expected"),
     [
-        ("12345678901234567890::HUGEINT", "12345678901234567890"),
+        ("12345678901234567890::HUGEINT", 12345678901234567890),
         ("1.10::DECIMAL(5,2)", "1.10"),
         ("1e20::DECIMAL(38,0)", "100000000000000000000"),
         ("TIMESTAMP '2026-01-02 03:04:05.5'", "2026-01-02T03:04:05.500000"),
         ("TIMESTAMPTZ '2026-01-02 03:04:05+02'", "2026-01-02T01:04:05+00:00"),
         ("DATE '2026-01-02'", "2026-01-02"),
         ("'ab'::BLOB", "YWI="),
-        ("'{\"a\": [1, 12345678901234567890]}'::JSON", {"a": [1, "12345678901234567890"]}),
+        ("'{\"a\": [1, 12345678901234567890]}'::JSON", {"a": [1, 12345678901234567890]}),
         ("{'a': 1.5::DECIMAL(4,2), 'b': [DATE '2026-01-01']}", {"a": "1.50", "b": ["2026-01-01"]}),
         ("MAP {'k': 2.5}", {"k": "2.5"}),
         ("array_value('{}'::JSON, NULL)", [{}, None]),

@@ -36,19 +36,6 @@ async def test_json_that_breaks_off_is_told_with_its_place(http: httpx2.AsyncCli
     assert body["detail"].startswith("invalid JSON in the body at line 2, column 11: ")
 
 
-async def test_a_number_that_would_lose_digits_is_refused_with_its_place(
-    http: httpx2.AsyncClient,
-) -> None:
-    body = b'{"process": "echo",\n "input": {"n": 18446744073709551616}}'
-    answer = await http.post(EXECUTIONS, content=body, headers={"content-type": "application/json"})
-
-    result = answer.json()
-    assert (answer.status_code, result["code"]) == (400, "invalid_json")
-    assert (result["line"], result["column"]) == (2, 17)
-    assert "18446744073709551616 does not fit in 64 bits" in result["detail"]
-    assert "send it as a string" in result["detail"]
-
-
 async def test_50000_brackets_are_refused_like_any_bad_json(http: httpx2.AsyncClient) -> None:
     answer = await http.post(EXECUTIONS, content=b"[" * 50_000)
 

@@ -145,7 +145,7 @@ async def test_body_becomes_a_value_by_its_type(
         (
             "/in/dev/orders/7",
             {"content-type": "application/json"},
-            b"-9223372036854775809",
+            b"-09",
             (400, "invalid_json"),
         ),
         (

@@ -244,19 +244,6 @@ def test_input_that_is_not_json_says_where(shell: Shell) -> None:
     )
 
 
-def test_input_with_a_number_that_would_lose_digits_says_so(shell: Shell) -> None:
-    Path("long.json").write_text('{"n": 123456789012345678901}')
-    result = shell.run("execution", "submit", "echo", "-f", "long.json")
-
-    assert result.code == 2
-    assert result.stderr == (
-        "error: a number in long.json would lose precision\n"
-        "  why:  123456789012345678901 does not fit in 64 bits and would lose precision: "
-        "send it as a string\n"
-        "  next: put the number in double quotes to send it as a string\n"
-    )
-
-
 def test_wait_that_is_no_duration_is_wrong_usage(shell: Shell) -> None:
     result = shell.run("execution", "submit", "echo", "--wait", "soon")
 

@@ -16,6 +16,7 @@ from molecule.component.formats.layouts import CsvLayout
 from molecule.component.formats.reading import read
 from molecule.component.formats.records import BadRecord, ReadOptions, Record, UnreadableInput
 from molecule.component.formats.text_input import lines
+from molecule.model.encoding import lossless_json
 
 CSV = ReadOptions("csv")
 CELL = st.text(alphabet=st.sampled_from('ab,"\n \r;'), max_size=6)
@@ -101,15 +102,10 @@ def test_json_lines_keep_bad_lines_apart() -> None:
     ]
 
 
-def test_whole_numbers_beyond_2_to_53_arrive_as_texts() -> None:
-    assert valid_values(b"[9007199254740993, 9007199254740991]", ReadOptions("json")) == [
-        ["9007199254740993", 9007199254740991]
-    ]
-    for digits in ("18446744073709551616", "-9223372036854775809", "7" * 300):
-        content = b'{"n": %b, "f": 0.12345678901234567890}' % digits.encode()
-        assert valid_values(content, ReadOptions("json_lines")) == [
-            {"n": digits, "f": 0.12345678901234568}
-        ]
+def test_json_numbers_keep_their_digits_and_stay_numbers() -> None:
+    content = b"[9007199254740993,123456789012345678901234567890,12345678901234567.89,0.5]"
+    (numbers,) = valid_values(content, ReadOptions("json"))
+    assert lossless_json.dumps(numbers) == content
 
 
 def test_a_whole_over_the_bound_is_unreadable() -> None:
