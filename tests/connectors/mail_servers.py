@@ -1,6 +1,7 @@
 """An in-process SMTP server and a real Dovecot server, both on free loopback ports."""
 
 import asyncio
+import base64
 import getpass
 import grp
 import os
@@ -34,6 +35,14 @@ class SmtpServer:
     taken: list[Envelope] = field(default_factory=list)
     refusals: dict[str, str] = field(default_factory=dict)
     """Error replies by recipient, or under `DATA` for the message content."""
+    access_tokens: set[str] = field(default_factory=set)
+
+    async def auth_XOAUTH2(self, server: SMTP, arguments: list[str]) -> AuthResult:
+        logins = {f"user={USER}\x01auth=Bearer {token}\x01\x01" for token in self.access_tokens}
+        is_valid = base64.b64decode(arguments[1]).decode() in logins
+        if not is_valid:
+            await server.challenge_auth('{"status":"401"}')
+        return AuthResult(success=is_valid, handled=False)
 
     async def handle_RCPT(
         self, _server: SMTP, _session: Session, envelope: Envelope, address: str, _options: Any
@@ -119,13 +128,24 @@ class ImapServer:
 
 
 @asynccontextmanager
-async def an_imap_server(tmp: Path) -> AsyncIterator[ImapServer]:
-    """Run a new Dovecot server, or skip the test if it is not installed."""
+async def an_imap_server(tmp: Path, introspection_url: str = "") -> AsyncIterator[ImapServer]:
+    """Run a new Dovecot server, or skip the test if it is not installed.
+
+    With `introspection_url`, it accepts only XOAUTH2 and checks each access token at that URL.
+    """
     files = certificates.create_files(tmp)
 
     def arguments(folder: Path, port: int) -> tuple[str, ...]:
         folder.chmod(0o711)
-        (folder / "dovecot.conf").write_text(_configured(folder, port, files))
+        settings = _configured(folder, port, files)
+        if introspection_url:
+            settings = settings.replace("passwd-file", "oauth2").replace("/users", "/oauth2")
+            settings += "auth_mechanisms = xoauth2\nauth_failure_delay = 0\n"
+            (folder / "oauth2").write_text(
+                f"introspection_url = {introspection_url}\nintrospection_mode = post\n"
+                "active_attribute = active\nactive_value = true\n"
+            )
+        (folder / "dovecot.conf").write_text(settings)
         (folder / "users").write_text(f"{USER}:{{PLAIN}}{PASSWORD}\n")
         return "-F", "-c", str(folder / "dovecot.conf")
 

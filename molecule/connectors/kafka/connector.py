@@ -17,6 +17,10 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
+from molecule.connectors.http.auth import load_client_certificate
+from molecule.connectors.http.oauth2.settings import SASL_ADDRESSES, SASL_FIELDS, read_sasl_oauth2
+from molecule.connectors.http.oauth2.token_cache import TokenCache
+from molecule.connectors.kafka import oauthbearer
 from molecule.connectors.kafka.producer import (
     Delivery,
     Message,
@@ -34,7 +38,7 @@ from molecule.connectors.support.target_errors import (
     reason,
     refused,
 )
-from molecule.model.errors import MoleculeError, StepError
+from molecule.model.errors import InvalidConfig, MoleculeError, StepError
 
 if TYPE_CHECKING:
     from aiokafka import AIOKafkaConsumer
@@ -60,16 +64,24 @@ _CLOSE_TIMEOUT_S: Final = 5.0
         fields={
             "servers": Field.texts("Bootstrap brokers, each as `HOST:PORT`."),
             "user": Field.text(
-                "SASL user name. If omitted, the client does not authenticate.", required=False
+                "SASL user name. Without it or `auth`, the client does not use SASL.",
+                required=False,
             ),
             "mechanism": Field.choice(
                 "SASL mechanism used to authenticate `user`.", _MECHANISMS, default=_MECHANISMS[0]
             ),
             **brokers.ADDRESS,
+            **SASL_FIELDS,
+            "sasl_extensions": Field.text_map(
+                "With `auth`: SASL extensions, such as Confluent Cloud's `logicalCluster`."
+            ),
+            "certificate": Field.credential(
+                "Client certificate and private key for mutual TLS, in one PEM string."
+            ),
             "pool": brokers.pool(20),
         },
         libraries=("aiokafka",),
-        addresses=("servers", "user", "password", "ca"),
+        addresses=("servers", "user", "password", "ca", "certificate", *SASL_ADDRESSES),
         example=Example(
             config='{servers: ["kafka.example.com:9093"], user: orders, password: "env:KAFKA"}'
         ),
@@ -80,6 +92,16 @@ class Kafka:
 
     def __init__(self, settings: Config, credential: Callable[[str], str]) -> None:
         self._servers = brokers.read_servers(settings)
+        self._oauth2 = read_sasl_oauth2(settings)
+        self._extensions = settings.text_map("sasl_extensions")
+        oauthbearer.check_extensions(self._extensions)
+        if self._oauth2 is not None and settings.has("user"):
+            raise InvalidConfig("user: cannot be combined with `auth`; remove one of them")
+        if self._oauth2 is None and self._extensions:
+            raise InvalidConfig("sasl_extensions: applies only with `auth`")
+        if settings.has("certificate") and not self._servers[0].is_encrypted:
+            raise InvalidConfig("certificate: cannot be combined with `tls: off`")
+        self._tokens: TokenCache | None = None
         self._settings = settings
         self._credential = credential
         self._slots = asyncio.Semaphore(settings.integer("pool"))
@@ -89,7 +111,7 @@ class Kafka:
         self._options: dict[str, Any] | None = None
 
     async def open(self) -> None:
-        """Load the CA certificates and the password. The first call connects."""
+        """Load the certificates and secrets. The first call connects."""
         try:
             import aiokafka.client  # noqa: F401 - check that it is installed
         except ImportError:
@@ -98,6 +120,12 @@ class Kafka:
         # responds.
         logging.getLogger("aiokafka").setLevel(logging.CRITICAL)
         tls_context = await asyncio.to_thread(self._servers[0].trust)
+        if tls_context and (certificate := self._settings.optional_text("certificate")):
+            pem = self._credential(certificate)
+            await asyncio.to_thread(load_client_certificate, tls_context, pem)
+        if self._oauth2 is not None:
+            ca = self._servers[0].ca
+            self._tokens = await TokenCache.open_for_sasl(self._oauth2, self._credential, ca)
         self._options = {
             "client_id": "molecule",
             "request_timeout_ms": _REQUEST_MS,
@@ -184,7 +212,7 @@ class Kafka:
         )
         try:
             async with asyncio.timeout(_READ_TIMEOUT_S):
-                await self._connect_with_cause(consumer.start(), self._options)
+                await self._connect_with_cause(consumer.start, self._options)
             consumer.assign(assignment)
             yield consumer
         except Exception as error:
@@ -209,6 +237,8 @@ class Kafka:
         # Known limit: the client reads `servers` only once. If all brokers change address within
         # three minutes, publishing fails until the worker restarts. A new client would also need new
         # producer IDs.
+        if self._tokens is not None:
+            await self._tokens.get()  # The library would hide the token server's error.
         async with self._connecting:
             if self._options is None:
                 raise not_open()
@@ -220,21 +250,23 @@ class Kafka:
         from aiokafka.client import AIOKafkaClient
 
         client = AIOKafkaClient(bootstrap_servers=self._addresses, **_CLIENT_OPTIONS, **options)
-        await self._connect_with_cause(client.bootstrap(), options)
+        await self._connect_with_cause(client.bootstrap, options)
         return client
 
     async def _connect_with_cause(
-        self, connecting: Awaitable[None], options: dict[str, Any]
+        self, connect: Callable[[], Awaitable[None]], options: dict[str, Any]
     ) -> None:
-        """Await `connecting`; on failure, probe each server to find the actual cause.
+        """Call `connect`; on failure, probe each server to find the actual cause.
 
         The library's error does not distinguish an unreachable broker from a rejection.
         """
         from aiokafka.conn import create_conn
         from aiokafka.errors import KafkaConnectionError
 
+        if self._tokens is not None:
+            await oauthbearer.check_login(self._tokens, self._servers, options)
         try:
-            await connecting
+            await connect()
         except KafkaConnectionError as error:
             cause: Exception = error
             for server in self._servers:
@@ -248,13 +280,21 @@ class Kafka:
     def _addresses(self) -> list[str]:
         return [server.shown for server in self._servers]
 
-    def _security_options(self, tls_context: ssl.SSLContext | None) -> dict[str, str]:
+    def _security_options(self, tls_context: ssl.SSLContext | None) -> dict[str, Any]:
+        sasl_protocol = "SASL_SSL" if tls_context else "SASL_PLAINTEXT"
+        if self._tokens is not None:
+            provider = oauthbearer.token_provider(self._tokens, self._extensions)
+            return {
+                "security_protocol": sasl_protocol,
+                "sasl_mechanism": "OAUTHBEARER",
+                "sasl_oauth_token_provider": provider,
+            }
         user = self._settings.optional_text("user")
         if user is None:
             return {"security_protocol": "SSL" if tls_context else "PLAINTEXT"}
         reference = self._settings.optional_text("password")
         return {
-            "security_protocol": "SASL_SSL" if tls_context else "SASL_PLAINTEXT",
+            "security_protocol": sasl_protocol,
             "sasl_mechanism": self._settings.text("mechanism").upper(),
             "sasl_plain_username": user,
             "sasl_plain_password": self._credential(reference) if reference else "",

@@ -7,6 +7,7 @@ content, so an email goes to all recipients or none. Any failure before `DATA` i
 import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Final
 from urllib.parse import unquote, urlsplit
 
@@ -14,6 +15,8 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
+from molecule.connectors.http.oauth2.settings import SASL_ADDRESSES, SASL_FIELDS, read_sasl_oauth2
+from molecule.connectors.http.oauth2.token_cache import TokenCache
 from molecule.connectors.mail.imap import Mailbox, MailServer
 from molecule.connectors.support import brokers, target_errors, tls
 from molecule.connectors.support.brokers import Address
@@ -62,6 +65,7 @@ class Envelope:
                 required=False,
             ),
             **brokers.ADDRESS,
+            **SASL_FIELDS,
             "pool": Field.integer(
                 "Maximum emails being sent at once per worker.",
                 default=5,
@@ -70,7 +74,7 @@ class Envelope:
             ),
         },
         libraries=("aiosmtplib", "imapclient"),
-        addresses=("smtp", "imap", "password", "ca"),
+        addresses=("smtp", "imap", "password", "ca", *SASL_ADDRESSES),
         example=Example(
             config="""
                 smtp: smtp://shop%40example.com@mail.example.com
@@ -89,6 +93,12 @@ class Mail:
         if self._smtp is None and self._imap is None:
             raise InvalidConfig("set smtp, imap or both on the connection in the environment")
         self._password_reference = settings.optional_text("password")
+        self._oauth2 = read_sasl_oauth2(settings)
+        for name, server in (("smtp", self._smtp), ("imap", self._imap)):
+            if self._oauth2 is not None and server is not None and not server.address.user:
+                raise InvalidConfig(f"{name}: `auth` needs the mailbox as the user in the URL")
+        self._ca = settings.optional_text("ca")
+        self._tokens: TokenCache | None = None
         self._credential = credential
         self._slots = asyncio.Semaphore(settings.integer("pool"))
 
@@ -99,6 +109,8 @@ class Mail:
             import imapclient  # noqa: F401 - check that it is installed
         except ImportError:
             raise target_errors.missing_library("mail", "aiosmtplib or imapclient") from None
+        if self._oauth2 is not None:
+            self._tokens = await TokenCache.open_for_sasl(self._oauth2, self._credential, self._ca)
 
     async def close(self) -> None:
         """Do nothing, because each call closes its own connection."""
@@ -132,7 +144,7 @@ class Mail:
                 error_class=ErrorClass.PERMANENT,
                 error_code="no_imap",
             )
-        return Mailbox(self._imap, self._password())
+        return Mailbox(self._imap, self._password(), self._tokens)
 
     async def send(self, envelope: Envelope, content: bytes, call: CallContext) -> str:
         """Send an email to all recipients and return the server's reply. Raises `StepError`."""
@@ -179,7 +191,9 @@ class Mail:
         )
         try:
             await smtp.connect()
-            if address.user:
+            if address.user and self._tokens is not None:
+                await self._tokens.log_in(partial(_log_in_with_token, smtp, address.user))
+            elif address.user:
                 await _log_in(smtp, address.user, self._password())
         except BaseException:
             smtp.close()
@@ -188,6 +202,15 @@ class Mail:
 
     def _password(self) -> str:
         return self._credential(self._password_reference) if self._password_reference else ""
+
+
+async def _log_in_with_token(smtp: "SMTP", user: str, token: str) -> None:
+    from aiosmtplib import SMTPAuthenticationError
+
+    try:
+        await smtp.auth_xoauth2(user, token)
+    except SMTPAuthenticationError as failure:
+        raise _classify_error(failure, sent=False) from None
 
 
 async def _log_in(smtp: "SMTP", user: str, password: str) -> None:
@@ -256,6 +279,8 @@ def _classify_error(failure: Exception, *, sent: bool | None) -> Exception:
     import aiosmtplib as of
 
     match failure:
+        case StepError():
+            return failure
         case of.SMTPAuthenticationError():
             # Omit the server's message, which may echo the credentials.
             if failure.code >= _FIRST_PERMANENT_CODE:

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Self, TypeVar
 
+from molecule.connectors.http.oauth2.token_cache import TokenCache
 from molecule.connectors.support import target_errors
 from molecule.connectors.support.brokers import Address
 from molecule.model.effect import ErrorClass
@@ -50,7 +51,9 @@ class FetchedMail:
 class Mailbox:
     """An IMAP session, logged in inside `async with`. All methods raise `StepError`."""
 
-    def __init__(self, server: MailServer, password: str) -> None:
+    def __init__(self, server: MailServer, password: str, tokens: TokenCache | None = None) -> None:
+        """With `tokens`, log in with an access token (XOAUTH2) instead of the password."""
+        self._tokens = tokens
         self._server = server
         self._password = password
         self._client: IMAPClient | None = None
@@ -59,7 +62,10 @@ class Mailbox:
 
     async def __aenter__(self) -> Self:
         try:
-            await _run_in_thread(self._open)
+            if self._tokens is None:
+                await _run_in_thread(self._open)
+            else:
+                await self._tokens.log_in(lambda token: _run_in_thread(lambda: self._open(token)))
         except BaseException:
             self._close()
             raise
@@ -73,8 +79,8 @@ class Mailbox:
     ) -> None:
         self._close()
 
-    def _open(self) -> None:
-        client = self._login()
+    def _open(self, token: str = "") -> None:
+        client = self._login(token)
         with self._lock:
             # If the caller was cancelled during the login, it cannot close the connection.
             if self._is_closed:
@@ -130,7 +136,7 @@ class Mailbox:
             raise target_errors.no_answer("the mailbox is closed", "unreachable", sent=None)
         return await _run_in_thread(lambda: work(client))
 
-    def _login(self) -> "IMAPClient":
+    def _login(self, token: str = "") -> "IMAPClient":
         from imaplib import IMAP4
 
         from imapclient import IMAPClient
@@ -149,7 +155,12 @@ class Mailbox:
         try:
             if self._server.uses_starttls:
                 client.starttls(tls_context)
-            client.login(address.user or "", self._password)
+            if token:
+                # A server reports a rejection as a second challenge, which needs an empty reply.
+                replies = iter([f"user={address.user}\x01auth=Bearer {token}\x01\x01".encode()])
+                client.sasl_login("XOAUTH2", lambda _challenge: next(replies, b""))
+            else:
+                client.login(address.user or "", self._password)
         except LoginError as error:
             _disconnect(client)
             if isinstance(error.__context__, IMAP4.abort):
