@@ -109,7 +109,7 @@ class Cluster:
     async def post(
         self, path: str, body: object, *, at: str = "", key: str = "", **query: str
     ) -> httpx2.Response:
-        """Send a POST request to node `at`, or to the first available node. Bytes are sent as is."""
+        """Send JSON or raw bytes in a POST to node `at`, or to the first available node."""
         headers = {"idempotency-key": key} if key else {}
         sent: dict[str, Any] = {"content" if isinstance(body, bytes) else "json": body}
         return await self._at(

@@ -12,7 +12,7 @@ NUMBERS = (
     '"id":7615900000000000123,"id_str":"7615900000000000123","wei":1.000000000000000001}'
 )
 PROCESS = """molecule: 1
-process: numbers
+process: exact-numbers
 owner: tests@example.com
 trigger: {type: manual}
 steps:
@@ -27,9 +27,9 @@ steps:
 
 
 async def test_numbers_survive_steps_checkpoints_and_tables(cluster: Cluster) -> None:
-    files = {"processes/numbers.yaml": PROCESS, "environments/exact.yaml": "environment: exact\n"}
+    files = {"processes/exact-numbers.yaml": PROCESS, "environments/exact.yaml": "environment: exact\n"}
     await cluster.deployed(files, "exact")
-    body = f'{{"process": "numbers", "input": {NUMBERS}}}'.encode()
+    body = f'{{"process": "exact-numbers", "input": {NUMBERS}}}'.encode()
     response = await retry_until_success(
         lambda: cluster.post("/api/v1/executions", body, key=cluster.name("numbers"))
     )
