@@ -20,9 +20,13 @@ import pytest
 from molecule.cli.client.polling import poll_until
 from molecule.rpc import certificates
 from tests.connectors import programs
+from tests.tidy.source import ROOT
 
 PASSWORD = "a-test-only-word"
-_PROGRAM = Path("/usr/lib/rabbitmq/bin/rabbitmq-server")
+_CONDA_PREFIX = ROOT / ".servers" / "rabbitmq"
+_PROGRAM = _CONDA_PREFIX / "lib" / "rabbitmq" / "sbin" / "rabbitmq-server"
+if not _PROGRAM.exists():
+    _PROGRAM = Path("/usr/lib/rabbitmq/bin/rabbitmq-server")  # Debian's, which may be version 3
 
 
 @dataclass
@@ -45,8 +49,9 @@ class Server:
     async def start(self) -> None:
         """Start the server and wait until it responds."""
         mapper_port, own_port = programs.free_ports(2)
+        path = os.pathsep.join((str(_CONDA_PREFIX / "bin"), os.environ["PATH"]))
         self.environment = {
-            "PATH": os.environ["PATH"],
+            "PATH": path,
             "HOME": str(self.folder),
             "ERL_EPMD_PORT": str(mapper_port),
             "ERL_EPMD_ADDRESS": "127.0.0.1",
@@ -61,7 +66,7 @@ class Server:
             # Use two schedulers that do not busy-wait.
             "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "+S 2:2 +sbwt none +sbwtdcpu none +sbwtdio none",
         }
-        for program in (shutil.which("epmd") or "epmd", str(_PROGRAM)):
+        for program in (shutil.which("epmd", path=path) or "epmd", str(_PROGRAM)):
             ended = await asyncio.create_subprocess_exec(
                 program,
                 env=self.environment,
@@ -108,7 +113,7 @@ class Server:
 async def running() -> AsyncIterator[Server]:
     """Run a new server, or skip the test if it is not installed."""
     if not _PROGRAM.exists():
-        pytest.skip("RabbitMQ is not installed (Debian: rabbitmq-server)")
+        pytest.skip("RabbitMQ is not installed (conda-forge or Debian: rabbitmq-server)")
     folder = Path(tempfile.mkdtemp(prefix="molecule-rabbitmq-"))
     port, tls_port = programs.free_ports(2)
     server = Server(folder, port, tls_port)

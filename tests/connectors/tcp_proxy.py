@@ -17,6 +17,7 @@ from tests.components.builders import let_pass
 _CHUNK: Final = 64 * 1024
 _LATER_S: Final = 60
 """The default timeout of a call in these tests."""
+_PROBE_S: Final = 4
 Given = TypeVar("Given")
 
 
@@ -63,6 +64,14 @@ class FaultyProxy:
         await asyncio.wait((calling, losing), return_when=asyncio.FIRST_COMPLETED)
         losing.cancel()
         let_pass(_LATER_S)
+        return await calling
+
+    async def outlast_silence(self, call: Coroutine[Any, Any, Given]) -> Given:
+        """Run a call whose liveness probe is dropped, and make the probe time out at once."""
+        self.lost.clear()
+        calling = asyncio.create_task(call)
+        await self.lost.wait()
+        let_pass(_PROBE_S)
         return await calling
 
     async def carry(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -374,7 +374,7 @@ async def test_a_broker_that_dies_is_used_again_when_it_is_back(
 ) -> None:
     queue = await a_queue(server, "kept")
     # Messages are on disk when they are confirmed, but queues only a moment after they were made.
-    await server.control("eval", "ok = mnesia:sync_log().")
+    await server.control("eval", "catch mnesia:sync_log().")
     await performed(client, publish(queue), {"id": 1}, key="e1/tell/0")
     trigger = a_trigger("amqp", connection="b", queue=queue)
     cluster = Cluster()
@@ -391,3 +391,49 @@ async def test_a_broker_that_dies_is_used_again_when_it_is_back(
     await performed(client, publish(queue), {"id": 2}, key="e2/tell/0")
     async with running_trigger(trigger, client, cluster) as life:
         assert await life.taken(2) == [{"id": 1}, {"id": 2}]
+
+
+async def test_a_silently_dropped_connection_is_replaced_after_one_timeout(server: Server) -> None:
+    queue = await a_queue(server, "dropped")
+    async with tcp_proxy.proxy_to(server.port) as proxy, an_amqp(server, port=proxy.port) as far:
+        await performed(far, publish(queue), {"id": 0})
+        proxy.silence()
+        assert (await refusal(far, publish(queue), timeout_s=0.2)).error_class is UNKNOWN
+        await proxy.outlast_silence(performed(far, publish(queue), {"id": 2}))
+    assert [one.body for one in await emptied(server, queue)] == [b'{"id":0}', b'{"id":2}']
+
+
+class Broken(Context):
+    async def submit(self, *_: Any) -> Sequence[str]:
+        raise ValueError("injected")
+
+
+@pytest.mark.parametrize("is_declared_by_trigger", [True, False])
+async def test_a_trigger_that_keeps_failing_loses_no_message_to_the_delivery_limit(
+    client: Amqp, server: Server, is_declared_by_trigger: bool
+) -> None:
+    queue = f"limited-{is_declared_by_trigger}"
+    fields = {"republish_after": 0} if is_declared_by_trigger else {}
+    trigger = a_trigger("amqp", connection="b", queue=queue, declare="quorum", **fields)
+    if is_declared_by_trigger:
+        async with running_trigger(trigger, client, Cluster()):
+            await poll_until(partial(is_there, server, queue), what="the queue", within_s=WITHIN_S)
+    else:
+        await a_queue(server, queue, x_queue_type="quorum")
+    async with a_channel(server) as channel:
+        await (await channel.get_queue(queue)).bind("amq.topic", queue)
+        exchange = await channel.get_exchange("amq.topic")
+        for number in range(20):
+            message = aio_pika.Message(b"%d" % number, headers={"n": 5}, type="order")
+            await exchange.publish(message, queue)
+    for _ in range(25):
+        with pytest.raises(ValueError, match="injected"):
+            await trigger.run(Broken(Cluster(), client, rounds=-1))
+    cluster = Cluster()
+    async with running_trigger(trigger, client, cluster) as run:
+        assert sorted(await run.taken(20)) == list(range(20))
+    assert await emptied(server, queue) == []
+    first = next(each for each in cluster.executions.values() if each.documents[0].value == 0)
+    facts = first.documents[0].properties["trigger"]["message"]
+    assert (facts["exchange"], facts["routing_key"], facts["type"]) == ("amq.topic", queue, "order")
+    assert facts["headers"].keys() - {"x-delivery-count"} == {"n"}

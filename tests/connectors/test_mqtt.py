@@ -243,3 +243,13 @@ async def test_a_broker_that_dies_is_used_again_when_it_is_back(
 async def test_many_publish_at_once_on_one_connection(client: Mqtt) -> None:
     calls = [performed(client, publish("open/many"), {"id": n}, key=str(n)) for n in range(60)]
     await asyncio.gather(*calls)
+
+
+async def test_a_silently_dropped_connection_is_replaced_after_one_timeout(server: Server) -> None:
+    async with tcp_proxy.proxy_to(server.port) as proxy, an_mqtt(server, port=proxy.port) as far:
+        await performed(far, publish("open/dropped"), {"id": 0})
+        proxy.silence()
+        assert (await refusal(far, publish("open/dropped"), timeout_s=0.2)).error_class is UNKNOWN
+        await proxy.outlast_silence(performed(far, publish("open/dropped"), {"id": 2}))
+        assert b'{"id":2}' in proxy.sent
+        assert b'{"id":1}' not in proxy.sent

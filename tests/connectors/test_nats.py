@@ -193,3 +193,16 @@ async def test_a_test_of_the_connection_tells_who_answers_or_why_nobody_does(
         await nobody.test()
     await nobody.close()
     assert raised.value.error_code == "refused"
+
+
+async def test_a_silently_dropped_connection_is_replaced_after_one_timeout(
+    client: Nats, server: Program
+) -> None:
+    async with tcp_proxy.proxy_to(server.port) as proxy:
+        far = await opened(proxy.port)
+        await performed(far, SEND, ROW, key="e1/send/0")
+        proxy.silence()
+        assert await error_of(far, timeout_s=0.2) == (ErrorClass.TRANSIENT_UNKNOWN, "timed_out")
+        await proxy.outlast_silence(performed(far, SEND, ROW, key="e3/send/0"))
+        await far.close()
+    assert await count(server) == 2

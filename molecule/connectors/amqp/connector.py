@@ -18,6 +18,7 @@ from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connectors.support import brokers
+from molecule.connectors.support.liveness import LivenessCheck
 from molecule.connectors.support.target_errors import missing_library, no_answer, reason, refused
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import MoleculeError, StepError
@@ -71,6 +72,7 @@ class Amqp:
         self._connecting = asyncio.Lock()
         self._connection: AbstractConnection | None = None
         self._idle: list[AbstractChannel] = []
+        self._liveness = LivenessCheck()
 
     async def open(self) -> None:
         """Load the library without connecting; raise `StepError` if it is missing."""
@@ -145,7 +147,8 @@ class Amqp:
                     exchange = await channel.get_exchange(route.exchange, ensure=False)
                     call.before_send()
                     sent = True
-                    await exchange.publish(message, route.key, mandatory=route.mandatory)
+                    with self._liveness.awaiting_response():
+                        await exchange.publish(message, route.key, mandatory=route.mandatory)
         except Exception as error:  # noqa: BLE001 - classified below
             raise classify_error(error, sent=sent) from None
 
@@ -160,7 +163,8 @@ class Amqp:
                     break
             else:
                 channel = connection.channel(publisher_confirms=True, on_return_raises=True)
-                await channel.initialize()
+                with self._liveness.awaiting_response():
+                    await channel.initialize()
             try:
                 yield channel
             finally:
@@ -174,6 +178,7 @@ class Amqp:
                 connection is None
                 or connection.transport is None
                 or not connection.transport.connection.is_opened
+                or not await self._responds(connection)
             ):
                 await self.close()
                 connection = self._connection = await self.connect("publishes")
@@ -182,6 +187,16 @@ class Amqp:
             # arrive after the call has timed out.
             await connection.transport.ready()
         return connection
+
+    async def _responds(self, connection: "AbstractConnection") -> bool:
+        async def round_trip() -> None:
+            with translate_library_cancellation():
+                async with connection.channel(publisher_confirms=False):
+                    pass
+
+        if connection.transport is not None:
+            await connection.transport.ready()  # A broker that blocks publishers is not dead.
+        return await self._liveness.passes(round_trip)
 
 
 @contextmanager

@@ -152,11 +152,15 @@ class Session(aiomqtt.Client):
         """Acknowledge a message, so that the broker can discard it."""
         self._client.ack(message.mid, message.qos)
 
+    async def round_trip(self) -> None:
+        """Wait until the broker has read all earlier packets. Raises `MqttError`."""
+        # Brokers respond to UNSUBSCRIBE in order, even for an unknown subscription.
+        await self.unsubscribe(_UNUSED_TOPIC)
+
     async def await_round_trip(self) -> bool:
         """Wait until the broker has read all earlier packets; return False on no response."""
         try:
-            # Brokers respond to UNSUBSCRIBE in order, even for an unknown subscription.
-            await self.unsubscribe(_UNUSED_TOPIC)
+            await self.round_trip()
         except aiomqtt.MqttError:
             return False
         return True

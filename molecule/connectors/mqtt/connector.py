@@ -16,6 +16,7 @@ from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connectors.support import brokers
+from molecule.connectors.support.liveness import LivenessCheck
 from molecule.connectors.support.target_errors import missing_library, no_answer, reason, refused
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import MoleculeError, StepError
@@ -76,6 +77,7 @@ class Mqtt:
         self._connecting = asyncio.Lock()
         self._exit_stack = AsyncExitStack()
         self._session: Session | None = None
+        self._liveness = LivenessCheck()
         self._slots = asyncio.Semaphore(self._pool)
 
     async def open(self) -> None:
@@ -139,13 +141,14 @@ class Mqtt:
                 async with self._slots:
                     call.before_send()
                     sent = True
-                    reason_code = await session.send(
-                        message.topic,
-                        message.content,
-                        qos=message.qos,
-                        retain=message.retain,
-                        properties=message.properties,
-                    )
+                    with self._liveness.awaiting_response():
+                        reason_code = await session.send(
+                            message.topic,
+                            message.content,
+                            qos=message.qos,
+                            retain=message.retain,
+                            properties=message.properties,
+                        )
         except TimeoutError:
             raise no_answer("timed out", "timed_out", sent=sent) from None
         if reason_code is None:
@@ -155,7 +158,11 @@ class Mqtt:
 
     async def _ensure_connected(self) -> "Session":
         async with self._connecting:
-            if self._session is None or self._session.lost.done():
+            if (
+                self._session is None
+                or self._session.lost.done()
+                or not await self._liveness.passes(self._session.round_trip)
+            ):
                 await self.close()
                 session = await self._exit_stack.enter_async_context(self.open_session())
                 self._slots = asyncio.Semaphore(min(self._pool, session.count_max))

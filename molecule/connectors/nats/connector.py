@@ -17,7 +17,9 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
+from molecule.connectors.nats.nkeys import read_login
 from molecule.connectors.support import brokers
+from molecule.connectors.support.liveness import LivenessCheck
 from molecule.connectors.support.target_errors import (
     broken,
     missing_library,
@@ -27,7 +29,7 @@ from molecule.connectors.support.target_errors import (
     refused,
 )
 from molecule.model.effect import ErrorClass
-from molecule.model.errors import MoleculeError, StepError
+from molecule.model.errors import InvalidConfig, MoleculeError, StepError
 
 if TYPE_CHECKING:
     from nats.aio.client import Client
@@ -70,11 +72,14 @@ class _PendingPublish:
             "user": Field.text(
                 "User name. If omitted, `password` is sent as a token.", required=False
             ),
+            "credentials": Field.credential(
+                "Content of a `.creds` file, or a user NKey seed. Replaces `user` and `password`."
+            ),
             **brokers.ADDRESS,
             "pool": brokers.pool(20),
         },
         libraries=("nats.aio.client", "nats.js.errors"),
-        addresses=("servers", "user", "password", "ca"),
+        addresses=("servers", "user", "password", "credentials", "ca"),
         example=Example(config='{servers: ["nats.example.com:4222"], password: "env:NATS"}'),
     ),
 )
@@ -91,10 +96,16 @@ class Nats:
         self._connecting = asyncio.Lock()
         self._client: Client | None = None
         self._pending: set[_PendingPublish] = set()
+        self._public_nkey: str | None = None
+        self._liveness = LivenessCheck()
         self._is_open = False
+        if settings.optional_text("credentials") and (
+            settings.optional_text("user") or settings.optional_text("password")
+        ):
+            raise InvalidConfig("credentials: cannot be combined with user or password")
 
     async def open(self) -> None:
-        """Load the CA certificates and the password. The first call connects."""
+        """Load the CA certificates and the credentials. The first call connects."""
         try:
             import nats.aio.client  # noqa: F401 - check that it is installed
         except ImportError:
@@ -105,7 +116,14 @@ class Nats:
             self._settings.optional_text("password"),
         )
         secret = self._credential(reference) if reference else ""
-        if user is not None:
+        if credentials := self._settings.optional_text("credentials"):
+            login = read_login(self._credential(credentials))
+            self._public_nkey = login.public_key
+            self._login = {
+                "signature_cb": login.sign,
+                "user_jwt_cb": (lambda: login.jwt) if login.jwt else None,
+            }
+        elif user is not None:
             self._login = {"user": user, "password": secret}
         elif secret:
             self._login = {"token": secret}
@@ -143,7 +161,8 @@ class Nats:
                 async with self._track_publish(client, subject) as tracked:
                     call.before_send()
                     pending = tracked
-                    return await stream.publish(subject, content, headers=dict(headers))
+                    with self._liveness.awaiting_response():
+                        return await stream.publish(subject, content, headers=dict(headers))
         except Exception as error:
             if pending is not None and pending.refusal:
                 raise refused(pending.refusal, "not_allowed") from error
@@ -160,7 +179,8 @@ class Nats:
         try:
             async with asyncio.timeout(_READ_TIMEOUT_S):
                 client = await self._ensure_connected()
-            yield client
+            with self._liveness.awaiting_response():
+                yield client
         except Exception as error:
             raise _classify_error(error, "the stream", sent=None) from error
 
@@ -168,6 +188,9 @@ class Nats:
         async with self._connecting:
             if not self._is_open:
                 raise not_open()
+            if self._client is not None and not await self._liveness.passes(self._client.flush):
+                await _close(self._client)
+                self._client = None
             if self._client is None or not self._client.is_connected:
                 self._client = await self._connect()
             return self._client
@@ -177,6 +200,8 @@ class Nats:
 
         client, failures = Client(), []
         setattr(client, _MESSAGE_CLASS_ATTRIBUTE, _message_class())
+        # The library has no argument for a key that it does not load itself.
+        client._public_nkey = self._public_nkey  # noqa: SLF001
 
         async def on_error(error: Exception) -> None:
             failures.append(error)

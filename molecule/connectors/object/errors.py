@@ -28,6 +28,13 @@ _S3_TIMEOUT_CODE: Final = "RequestTimeout"
 """The S3 error code for a request timeout, which S3 sends with status 400."""
 _NOT_ATTEMPTED: Final = frozenset({501, 505})
 _MESSAGE_LENGTH_MAX: Final = 200
+_WRONG_REGION: Final = re.compile(
+    "redirect without LOCATION"
+    "|<Code>(PermanentRedirect|IllegalLocationConstraintException)</Code>"
+    "|the region '[^']*' is wrong"
+)
+"""Matches the ways in which S3 rejects a request that was sent to or signed for another region."""
+_EXPECTED_REGION: Final = re.compile(r"expecting '([a-z0-9-]+)'")
 
 
 def as_step_error(error: Exception, name: str, *, sent: bool) -> StepError | None:
@@ -52,6 +59,13 @@ def as_step_error(error: Exception, name: str, *, sent: bool) -> StepError | Non
             f"{invalid_name[1][:120]!r}"
         )
         return refused(message, "odd_name")
+    if _WRONG_REGION.search(text):
+        expected = _EXPECTED_REGION.search(text)
+        message = (
+            f"{name}: the bucket is in another region; set `region` on the connection to "
+            + (expected[1] if expected else "the bucket's region")
+        )
+        return refused(message, "wrong_region")
     status = _STATUS.search(text)
     return _status_error(int(status[1]), text, name) if status else _network_error(text, name)
 

@@ -2,6 +2,9 @@
 
 Each call has exclusive use of a pooled connection. The fencing check runs once that connection is
 ready, immediately before the command is written. A connection that fails midway is not reused.
+
+After a timeout or a failover, the other pooled connections are replaced too, because they lead to
+the same unresponsive or demoted server.
 """
 
 import asyncio
@@ -10,12 +13,15 @@ import re
 import ssl
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
+from urllib.parse import urlsplit
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
+from molecule.connectors.redis.sentinel import Sentinels
 from molecule.connectors.support import brokers, tls
 from molecule.connectors.support.target_errors import (
     broken,
@@ -29,7 +35,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, MoleculeError, StepError
 
 if TYPE_CHECKING:
-    from redis.asyncio import BlockingConnectionPool
+    from redis.asyncio import BlockingConnectionPool, Connection
 
 _POOL_MAX: Final = 100
 _PORTS: Final = {"redis": 6379, "rediss": 6379}
@@ -46,6 +52,8 @@ _DEFINITE: Final = frozenset(
     }
 )  # fmt: skip
 """The error prefixes of commands that were rejected but may succeed later."""
+_DEMOTED: Final = frozenset({"READONLY", "MASTERDOWN"})
+"""The error prefixes which show that the server is a replica."""
 
 
 class Reader(Protocol):
@@ -65,13 +73,19 @@ class Reader(Protocol):
                 "URL of the server: `rediss://USER@HOST:PORT/DATABASE`. The user "
                 "defaults to `default` and the database to 0."
             ),
+            "sentinels": Field.texts(
+                "Redis Sentinel servers, each as `HOST:PORT`. If set, the host in `url` is the "
+                "name under which they monitor the primary. `tls` and `ca` also apply to them.",
+                required=False,
+            ),
+            "sentinel_password": Field.credential("Password of the sentinels, if they have one."),
             **brokers.ADDRESS,
             "pool": Field.integer(
                 "Maximum Redis connections per worker.", default=4, minimum=1, maximum=_POOL_MAX
             ),
         },
         libraries=("redis.asyncio",),
-        addresses=("url", "password", "ca"),
+        addresses=("url", "password", "ca", "sentinels", "sentinel_password"),
         example=Example(config='{url: "rediss://redis.example.com:6379", password: "env:REDIS"}'),
     ),
 )
@@ -84,7 +98,13 @@ class Redis:
             raise InvalidConfig("url: the database must be a number")
         self._settings = settings
         self._credential = credential
+        self._sentinels = (
+            brokers.read_servers(settings, "sentinels") if settings.texts("sentinels") else ()
+        )
         self._pool: BlockingConnectionPool | None = None
+        self._used: set[Connection] = set()
+        self._stale: set[Connection] = set()
+        """The pooled connections that must reconnect before their next command."""
 
     async def open(self) -> None:
         """Create the connection pool. The first call connects."""
@@ -93,27 +113,42 @@ class Redis:
         except ImportError:
             raise missing_library("redis", "redis") from None
         address = self._address
-        reference = self._settings.optional_text("password")
         tls_options: dict[str, Any] = {
             "ssl_ca_certs": await asyncio.to_thread(tls.check_ca_path, address.ca),
             "ssl_exclude_verify_flags": [ssl.VERIFY_X509_STRICT],  # See `tls.create_context`.
         }
+        connection_class: type[Connection] = SSLConnection if address.is_encrypted else Connection
+        options: dict[str, Any] = {
+            "protocol": _PROTOCOL,
+            # The call's timeout covers these.
+            "socket_timeout": None,
+            "socket_connect_timeout": None,
+            **(tls_options if address.is_encrypted else {}),
+        }
+        if self._sentinels:
+            # `address.host` is in lower case, but the name is case-sensitive.
+            name = urlsplit(self._settings.text("url")).netloc.rpartition("@")[2].partition(":")[0]
+            connect = partial(
+                connection_class, password=self._secret("sentinel_password"), **options
+            )
+            sentinels = Sentinels(name, self._sentinels, connect)
+            connection_class = sentinels.connection_class(connection_class)
         self._pool = BlockingConnectionPool(
             self._settings.integer("pool"),
             timeout=None,
-            connection_class=SSLConnection if address.is_encrypted else Connection,
+            connection_class=connection_class,
             host=address.host,
             port=address.port,
             db=int(address.path or 0),
             username=address.user,
-            password=self._credential(reference) if reference else None,
-            protocol=_PROTOCOL,
+            password=self._secret("password"),
             client_name="molecule",
-            # The call's timeout covers these.
-            socket_timeout=None,
-            socket_connect_timeout=None,
-            **(tls_options if address.is_encrypted else {}),
+            **options,
         )
+
+    def _secret(self, field: str) -> str | None:
+        reference = self._settings.optional_text(field)
+        return self._credential(reference) if reference else None
 
     async def close(self) -> None:
         """Close all pooled connections."""
@@ -124,13 +159,16 @@ class Redis:
                     await pool.disconnect()
 
     async def test(self) -> str:
-        """Log in and send `PING`."""
+        """Log in, send `PING`, and report whether the server is a replica."""
         try:
             async with self.open_reader() as ask:
                 await ask("PING")
+                is_replica = await _is_replica(ask)
         except StepError as error:
+            if self._sentinels:
+                raise  # The error already names the sentinel or primary that failed.
             raise reason(error, self._address.shown) from None
-        return "PING succeeded"
+        return "PING succeeded" + (", but the server is a replica" if is_replica else "")
 
     async def execute(self, command: Sequence[str | bytes | int], call: CallContext) -> Any:
         """Send a command and return its reply. Raises `StepError`."""
@@ -179,12 +217,35 @@ class Redis:
             raise not_open()
         connection = await pool.get_connection()  # type: ignore[no-untyped-call]
         try:
+            if connection in self._stale:
+                self._stale.remove(connection)
+                await connection.disconnect(nowait=True)
+                await connection.connect()
+            self._used.add(connection)
             packed = connection.pack_command(*command)
             before_send()
             await connection.send_packed_command(packed, check_health=False)
             return await connection.read_response()
+        except BaseException as error:
+            if isinstance(error, asyncio.CancelledError) or _error_prefix(error) in _DEMOTED:
+                self._stale |= self._used
+            raise
         finally:
             await pool.release(connection)
+
+
+async def _is_replica(ask: Reader) -> bool:
+    from redis.exceptions import ResponseError
+
+    try:
+        return b"replica" in await ask("HELLO", _PROTOCOL)
+    except ResponseError:  # Redis 5 and some proxies lack this command.
+        return False
+
+
+def _error_prefix(error: BaseException) -> str:
+    # Redis 6 wraps the error of a command that a script ran.
+    return "READONLY" if "-READONLY " in str(error) else getattr(error, "status_code", None) or ""
 
 
 def _classify_error(error: Exception, *, sent: bool | None) -> Exception:
@@ -193,10 +254,12 @@ def _classify_error(error: Exception, *, sent: bool | None) -> Exception:
 
     if isinstance(error, MoleculeError):
         return error
+    if isinstance(error.__cause__, StepError):  # The library wraps a failed Sentinel lookup.
+        return error.__cause__
     if isinstance(error, TimeoutError | exceptions.TimeoutError):
         return no_answer("timed out", "timed_out", sent=sent)
     if isinstance(error, exceptions.RedisError):
-        prefix = getattr(error, "status_code", None) or ""
+        prefix = _error_prefix(error)
         if prefix in _CREDENTIAL or isinstance(error, exceptions.AuthenticationError):
             return refused(f"the server rejected the credentials: {error}", "credential")
         if prefix in _DEFINITE:

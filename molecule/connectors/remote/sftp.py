@@ -21,7 +21,7 @@ from molecule.connectors.support.target_errors import missing_library, not_open,
 from molecule.model.errors import InvalidConfig
 
 if TYPE_CHECKING:
-    from asyncssh import SFTPAttrs, SFTPClient, SSHClientConnection
+    from asyncssh import SFTPAttrs, SFTPClient, SFTPClientFile, SSHClientConnection
 
 _CHUNK_BYTES: Final = 256 * 1024
 _PORT_MAX: Final = 65_535
@@ -208,13 +208,35 @@ class _SftpSession:
         import asyncssh
 
         with _translate_errors():
-            # Do not truncate on open, because an earlier attempt may still rename this file.
-            flags = asyncssh.FXF_WRITE | asyncssh.FXF_CREAT
-            async with self._client.open(path, flags, encoding=None) as file:
+            # A new file needs no truncation, which servers in front of object stores refuse.
+            try:
+                file = await self._create(path, asyncssh.FXF_EXCL)
+            except asyncssh.SFTPError:  # Protocol version 3 has no code for "already exists".
+                await self._overwrite(path, content)
+                return
+            async with file:
+                await file.write(content)
+                await _flush(file)
+
+    async def _overwrite(self, path: str, content: bytes) -> None:
+        import asyncssh
+
+        # Avoid truncating on open, because an earlier attempt may still rename this file.
+        with suppress(asyncssh.SFTPError):
+            async with await self._create(path) as file:
                 await file.write(content)
                 await file.truncate(len(content))
-                with suppress(asyncssh.SFTPOpUnsupported):
-                    await file.fsync()
+                await _flush(file)
+            return
+        async with await self._create(path, asyncssh.FXF_TRUNC) as file:
+            await file.write(content)
+            await _flush(file)
+
+    async def _create(self, path: str, flags: int = 0) -> "SFTPClientFile":
+        import asyncssh
+
+        flags |= asyncssh.FXF_WRITE | asyncssh.FXF_CREAT
+        return await self._client.open(path, flags, encoding=None)
 
     async def rename(
         self, path: str, to: str, *, replaces: bool, before_send: Callable[[], None]
@@ -251,6 +273,13 @@ class _SftpSession:
 
     def close(self) -> None:
         self._connection.abort()
+
+
+async def _flush(file: "SFTPClientFile") -> None:
+    import asyncssh
+
+    with suppress(asyncssh.SFTPOpUnsupported):
+        await file.fsync()
 
 
 def _read_known_hosts(path: Path) -> str:

@@ -1,10 +1,17 @@
 """The `sftp.write` and `ftp.write` operations."""
 
+import asyncio
+from contextlib import suppress
+from typing import Final
+
 from molecule.component.contract import CallContext, Reply, Request
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Spec
 from molecule.connectors.file.write import FIELDS, BaseWrite, temporary_name
 from molecule.connectors.remote.connector import RemoteFiles
+from molecule.model.errors import StepError
+
+_CLEANUP_TIMEOUT_S: Final = 5.0
 
 
 def _spec(connector: str) -> Spec:
@@ -42,9 +49,30 @@ class RemoteWrite(BaseWrite):
     async def perform(self, client: RemoteFiles, request: Request, call: CallContext) -> Reply:
         """Upload the file and rename it into place."""
         name, content = request.body["path"], request.body["content"]
-        async with client.session_for_call(call, name) as (login, fence):
-            path = await login.resolve_file(name, create=True)
-            temporary = f"{path.rpartition('/')[0]}/{temporary_name(call.effect_key, name)}"
-            await login.session.write(temporary, content)
-            await login.session.rename(temporary, path, replaces=True, before_send=fence)
+        temporary = None
+        try:
+            async with client.session_for_call(call, name) as (login, fence):
+                path = await login.resolve_file(name, create=True)
+                temporary = f"{path.rpartition('/')[0]}/{temporary_name(call.effect_key, name)}"
+                await login.session.write(temporary, content)
+                await login.session.rename(temporary, path, replaces=True, before_send=fence)
+        except StepError as error:
+            # A timeout leaves no time to clean up. The retry reuses the temporary file.
+            if temporary is not None and error.error_code != "timed_out":
+                await _remove_temporary(client, temporary, call)
+            raise
         return Reply(detail=f"{name}: {len(content)} bytes")
+
+
+async def _remove_temporary(client: RemoteFiles, path: str, call: CallContext) -> None:
+    """Try to delete the upload of a failed call, in a new session.
+
+    The deletion is fenced, because the next attempt uses the same temporary name.
+    """
+    with suppress(OSError, StepError):
+        async with (
+            asyncio.timeout(_CLEANUP_TIMEOUT_S),
+            asyncio.timeout_at(call.deadline),
+            client.login() as login,
+        ):
+            await login.session.delete(path, before_send=call.before_send)

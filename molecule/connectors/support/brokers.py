@@ -112,28 +112,28 @@ def read_address(settings: Config, ports: Mapping[str, int]) -> Address:
     )
 
 
-def read_servers(settings: Config) -> tuple[Address, ...]:
-    """Parse broker addresses from the `servers` (`HOST:PORT`), `tls` and `ca` settings.
+def read_servers(settings: Config, field: str = "servers") -> tuple[Address, ...]:
+    """Parse broker addresses from the list `field` (`HOST:PORT`) and the `tls` and `ca` settings.
 
     Raises `InvalidConfig`.
     """
     addresses = []
-    for server in settings.texts("servers"):
+    for server in settings.texts(field):
         match = _SERVER.fullmatch(server)
         if match is None or not 0 < int(match["port"]) <= _PORT_MAX:
-            raise InvalidConfig("servers: each entry must be HOST:PORT, without a user or password")
+            raise InvalidConfig(f"{field}: each entry must be HOST:PORT, without a user or password")
         addresses.append(
             Address(
                 host=match["host"].strip("[]"),
                 port=int(match["port"]),
-                user=settings.optional_text("user"),
+                user=None,
                 path="",
                 is_encrypted=settings.text("tls") != "off",
                 ca=settings.optional_text("ca"),
             )
         )
     if not addresses:
-        raise InvalidConfig("servers: must list at least one server")
+        raise InvalidConfig(f"{field}: must list at least one server")
     return tuple(addresses)
 
 

@@ -20,12 +20,14 @@ from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.triggers import messages
+from molecule.triggers.brokers.amqp_redelivery import as_published, republish_endangered
 from molecule.triggers.messages import Intake, Message, header_to_json
 
 if TYPE_CHECKING:
-    from aio_pika.abc import AbstractChannel, AbstractIncomingMessage, AbstractQueue
+    from aio_pika.abc import AbstractChannel, AbstractConnection, AbstractIncomingMessage, AbstractQueue
 
 _PREFETCH_MAX: Final = 1_000
+_REPUBLISH_AFTER_MAX: Final = 1_000_000
 _POLL_S: Final = 5
 """Interval between queries for the length of the queue."""
 _PREDECESSOR_S: Final = 3.0
@@ -37,7 +39,8 @@ _PREDECESSOR_POLL_S: Final = 0.1
 _SHUTDOWN_GRACE_S: Final = 2.0
 """How long a stopping trigger waits for its last submission to be confirmed."""
 _QUEUE_ARGUMENTS: Final[dict[str, Any]] = {
-    "quorum": {"x-queue-type": "quorum"},
+    # Only RabbitMQ 4 accepts -1 for an unlimited number of deliveries.
+    "quorum": {"x-queue-type": "quorum", "x-delivery-limit": 2**31 - 1},
     "classic": {"x-queue-type": "classic"},
 }
 _PROPERTIES: Final = (
@@ -70,6 +73,14 @@ _PROPERTIES: Final = (
                 ("never", *_QUEUE_ARGUMENTS),
                 default="never",
             ),
+            "republish_after": Field.integer(
+                "Number of redeliveries after which a message is republished to the end of its "
+                "quorum queue, so that the broker does not drop it. Keep it below the queue's "
+                "delivery limit, which is 20 by default in RabbitMQ 4. Requires write access to "
+                "the default exchange. 0 disables republishing.",
+                default=10,
+                maximum=_REPUBLISH_AFTER_MAX,
+            ),
         },
         connection=True,
         reads_outside=True,
@@ -93,6 +104,7 @@ class AmqpMessages:
         self._queue = config.text("queue")
         self._prefetch = config.integer("prefetch")
         self._queue_arguments = _QUEUE_ARGUMENTS.get(config.text("declare"))
+        self._republish_after = config.integer("republish_after")
         self._intake = Intake(config, "amqp")
 
     def admit(self, document: Document, names: Names) -> str:
@@ -110,7 +122,9 @@ class AmqpMessages:
             raise classify_error(error) from None
 
     async def _process_batch(self, context: TriggerContext, consumer: "_Consumer") -> None:
-        deliveries = await consumer.next()
+        deliveries = await republish_endangered(
+            context.client, self._queue, await consumer.next(), self._republish_after
+        )
         if deliveries:
             async with asyncio.TaskGroup() as group:
                 taking = group.create_task(
@@ -145,19 +159,30 @@ class AmqpMessages:
     async def _consuming(self, client: Amqp) -> AsyncIterator["_Consumer"]:
         connection = await client.connect(f"takes from {self._queue}")
         async with connection:
+            if self._queue_arguments is not None:
+                await _create_if_missing(connection, self._queue, self._queue_arguments)
             channel = connection.channel(publisher_confirms=False)
             await channel.initialize()
             await channel.set_qos(prefetch_count=self._prefetch)
-            queue = await channel.declare_queue(
-                self._queue,
-                durable=self._queue_arguments is not None,
-                passive=self._queue_arguments is None,
-                arguments=self._queue_arguments,
-            )
+            queue = await channel.declare_queue(self._queue, passive=True)
             await _wait_until_sole_consumer(queue)
             consumer = _Consumer(queue, self._prefetch)
             await consumer.start(channel)
             yield consumer
+
+
+async def _create_if_missing(
+    connection: "AbstractConnection", name: str, arguments: dict[str, Any]
+) -> None:
+    """Create a durable queue. The broker rejects redeclaring one that has other arguments."""
+    from aio_pika.exceptions import ChannelNotFoundEntity
+
+    try:
+        async with connection.channel(publisher_confirms=False) as channel:
+            await channel.declare_queue(name, passive=True)
+    except ChannelNotFoundEntity:
+        async with connection.channel(publisher_confirms=False) as channel:
+            await channel.declare_queue(name, durable=True, arguments=arguments)
 
 
 async def _capture_exception(work: Coroutine[Any, Any, None]) -> BaseException | None:
@@ -191,12 +216,13 @@ async def _queue_status(queue: "AbstractQueue") -> Any:
 def to_message(delivery: "AbstractIncomingMessage", *, queue: str, consumer_id: str) -> Message:
     """Convert an AMQP delivery to a `Message`. `consumer_id` identifies the receiving consumer."""
     properties = {name: getattr(delivery, name) for name in _PROPERTIES}
+    exchange, routing_key, headers = as_published(delivery)
     facts = {
         "queue": queue,
-        "exchange": delivery.exchange,
-        "routing_key": delivery.routing_key,
+        "exchange": exchange,
+        "routing_key": routing_key,
         "redelivered": bool(delivery.redelivered),
-        "headers": delivery.headers,
+        "headers": headers,
         **{name: value for name, value in properties.items() if value is not None},
     }
     # Without a message id, two identical messages must be treated as distinct.

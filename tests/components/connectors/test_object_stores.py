@@ -254,3 +254,34 @@ def test_what_came_too_slowly_for_a_store_may_be_sent_again() -> None:
     found = as_step_error(error, "a.csv", sent=True)
     assert found is not None
     assert found.error_class is ErrorClass.TRANSIENT_UNKNOWN
+
+
+@pytest.mark.parametrize(
+    ("status", "body", "region"),
+    [
+        ("301 Moved Permanently", "<Code>PermanentRedirect</Code>", "the bucket's region"),
+        (
+            "400 Bad Request",
+            "<Message>the region 'us-east-1' is wrong; expecting 'eu-west-1'</Message>",
+            "eu-west-1",
+        ),
+    ],
+)
+@pytest.mark.parametrize("operation", ["put", "get"])
+async def test_a_wrong_region_is_permanent_and_names_the_setting(
+    operation: str, status: str, body: str, region: str
+) -> None:
+    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        head = await reader.readuntil(b"\r\n\r\n")
+        length = re.search(rb"content-length: (\d+)", head)
+        await reader.readexactly(int(length[1]) if length else 0)
+        writer.write(f"HTTP/1.1 {status}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+        await writer.drain()
+
+    async with listening(answer, None) as url:
+        settings = {"url": "s3://lake", "endpoint": url, "tls": "off", "anonymous": True}
+        client = a_client("object", json.dumps(settings))
+        await client.open()
+        with pytest.raises(StepError, match=f"set `region` on the connection to {region}") as raised:
+            await performed(client, f"{{type: object.{operation}, connection: l, path: a.json}}", {})
+    assert raised.value.error_class is ErrorClass.PERMANENT
