@@ -21,6 +21,10 @@ RUN tools/bin/pip wheel --no-deps --no-build-isolation -w wheels . \
     && /opt/molecule/bin/molecule version
 
 FROM python:${PYTHON}-slim
+# The SQL Server driver loads these system libraries.
+RUN apt-get update \
+    && apt-get install -y --no-install-recommends libltdl7 libkrb5-3 libgssapi-krb5-2 \
+    && rm -rf /var/lib/apt/lists/*
 # Create the mount points, because named volumes inherit their ownership.
 RUN useradd --uid 10001 --user-group --no-create-home --home-dir /var/lib/molecule molecule \
     && install -d -o molecule -g molecule -m 0700 /var/lib/molecule /cluster

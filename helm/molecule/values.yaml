@@ -7,6 +7,9 @@ cluster: molecule
 fullnameOverride: ""
 # DNS domain of the Kubernetes cluster.
 clusterDomain: cluster.local
+# Listen on IPv6 as well as IPv4. Set it on IPv6 and dual-stack clusters. Requires an image of
+# version 0.3.0 or newer.
+ipv6: false
 
 image:
   # Repository of the container image.
@@ -57,6 +60,12 @@ voters:
   pod: {}
   # Annotations of the voter pods.
   annotations: {}
+  # Kubernetes labels of the voter pods, such as `azure.workload.identity/use: "true"`.
+  podLabels: {}
+  # Run the pod that replaces voters during an
+  # [upgrade](../../docs/operations/kubernetes.md#rolling-upgrade). If false, delete outdated voter
+  # pods yourself.
+  updater: true
 
 workers:
   # Number of worker nodes, which run executions but do not vote or store state. Ignored when
@@ -92,6 +101,8 @@ workers:
   pod: {}
   # Annotations of the worker pods.
   annotations: {}
+  # Kubernetes labels of the worker pods.
+  podLabels: {}
 
 # Environment variables for all nodes, such as `{name: SHOP_PASSWORD, valueFrom: {secretKeyRef:
 # {...}}}`. `MOLECULE_*` names are rejected; use `settings` instead.

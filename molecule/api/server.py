@@ -130,6 +130,9 @@ class _LimitedHttpProtocol(HttpToolsProtocol):
 
     def connection_made(self, transport: Any) -> None:
         super().connection_made(transport)
+        if self.client is not None and "." in self.client[0]:
+            # A dual-stack socket reports an IPv4 client as `::ffff:192.0.2.1`.
+            self.client = (self.client[0].removeprefix("::ffff:"), self.client[1])
         self._start_header_timer()
 
     def data_received(self, data: bytes) -> None:

@@ -59,6 +59,8 @@ def channel_options(limits: Limits) -> Options:
         ("grpc.initial_reconnect_backoff_ms", _RECONNECT_MIN_MS),
         ("grpc.min_reconnect_backoff_ms", _RECONNECT_MAX_MS),
         ("grpc.max_reconnect_backoff_ms", _RECONNECT_MAX_MS),
+        # A restarted pod has a new address. By default, gRPC would use the old one for 30 seconds.
+        ("grpc.dns_min_time_between_resolutions_ms", _RECONNECT_MAX_MS),
         ("grpc.enable_http_proxy", 0),
         ("grpc.enable_retries", 0),
         # Otherwise channels to one address share a connection, which closing one would not end.

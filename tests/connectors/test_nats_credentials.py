@@ -55,7 +55,9 @@ async def server_with(**settings: Any) -> AsyncIterator[int]:
         (folder / "conf").write_text(json.dumps({"listen": f"127.0.0.1:{port}", **settings}))
         return ("-c", str(folder / "conf"))
 
-    async with programs.running("nats-server", "nats-server", arguments, programs.accepts) as server:
+    async with programs.running(
+        "nats-server", "nats-server", arguments, programs.accepts
+    ) as server:
         yield server.port
 
 

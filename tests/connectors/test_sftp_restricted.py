@@ -13,7 +13,9 @@ pytestmark = pytest.mark.server
 async def test_a_file_is_written_without_setting_attributes() -> None:
     async with openssh(Subsystem="sftp internal-sftp -P setstat,fsetstat") as server:
         client = await opened(server)
-        server.put(temporary_name("e1/a/0", "again.json"), "the longer upload of an earlier attempt")
+        server.put(
+            temporary_name("e1/a/0", "again.json"), "the longer upload of an earlier attempt"
+        )
         for name in ("again.json", "new.json"):
             await do(client, "write", f"path: {name}", key="e1/a/0")
             assert (server.root / name).read_text() == '{"name":"UA1"}'

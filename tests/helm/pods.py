@@ -74,7 +74,8 @@ class Pods:
 
     def pod(self, name: str, kind: str) -> "Pod":
         """Return a pod of the `StatefulSet` or `Deployment`, with its volumes mounted."""
-        spec = one(self.manifests, kind)["spec"]["template"]["spec"]
+        owner = name.rsplit("-", 1 if kind == "StatefulSet" else 2)[0]
+        spec = one(self.manifests, kind, owner)["spec"]["template"]["spec"]
         pod = Pod(self, name, spec)
         pod.mount()
         return pod

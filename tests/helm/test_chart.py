@@ -29,6 +29,7 @@ EVERYTHING: Final[dict[str, Any]] = {
     "voters": {"replicas": 5, "founders": 3, "antiAffinity": "soft", "pod": {"nodeSelector": {}}},
     "workers": {"autoscaling": {"by": "cpu"}},
     "env": [{"name": "SHOP_PASSWORD", "valueFrom": {"secretKeyRef": {"name": "s", "key": "k"}}}],
+    "ipv6": True,
     "image": {"pullSecrets": [{"name": "registry"}]},
     "certificates": {"gatewaySecret": "shop-tls"},
     "adminToken": {"sha256": "0" * 64},
@@ -110,12 +111,13 @@ def unrestricted(spec: Manifest) -> list[str]:
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_pods_are_restricted_and_have_no_account_but_the_job_that_makes_secrets(case: str) -> None:
+def test_pods_are_restricted_and_nodes_have_no_kubernetes_api_token(case: str) -> None:
     specs = list(pod_specs(rendered(case)))
     assert len(specs) >= 2
     for kind, spec in specs:
         assert unrestricted(spec) == [], kind
-        assert spec["automountServiceAccountToken"] is (kind == "Job")
+        uses_api = spec["containers"][0]["name"] in ("secrets", "updater")
+        assert spec["automountServiceAccountToken"] is uses_api
 
 
 def test_the_rule_finds_a_pod_that_is_not_restricted() -> None:
@@ -137,11 +139,7 @@ def test_the_key_of_the_authority_reaches_only_who_signs(case: str) -> None:
 
 @pytest.mark.parametrize("case", CASES)
 def test_every_node_accepts_its_settings(case: str) -> None:
-    (settings,) = [
-        each["data"]
-        for each in rendered(case)
-        if each["kind"] == "ConfigMap" and "grafana_dashboard" not in each["metadata"]["labels"]
-    ]
+    settings = one(rendered(case), "ConfigMap", "molecule-nodes")["data"]
     found: dict[str, NodeConfig] = {}
     for file, text in settings.items():
         environ = {"MOLECULE_ID": "molecule-workers-x"} if file == "worker.yaml" else {}
@@ -151,6 +149,23 @@ def test_every_node_accepts_its_settings(case: str) -> None:
     assert [voter.join for voter in voters] == [False] * min(3, len(voters)) + [True] * (
         len(voters) - 3
     )
+
+
+def test_pod_labels_reach_the_pods_but_not_the_selectors() -> None:
+    labels = {"azure.workload.identity/use": "true"}
+    values = {"voters": {"podLabels": labels}, "workers": {"podLabels": labels, "replicas": 1}}
+    manifests = render(values)
+    for owner in (one(manifests, "StatefulSet"), one(manifests, "Deployment", "molecule-workers")):
+        selector = owner["spec"]["selector"]["matchLabels"]
+        assert owner["spec"]["template"]["metadata"]["labels"] == selector | labels
+        assert selector.keys().isdisjoint(labels)
+
+
+@pytest.mark.parametrize(("case", "host"), [("as it comes", "0.0.0.0"), ("everything", "[::]")])
+def test_voters_listen_on_ipv6_if_it_is_enabled(case: str, host: str) -> None:
+    files = one(rendered(case), "ConfigMap", "molecule-nodes")["data"]
+    settings = yaml.safe_load(files["molecule-0.yaml"])
+    assert (settings["rpc_listen"], settings["http_listen"]) == (f"{host}:7400", f"{host}:7443")
 
 
 def affinity(**voters: Any) -> dict[str, Any]:
@@ -221,6 +236,7 @@ def test_more_voters_do_not_restart_those_that_run() -> None:
         ({"env": [{"name": "MOLECULE_ID", "value": "x"}]}, "MOLECULE_ID would override"),
         ({"adminToken": {"sha256": "mol_secret"}}, "/adminToken/sha256"),
         ({"voters": {"pod": {"hostNetwork": True}}}, "voters.pod.hostNetwork is managed"),
+        ({"voters": {"podLabels": {"app.kubernetes.io/name": "x"}}}, "selects pods by it"),
         ({"ingress": {"enabled": True}}, "ingress.host is missing"),
         ({"workers": {"autoscaling": {"by": "backlog"}}}, "autoscaling.prometheus is missing"),
         (

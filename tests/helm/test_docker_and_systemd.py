@@ -172,3 +172,9 @@ def test_a_node_of_the_unit_may_write_its_next_certificates() -> None:
     started = re.search(r"^ExecStart=.* --config (\S+)$", text, flags=re.MULTILINE)
     assert started is not None
     assert f"\nReadWritePaths=-{Path(started[1]).parent}\n" in text
+
+
+def test_the_final_image_has_the_system_libraries_of_the_sql_server_driver() -> None:
+    final_stage = DOCKERFILE.rpartition("\nFROM ")[2]
+    (packages,) = re.findall(r"apt-get install (.*)", final_stage)
+    assert {"libltdl7", "libkrb5-3", "libgssapi-krb5-2"} <= set(packages.split())

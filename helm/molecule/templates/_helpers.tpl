@@ -20,6 +20,11 @@ app.kubernetes.io/name: molecule
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
+{{/* Identifies the chart version and values, so that an updater acts only on its own release. */}}
+{{- define "molecule.release" -}}
+{{ list .Chart.Version .Chart.AppVersion .Values | toJson | sha256sum | trunc 16 }}
+{{- end }}
+
 {{- define "molecule.image" -}}
 {{- if .Values.image.digest -}}
 {{ .Values.image.repository }}@{{ .Values.image.digest }}
@@ -92,8 +97,9 @@ admin_token_file: /etc/molecule-secrets/admin-token/token.sha256
 
 {{/* Settings that apply only to voters. */}}
 {{- define "molecule.settings.voter" -}}
-rpc_listen: "0.0.0.0:7400"
-http_listen: "0.0.0.0:7443"
+{{- $any := ternary "[::]" "0.0.0.0" (.Values.ipv6 | default false) -}}
+rpc_listen: "{{ $any }}:7400"
+http_listen: "{{ $any }}:7443"
 {{- if .Values.certificates.gatewaySecret }}
 http_tls: {ca: /etc/molecule-secrets/ca/ca.pem, certificate: /etc/molecule-secrets/gateway/tls.crt, key: /etc/molecule-secrets/gateway/tls.key}
 {{- else }}

@@ -10,6 +10,11 @@
 {{- end }}
 {{- end }}
 {{- range $of := list "voters" "workers" }}
+{{- range $label := list "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" }}
+{{- if hasKey ((index $.Values $of).podLabels | default dict) $label }}
+{{- fail (printf "\n\n%s.podLabels: %s is managed by the chart, which selects pods by it. Remove it.\n" $of $label) }}
+{{- end }}
+{{- end }}
 {{- range $field := list "containers" "initContainers" "volumes" "securityContext" "automountServiceAccountToken" "terminationGracePeriodSeconds" "shareProcessNamespace" "enableServiceLinks" "imagePullSecrets" "hostNetwork" "hostPID" "hostIPC" }}
 {{- if hasKey (index $.Values $of).pod $field }}
 {{- fail (printf "\n\n%s.pod.%s is managed by the chart. Remove it.\n" $of $field) }}

@@ -27,6 +27,9 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
+  {{- if .Values.ipv6 }}
+  ipFamilyPolicy: PreferDualStack
+  {{- end }}
   selector:
     {{- include "molecule.selector" . | nindent 4 }}
     app.kubernetes.io/component: voter

@@ -4,12 +4,15 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "molecule.labels" . | nindent 4 }}
+  annotations:
+    molecule/release: {{ include "molecule.release" . | quote }}
 spec:
   replicas: {{ .Values.voters.replicas }}
   serviceName: {{ $name }}-members
-  # No founder becomes ready until all have started. Updates still roll one pod at a time.
+  # No founder becomes ready until all have started.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  # The updater replaces the pods, because a rolling update would not wait for a voter that is down.
+  updateStrategy: {type: OnDelete}
   minReadySeconds: 5
   selector:
     matchLabels:
@@ -20,6 +23,9 @@ spec:
       labels:
         {{- include "molecule.selector" . | nindent 8 }}
         app.kubernetes.io/component: voter
+        {{- with .Values.voters.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       annotations:
         # The checksum excludes the peer list, so that adding voters does not restart running ones.
         molecule/settings: {{ printf "%s%s" (include "molecule.settings" (dict "root" . "of" .Values.voters)) (include "molecule.settings.voter" .) | sha256sum }}

@@ -21,6 +21,9 @@ spec:
       labels:
         {{- include "molecule.selector" . | nindent 8 }}
         app.kubernetes.io/component: worker
+        {{- with .Values.workers.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       annotations:
         molecule/settings: {{ printf "%s%s" (include "molecule.settings" (dict "root" . "of" .Values.workers)) (include "molecule.settings.worker" .) | sha256sum }}
         {{- with .Values.workers.annotations }}

@@ -61,9 +61,8 @@ def as_step_error(error: Exception, name: str, *, sent: bool) -> StepError | Non
         return refused(message, "odd_name")
     if _WRONG_REGION.search(text):
         expected = _EXPECTED_REGION.search(text)
-        message = (
-            f"{name}: the bucket is in another region; set `region` on the connection to "
-            + (expected[1] if expected else "the bucket's region")
+        message = f"{name}: the bucket is in another region; set `region` on the connection to " + (
+            expected[1] if expected else "the bucket's region"
         )
         return refused(message, "wrong_region")
     status = _STATUS.search(text)

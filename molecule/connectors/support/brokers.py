@@ -121,7 +121,9 @@ def read_servers(settings: Config, field: str = "servers") -> tuple[Address, ...
     for server in settings.texts(field):
         match = _SERVER.fullmatch(server)
         if match is None or not 0 < int(match["port"]) <= _PORT_MAX:
-            raise InvalidConfig(f"{field}: each entry must be HOST:PORT, without a user or password")
+            raise InvalidConfig(
+                f"{field}: each entry must be HOST:PORT, without a user or password"
+            )
         addresses.append(
             Address(
                 host=match["host"].strip("[]"),

@@ -24,7 +24,12 @@ from molecule.triggers.brokers.amqp_redelivery import as_published, republish_en
 from molecule.triggers.messages import Intake, Message, header_to_json
 
 if TYPE_CHECKING:
-    from aio_pika.abc import AbstractChannel, AbstractConnection, AbstractIncomingMessage, AbstractQueue
+    from aio_pika.abc import (
+        AbstractChannel,
+        AbstractConnection,
+        AbstractIncomingMessage,
+        AbstractQueue,
+    )
 
 _PREFETCH_MAX: Final = 1_000
 _REPUBLISH_AFTER_MAX: Final = 1_000_000

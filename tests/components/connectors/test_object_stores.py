@@ -282,6 +282,10 @@ async def test_a_wrong_region_is_permanent_and_names_the_setting(
         settings = {"url": "s3://lake", "endpoint": url, "tls": "off", "anonymous": True}
         client = a_client("object", json.dumps(settings))
         await client.open()
-        with pytest.raises(StepError, match=f"set `region` on the connection to {region}") as raised:
-            await performed(client, f"{{type: object.{operation}, connection: l, path: a.json}}", {})
+        with pytest.raises(
+            StepError, match=f"set `region` on the connection to {region}"
+        ) as raised:
+            await performed(
+                client, f"{{type: object.{operation}, connection: l, path: a.json}}", {}
+            )
     assert raised.value.error_class is ErrorClass.PERMANENT

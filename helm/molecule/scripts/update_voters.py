@@ -1,0 +1,207 @@
+"""Replace outdated voter pods without taking down a second voter.
+
+A StatefulSet's own rolling update ignores disruption budgets and checks only the pods above the one
+that it deletes, so it would restart the last voter while the first is down. The chart therefore
+uses the `OnDelete` strategy, and runs this script to decide when each pod is deleted.
+
+The script ships with the chart and needs only the standard library, so it runs in any Molecule
+image, including one that is older than the chart.
+"""
+
+# ruff: noqa: INP001 - a standalone script
+
+import argparse
+import json
+import logging
+import os
+import signal
+import ssl
+import sys
+import time
+import urllib.error
+import urllib.request
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+_POLL_S: Final = 1.0
+_TIMEOUT_S: Final = 10.0
+_NO_QUORUM_S: Final = 60.0
+"""How long no voter must be ready before that counts as an outage rather than an election."""
+
+_log = logging.getLogger("updater")
+
+
+@dataclass(frozen=True)
+class Voter:
+    """The state of one voter pod. `uid` is empty if the pod is missing or terminating."""
+
+    name: str
+    uid: str = ""
+    is_outdated: bool = False
+    is_started: bool = False
+    is_ready: bool = False
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The pods to replace once the plan has stayed the same for `wait_s` seconds."""
+
+    reason: str
+    voters: tuple[Voter, ...] = ()
+    wait_s: float = 0.0
+    respects_budget: bool = True
+
+
+COMPLETE: Final = Plan("all voters are up to date and ready")
+
+
+def plan_update(voters: Sequence[Voter], min_ready_s: float) -> Plan:
+    """Decide which pods to replace next.
+
+    Invariant: while the cluster has a quorum, a started voter is replaced only if all others are
+    ready.
+    """
+    outdated = [each for each in voters if each.is_outdated]
+    unready = [each for each in voters if not each.is_ready]
+    if not outdated and not unready:
+        return COMPLETE
+    if not unready:
+        return Plan("all other voters are ready", (outdated[-1],), min_ready_s)
+    if len(unready) == 1 and unready[0].is_outdated:
+        return Plan("all other voters are ready", (unready[0],), min_ready_s)
+
+    # Voters that are already down are replaced together, because none may become ready alone. If
+    # the new revision has failed to start, they have a better chance on the old one.
+    updated = [each for each in voters if each.uid and not each.is_outdated]
+    if not updated or any(each.is_started for each in updated):
+        if stopped := tuple(each for each in outdated if not each.is_started):
+            return Plan("not running", stopped, min_ready_s, respects_budget=False)
+        if outdated and len(unready) == len(voters):
+            return Plan("no voter is ready", tuple(outdated), _NO_QUORUM_S, respects_budget=False)
+    return Plan(f"waiting for {', '.join(each.name for each in unready)} to become ready")
+
+
+def to_voter(name: str, pod: Any, revision: str) -> Voter:
+    """Summarize a pod object, or None for a missing pod."""
+    if pod is None or "deletionTimestamp" in pod["metadata"]:
+        return Voter(name)
+    status = pod["status"]
+    is_ready = any(
+        each["type"] == "Ready" and each["status"] == "True"
+        for each in status.get("conditions", ())
+    )
+    is_started = any(
+        each["name"] == "node" and each.get("started")
+        for each in status.get("containerStatuses", ())
+    )
+    is_outdated = pod["metadata"]["labels"]["controller-revision-hash"] != revision
+    return Voter(name, pod["metadata"]["uid"], is_outdated, is_started or is_ready, is_ready)
+
+
+class Kubernetes:
+    """A client for one namespace that uses the pod's service account."""
+
+    def __init__(self, account: Path, namespace: str) -> None:
+        host, port = os.environ["KUBERNETES_SERVICE_HOST"], os.environ["KUBERNETES_SERVICE_PORT"]
+        self._url = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
+        self._account = account
+        self._namespace = namespace
+        context = ssl.create_default_context(cafile=account / "ca.crt")
+        # The CAs of older clusters lack the key identifiers that Python 3.13 demands.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        self._opener = urllib.request.build_opener(
+            urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
+        )
+
+    def plan(self, name: str, release: str) -> Plan:
+        """Read the StatefulSet and its pods, and return the next step."""
+        owner = self._request("GET", "apis/apps/v1", f"statefulsets/{name}")
+        if (
+            owner is None
+            or owner["metadata"].get("annotations", {}).get("molecule/release") != release
+            or owner["status"].get("observedGeneration") != owner["metadata"]["generation"]
+        ):
+            return Plan(f"waiting for the StatefulSet {name} of this release")
+        revision = owner["status"]["updateRevision"]
+        voters = [
+            to_voter(pod, self._request("GET", "api/v1", f"pods/{pod}"), revision)
+            for pod in (f"{name}-{ordinal}" for ordinal in range(owner["spec"]["replicas"]))
+        ]
+        return plan_update(voters, owner["spec"].get("minReadySeconds", 0))
+
+    def remove(self, voter: Voter, *, respects_budget: bool) -> None:
+        """Delete a pod. An eviction also waits for other disruptions, such as a node drain."""
+        options = {"preconditions": {"uid": voter.uid}}
+        if respects_budget:
+            eviction = {
+                "apiVersion": "policy/v1",
+                "kind": "Eviction",
+                "metadata": {"name": voter.name},
+                "deleteOptions": options,
+            }
+            self._request("POST", "api/v1", f"pods/{voter.name}/eviction", eviction)
+        else:
+            self._request("DELETE", "api/v1", f"pods/{voter.name}", options)
+
+    def _request(self, method: str, api: str, path: str, body: object = None) -> Any:
+        """Return the response, or None if the object does not exist. Raises `OSError`."""
+        token = (self._account / "token").read_text().strip()  # The kubelet rotates it.
+        request = urllib.request.Request(  # noqa: S310 - the scheme is always https
+            f"{self._url}/{api}/namespaces/{self._namespace}/{path}",
+            None if body is None else json.dumps(body).encode(),
+            {"authorization": f"Bearer {token}", "content-type": "application/json"},
+            method=method,
+        )
+        try:
+            with self._opener.open(request, timeout=_TIMEOUT_S) as response:
+                return json.load(response)
+        except urllib.error.HTTPError as error:
+            with error:
+                if error.code == 404:
+                    return None
+                detail = error.read().decode(errors="replace")
+            raise OSError(f"{method} {path}: {error.code} {detail}") from None
+
+
+def run(kubernetes: Kubernetes, name: str, release: str, ready_file: Path) -> None:
+    """Keep the voters up to date, and create `ready_file` once they first are."""
+    previous, since_s = None, 0.0
+    while True:
+        try:
+            plan = kubernetes.plan(name, release)
+            if plan != previous:
+                previous, since_s = plan, time.monotonic()
+                if not plan.voters:
+                    _log.info(plan.reason)
+            if plan == COMPLETE:
+                ready_file.touch()
+            if time.monotonic() - since_s >= plan.wait_s:
+                for voter in plan.voters:
+                    _log.info("replacing %s: %s", voter.name, plan.reason)
+                    kubernetes.remove(voter, respects_budget=plan.respects_budget)
+        except OSError as error:
+            _log.warning("request to Kubernetes failed and will be retried: %s", error)
+            previous = None
+        time.sleep(_POLL_S)
+
+
+def main() -> None:
+    """Run until the pod is stopped."""
+    parser = argparse.ArgumentParser(description="Replace outdated voter pods safely.")
+    for option in ("--namespace", "--statefulset", "--release"):
+        parser.add_argument(option, required=True)
+    parser.add_argument("--ready-file", type=Path, required=True)
+    parser.add_argument(
+        "--account", type=Path, default=Path("/var/run/secrets/kubernetes.io/serviceaccount")
+    )
+    options = parser.parse_args()
+    logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # Process 1 has no default handler.
+    kubernetes = Kubernetes(options.account, options.namespace)
+    run(kubernetes, options.statefulset, options.release, options.ready_file)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,96 @@
+{{- $name := include "molecule.name" . }}
+{{- /* The value is missing after `helm upgrade --reuse-values` from an older chart. */}}
+{{- if ne (toString .Values.voters.updater) "false" }}
+# Replaces outdated voter pods. It can read and delete only the voters' pods.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}-updater
+  labels: {{- include "molecule.labels" . | nindent 4 }}
+automountServiceAccountToken: false
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $name }}-updater
+  labels: {{- include "molecule.labels" . | nindent 4 }}
+{{- $pods := list }}
+{{- range $ordinal := until (int .Values.voters.replicas) }}
+{{- $pods = append $pods (printf "%s-%d" $name $ordinal) }}
+{{- end }}
+rules:
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get]}
+  - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [get, delete]}
+  - {apiGroups: [""], resources: [pods/eviction], resourceNames: {{ toJson $pods }}, verbs: [create]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}-updater
+  labels: {{- include "molecule.labels" . | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-updater}
+subjects: [{kind: ServiceAccount, name: {{ $name }}-updater, namespace: {{ .Release.Namespace }}}]
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-updater
+  labels: {{- include "molecule.labels" . | nindent 4 }}
+data:
+  update_voters.py: | {{- .Files.Get "scripts/update_voters.py" | nindent 4 }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $name }}-updater
+  labels: {{- include "molecule.labels" . | nindent 4 }}
+spec:
+  replicas: 1
+  # Each voter may need this long to drain and to replay its journal.
+  progressDeadlineSeconds: {{ mul .Values.voters.replicas (add .Values.drainSeconds 1845) }}
+  selector:
+    matchLabels:
+      {{- include "molecule.selector" . | nindent 6 }}
+      app.kubernetes.io/component: updater
+  template:
+    metadata:
+      labels:
+        {{- include "molecule.selector" . | nindent 8 }}
+        app.kubernetes.io/component: updater
+    spec:
+      serviceAccountName: {{ $name }}-updater
+      automountServiceAccountToken: true
+      enableServiceLinks: false
+      securityContext: {{- include "molecule.pod.security" . | nindent 8 }}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with pick .Values.voters.pod "nodeSelector" "tolerations" "priorityClassName" }}
+      {{- toYaml . | nindent 6 }}
+      {{- end }}
+      containers:
+        - name: updater
+          image: {{ include "molecule.image" . }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command:
+            - python
+            - /etc/molecule-updater/update_voters.py
+            - --namespace={{ .Release.Namespace }}
+            - --statefulset={{ $name }}
+            - --release={{ include "molecule.release" . }}
+            - --ready-file=/tmp/complete
+          # Ready once all voters are updated, so that `helm upgrade --wait` waits for them.
+          readinessProbe:
+            exec: {command: [test, -e, /tmp/complete]}
+            periodSeconds: 5
+          securityContext: {{- include "molecule.container.security" . | nindent 12 }}
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+            limits: {memory: 128Mi}
+          volumeMounts:
+            - {name: script, mountPath: /etc/molecule-updater, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: script, configMap: {name: {{ $name }}-updater}}
+        - {name: tmp, emptyDir: {}}
+{{- end }}
