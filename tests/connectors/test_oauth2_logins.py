@@ -106,7 +106,7 @@ async def sasl_front(valid, broker_port, logins, reader, writer):
         broker_writer.close()
 
 
-async def test_kafka_publishes_with_a_token_and_reports_a_rejected_one(tokens):
+async def test_kafka_publishes_and_consumes_with_a_token_and_reports_a_rejected_one(tokens):
     logins = []
     with kafka_cluster.running() as cluster:
         cluster.make_topic("orders")
@@ -115,6 +115,9 @@ async def test_kafka_publishes_with_a_token_and_reports_a_rejected_one(tokens):
             settings = oauth2(tokens, servers=[f"127.0.0.1:{port}"], tls="off")
             async with opened("kafka", settings | {"sasl_extensions": {"pool": "p1"}}) as client:
                 await performed(client, PUBLISH, {"n": 1})
+                partitions = await client.partitions(["orders"])
+                async with client.open_consumer(partitions, "group") as consumer:
+                    assert (await consumer.getone()).value == b'{"n":1}'
             assert set(logins) == {f"n,,\x01auth=Bearer {tokens.issued[-1]}\x01pool=p1\x01\x01"}
             tokens.valid = set()  # The broker keeps the old set, so it knows no later token.
             async with opened("kafka", settings) as client:
