@@ -28,6 +28,7 @@ from molecule.component.formats.records import (
     ReadOptions,
     UnreadableInput,
 )
+from molecule.component.formats.xml_reading import detect_record
 from molecule.component.formats.zip_archives import zip_members
 from molecule.model.errors import InvalidConfig
 
@@ -173,7 +174,9 @@ def read_file(
             "none" if is_raw else detect_compression(path.name, beginning)
         )
         if format_ is None:
-            format_ = _detect_format(path, compression, members)
+            format_ = detect_format(*_first_content(path, compression, members))
+        if format_ == "xml" and layout is None:
+            layout = {"record": detect_record(_first_content(path, compression, members)[1])}
         is_single = format_ in SINGLE_RECORD_FORMATS
         options = ReadOptions(
             format_,
@@ -204,12 +207,13 @@ def read_file(
     return result
 
 
-def _detect_format(path: Path, compression: str, members: str) -> str:
+def _first_content(path: Path, compression: str, members: str) -> tuple[str, bytes]:
+    """Return the name and first decompressed bytes of a file, or of an archive's first member."""
     if compression == "zip":
         name, content = next(zip_members(_chunks_of(path), members))
     else:
         name, content = path.name, iter(decompress(_chunks_of(path), compression))
-    return detect_format(name, next(content, b""))
+    return name, next(content, b"")
 
 
 def _chunks_of(path: Path) -> Iterator[bytes]:

@@ -1,3 +1,4 @@
+import re
 import zipfile
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain, islice
@@ -28,6 +29,7 @@ _CORRUPTION_ERRORS: Final = (
 )  # fmt: skip
 """The exceptions that openpyxl raises for various kinds of corrupt files."""
 _NUMBER_BYTES: Final = 8
+_TOTAL: Final = re.compile(r"(?:grand )?totals?:?|sum(?:me)?:?|gesamt:?", re.IGNORECASE)
 
 
 def excel_records(
@@ -51,6 +53,8 @@ class _SheetReader:
         self._report = options.report
         self._layout = layout
         self._outside = "the cell has a value but is beyond the last column"
+        self._is_text: dict[str, bool] = {}
+        """Whether the first value of each column was text."""
 
     def records(self, rows: Iterator[Row]) -> Iterator[ReadResult]:
         """Yield a record for each non-empty row below the header."""
@@ -61,8 +65,14 @@ class _SheetReader:
             columns, sample = self._take_header(sample)
         else:
             columns = dict(enumerate(self._layout.columns, start=self._margin(sample)))
+        line, cells = 0, None
         for number, (line, cells) in enumerate(chain(sample, table)):
             yield self._record(number, line, cells, columns)
+        label = next((cell.value for cell in cells or () if not is_blank(cell)), "")
+        if _TOTAL.fullmatch(str(label).strip()):
+            self._report.warn(
+                f"row {line} looks like a total, but is a record; filter it out if it is a total"
+            )
 
     def _take_header(self, sample: list[Row]) -> tuple[dict[int, str], list[Row]]:
         """Return the column names and the rows of the sample below the header."""
@@ -122,9 +132,20 @@ class _SheetReader:
 
     def _value(self, cell: Any, name: str) -> Any:
         kind = self._layout.kinds.get(name, "")
-        if not kind and cell.value and padded_digits(cell).startswith("0"):
+        if not kind and not is_blank(cell):
+            self._check_untyped(cell, name)
+        return typed_value(cell, kind)
+
+    def _check_untyped(self, cell: Any, name: str) -> None:
+        """Warn if a cell of a column without a kind may not be read as its author meant it."""
+        is_text = isinstance(cell.value, str)
+        if self._is_text.setdefault(name, is_text) != is_text:
+            self._report.warn(
+                f"column {name} has both text and other cells; to get one type, set the column "
+                "in layout.kinds"
+            )
+        if cell.value and padded_digits(cell).startswith("0"):
             self._report.warn(
                 f"Excel shows the numbers of column {name} with leading zeros; to keep them, set "
                 "the column to `text` in layout.kinds"
             )
-        return typed_value(cell, kind)

@@ -76,6 +76,8 @@ def xml_records(
     etree = import_etree()
     pieces = _rechunk(chunks)
     first = next(pieces, b"")
+    if not first:
+        raise UnreadableInput("invalid XML: the input is empty")
     is_declared = options.charset == "utf-8" and not options.is_text
     if prolog := _PROLOG.match(first):
         # Moving leading whitespace behind the declaration keeps the line numbers.
@@ -93,7 +95,7 @@ def xml_records(
         remove_pis=True,
     )
     reader = _RecordReader(parser, options, layout)
-    for piece in chain((first,) if first else (), pieces):
+    for piece in chain((first,), pieces):
         try:
             parser.feed(piece)
         except etree.XMLSyntaxError as error:

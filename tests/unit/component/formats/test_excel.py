@@ -274,6 +274,22 @@ def test_data_is_never_skipped_as_a_title(rows: Any) -> None:
     assert "header (row 1)" in bad_records(a_book(*rows))[0][1]
 
 
+@pytest.mark.parametrize(
+    ("book", "warning"),
+    [
+        (a_book(["a", "b"], ["x", 1], ["y", "1,5"]), "column b has both text and other cells"),
+        (a_book(["a", "b"], ["x", 1], ["Total", 1]), "row 3 looks like a total"),
+        (a_book(["zip"], [1067], form="00000"), "column zip with leading zeros"),
+    ],
+    ids=["mixed", "total", "zeros"],
+)
+def test_doubtful_values_are_reported(book: bytes, warning: str) -> None:
+    options = ReadOptions("excel", layout=read_layout("excel", None))
+    list(read([book], options))
+    (reported,) = options.report.warnings
+    assert warning in reported
+
+
 def test_a_table_without_a_header_may_have_a_margin() -> None:
     book = a_book([], [None, 1, "Ann"])
     assert values(book, header=False, columns=["id", "who"]) == [{"id": 1, "who": "Ann"}]

@@ -191,7 +191,7 @@ def bomb(inner: bytes) -> bytes:
         (b"<a>Q & A</a>", "write it as &amp;"),
         (b"<a>\0</a>", "invalid XML"),
         (b"<a/><a/>", "invalid XML: line 1: Extra content"),
-        (b"", "invalid XML: no element found"),
+        (b"", "invalid XML: the input is empty"),
         (b" \n", "invalid XML"),
         (b"hello", "invalid XML: line 1: Start tag expected"),
         (b"<a>K\xf6ln</a>", "invalid XML: line 1: Invalid bytes"),
