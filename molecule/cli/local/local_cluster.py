@@ -50,10 +50,10 @@ class NodesNotStarted(LocalClusterError):
     """Raised by `up` when some nodes did not start. The other nodes are left running."""
 
     def __init__(
-        self, errors: Mapping[str, str], running: Sequence[str], *, has_majority: bool
+        self, errors: Mapping[str, str], running: Sequence[str], *, accepts_work: bool
     ) -> None:
         super().__init__("\n".join(errors.values()))
-        self.failed, self.running, self.has_majority = tuple(errors), running, has_majority
+        self.failed, self.running, self.accepts_work = tuple(errors), running, accepts_work
 
 
 def _silent(_line: str) -> None: ...
@@ -196,6 +196,25 @@ class LocalCluster:
             except PollTimeout as error:
                 raise LocalClusterError(f"{error}\n{self._log_excerpt(node)}") from None
 
+    async def is_formed(self, voter: LocalNode) -> bool:
+        """Return False if the voter reports that its new cluster still needs all its voters."""
+        async with self.client() as client:
+
+            async def check() -> bool | None:
+                if self.running_supervisor(voter) is None:
+                    return True
+                try:
+                    formed: bool | None = (
+                        (await client.get(f"{voter.url}/readyz")).json().get("formed")
+                    )
+                except (httpx2.TransportError, ValueError):
+                    return None
+                return formed
+
+            with contextlib.suppress(PollTimeout):
+                return await poll_until(check, what="a response", within_s=_LOST_WITHIN_S)
+        return True
+
     async def wait_until_lost(self, node: LocalNode, *, by: LocalNode) -> None:
         """Wait briefly for a voter to declare a node lost, which `leave --dead` requires."""
         async with self.client() as client:
@@ -278,10 +297,9 @@ async def up(
         raise LocalClusterError(
             f"without {', '.join(without)}, the remaining voters do not form a majority"
         )
-    errors = await _start_nodes(cluster, to_start)
+    errors, accepts_work = await _start_nodes(cluster, to_start)
     healthy = [node for node in to_start if node.id not in errors]
-    has_majority = _is_majority(cluster, healthy)
-    if has_majority:
+    if accepts_work:
         voter = next(node for node in healthy if node.role == "voter")
         for node in cluster.files.nodes:
             if node not in healthy:
@@ -291,14 +309,16 @@ async def up(
             report(f"{node.id} is {where}, log {node.log}")
     if errors:
         running = [node.id for node in to_start if cluster.running_supervisor(node)]
-        raise NodesNotStarted(errors, running, has_majority=has_majority)
+        raise NodesNotStarted(errors, running, accepts_work=accepts_work)
     return cluster
 
 
-async def _start_nodes(cluster: LocalCluster, nodes: Sequence[LocalNode]) -> dict[str, str]:
-    """Start the nodes, wait until they are ready, and return the errors of those that are not.
+async def _start_nodes(
+    cluster: LocalCluster, nodes: Sequence[LocalNode]
+) -> tuple[dict[str, str], bool]:
+    """Start the nodes. Return the errors of those that failed, and whether the others are ready.
 
-    The wait ends early once too many voters have failed for the others to become ready.
+    The wait ends early once the failed voters keep the others from becoming ready.
     """
     errors: dict[str, str] = {}
     for node in nodes:
@@ -309,8 +329,15 @@ async def _start_nodes(cluster: LocalCluster, nodes: Sequence[LocalNode]) -> dic
         except OSError as error:
             errors[node.id] = f"node {node.id} could not be launched: {error}"
 
-    def remaining() -> list[LocalNode]:
-        return [node for node in nodes if node.id not in errors]
+    broken: list[LocalNode] = []
+
+    async def can_become_ready() -> bool:
+        remaining = [node for node in nodes if node.id not in errors]
+        if not _is_majority(cluster, remaining):
+            return False
+        if not any(node.role == "voter" for node in nodes if node.id in errors):
+            return True
+        return await cluster.is_formed(next(node for node in remaining if node.role == "voter"))
 
     async def wait_for(node: LocalNode) -> None:
         try:
@@ -319,17 +346,16 @@ async def _start_nodes(cluster: LocalCluster, nodes: Sequence[LocalNode]) -> dic
             errors[node.id] = str(error)
             if isinstance(error, NodeCannotRun):
                 broken.append(node)
-            for other in () if _is_majority(cluster, remaining()) else waits:
+            for other in () if await can_become_ready() else waits:
                 other.cancel()
 
-    broken: list[LocalNode] = []
-    if _is_majority(cluster, remaining()):
+    if await can_become_ready():
         async with asyncio.TaskGroup() as group:
-            waits = [group.create_task(wait_for(node)) for node in remaining()]
+            waits = [group.create_task(wait_for(node)) for node in nodes if node.id not in errors]
     # A supervisor that keeps restarting its node would not read a corrected configuration.
     for node in broken:
         await cluster.stop(node)
-    return errors
+    return errors, await can_become_ready()
 
 
 def _is_majority(cluster: LocalCluster, nodes: Collection[LocalNode]) -> bool:

@@ -138,10 +138,10 @@ def _partial_failure(error: NodesNotStarted, folder: Path) -> Failure:
     option = "" if folder == FOLDER else f" --folder {shlex.quote(str(folder))}"
     hint = f"fix the problem, then start the missing nodes: molecule up{option}"
     if error.running:
-        work = "accepts work" if error.has_majority else "has no majority and accepts no work"
+        work = "accepts work" if error.accepts_work else "needs more voters to accept work"
         what += f"; the cluster keeps running on {', '.join(error.running)}, and {work}"
         hint += f"\nor stop the others: molecule down{option}"
-    if error.has_majority:
+    if error.accepts_work:
         hint += (
             "\nor, if its data cannot be repaired, remove the node: "
             f"molecule cluster leave {error.failed[0]} --dead"

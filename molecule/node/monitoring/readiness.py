@@ -49,6 +49,7 @@ def readiness_report(
         "started": True,
         "draining": is_only_draining,
         "empty": is_empty,
+        "formed": is_formed,
         "reasons": reasons,
         "node": node,
         "role": role,

@@ -1,9 +1,12 @@
 """What the demo ships and prepares."""
 
+import os
 from pathlib import Path
 
 import pytest
 
+from molecule.cli.local import process_sessions
+from molecule.cli.local.local_cluster import LocalClusterError
 from molecule.component import registry
 from molecule.definition import package
 from molecule.demo import external_systems
@@ -78,3 +81,12 @@ def test_the_shipped_processes_have_no_faults(tmp_path: Path) -> None:
     built = package.build(files, external_systems.ENVIRONMENT, registry.discover(extensions=False))
     assert (built.findings, built.warnings) == ((), ())
     assert {version.process for version in built.versions} == {"late-flights", "probe"}
+
+
+async def test_an_airline_service_that_dies_is_reported_with_its_error(tmp_path: Path) -> None:
+    (tmp_path / "aiohttp.py").write_text("raise ImportError('aiohttp is broken')")
+    systems = ExternalSystems(tmp_path / "demo", {**os.environ, "PYTHONPATH": str(tmp_path)})
+    systems.prepare()
+    await process_sessions.wait_until_exited(systems.start_airline_service(), within_s=60)
+    with pytest.raises(LocalClusterError, match="exited: ImportError: aiohttp is broken"):
+        systems.check_airline_service()

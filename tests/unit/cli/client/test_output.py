@@ -25,7 +25,7 @@ TOKEN = JoinToken("local", "0" * 64, "secret")
     [
         *("at_ms", "accepted_at_ms", "until_ms", "held_until_ms", "drain_until_ms"),
         *("answer_not_before_ms", "sent_after_ms", "open_until_ms"),
-        "since_ms",
+        *("since_ms", "may_lack_after_ms"),
     ],
 )
 def test_instant_is_printed_as_one_and_zero_is_never(name: str) -> None:

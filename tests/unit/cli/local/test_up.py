@@ -109,21 +109,22 @@ def test_who_starts_a_node_that_somebody_else_is_starting_finds_it(
 
 
 @pytest.mark.parametrize(
-    ("broken", "summary"),
+    ("broken", "is_formed", "summary"),
     [
-        (["n1"], "n1 did not start; the cluster keeps running on n2, n3, and accepts work"),
-        (["n1", "n2"], "n1, n2 did not start; the cluster keeps running on n3, and has no majo"),
+        (["n1"], True, "n1 did not start; the cluster keeps running on n2, n3, and accepts work"),
+        (["n1"], False, "keeps running on n2, n3, and needs more voters"),
+        (["n1", "n2"], True, "n1, n2 did not start; the cluster keeps running on n3, and needs"),
     ],
 )
 def test_healthy_nodes_keep_running_when_others_cannot_start(
-    shell: Shell, monkeypatch: pytest.MonkeyPatch, broken: list[str], summary: str
+    shell: Shell, monkeypatch: pytest.MonkeyPatch, broken: list[str], is_formed: bool, summary: str
 ) -> None:
     running: set[str] = set()
 
     async def wait_until_ready(_: LocalCluster, node: LocalNode) -> None:
         if node.id in broken:
             raise local_cluster.NodeCannotRun(f"node {node.id} keeps crashing.")
-        if len(broken) > 1:
+        if len(broken) > 1 or not is_formed:
             await asyncio.Event().wait()
 
     async def stop(_: LocalCluster, node: LocalNode) -> None:
@@ -133,6 +134,7 @@ def test_healthy_nodes_keep_running_when_others_cannot_start(
     monkeypatch.setattr(LocalCluster, "running_supervisor", lambda _, node: node.id in running)
     monkeypatch.setattr(LocalCluster, "wait_until_ready", wait_until_ready)
     monkeypatch.setattr(LocalCluster, "wait_until_lost", lambda *_, **__: asyncio.sleep(0))
+    monkeypatch.setattr(LocalCluster, "is_formed", lambda *_: asyncio.sleep(0, is_formed))
     monkeypatch.setattr(LocalCluster, "stop", stop)
 
     result = shell.run("up", "--folder", "c")

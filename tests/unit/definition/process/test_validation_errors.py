@@ -201,6 +201,11 @@ def test_a_bad_option_is_told(options: str, what: str) -> None:
     assert any(what in str(finding) for finding in findings), format_findings(findings)
 
 
+@pytest.mark.parametrize("options", ["{dedup_window: soon}", "{retain: long}"])
+def test_an_invalid_duration_is_reported_once(options: str) -> None:
+    assert len(with_steps("  - {id: a, type: stop}", options).findings) == 1
+
+
 def test_a_deadline_is_read_with_its_zone_and_documents() -> None:
     options = '{deadline: {at: "03:00", zone: Europe/Berlin, documents: [1, 5000]}}'
     definition = assert_valid(with_steps("  - {id: a, type: stop}", options))

@@ -22,6 +22,7 @@ def test_node_is_ready_once_somebody_leads_and_knows_it() -> None:
         "started": True,
         "draining": False,
         "empty": False,
+        "formed": True,
         "reasons": [],
         "node": "n1",
         "role": "voter",
