@@ -95,7 +95,7 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
     documents_per_submission_max: int = 100_000
     payload_inline_bytes_max: int = 16 * 1024
     document_bytes_max: int = 64 * 1024 * 1024
-    package_bytes_max: int = 4 * 1024 * 1024
+    package_bytes_max: int = 16 * 1024 * 1024
     idempotency_key_length_max: int = 256
     concurrency_key_length_max: int = 256
     track_fields_max: int = 16
@@ -179,7 +179,7 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
     listeners_kept_ms: int = 1_000
     callers_paced_max: int = 100_000
     answers_per_resolution_max: int = 1_000
-    files_per_package_max: int = 1_000
+    files_per_package_max: int = 10_000
     filter_length_max: int = 512
     worker_start_ms_max: int = 30_000
     own_workers_max: int = 4

@@ -37,6 +37,7 @@ from molecule.cluster.handlers import (
     timeout_commands,
     token_commands,
     trigger_commands,
+    undeploy_commands,
     volatile_execution_commands,
 )
 from molecule.cluster.lifecycle import deadline_breaches
@@ -217,6 +218,13 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         override_commands.override_process,
         Sender.MEMBER,
         history=change_history_wording.process_pause,
+    ),
+    "delete_process": define(
+        wire.DeleteProcess,
+        undeploy_commands.delete_process,
+        Sender.MEMBER,
+        since=7,
+        history=change_history_wording.process_deletion,
     ),
     "settle_key": define(
         wire.SettleKey,
@@ -431,6 +439,13 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         Sender.LEADER,
         since=6,
         history=change_history_wording.watchdog,
+    ),
+    "note_duplicate_node": define(
+        wire.NoteDuplicateNode,
+        node_lifecycle_commands.note_duplicate_node,
+        Sender.LEADER,
+        since=7,
+        history=change_history_wording.duplicate_node,
     ),
     "tell_notices": define(
         wire.TellNotices, notification_outbox.tell_notices, Sender.LEADER, since=6

@@ -22,9 +22,10 @@ from molecule.config import Limits
 from molecule.expression.engine import Engine
 from molecule.expression.engine_factory import create_engine
 from molecule.model.errors import InvalidConfig, UnknownComponent
+from molecule.model.settings import node_software
 
 BUILT_IN: Final = ("molecule.steps", "molecule.connectors", "molecule.triggers")
-ENTRY_POINT_GROUP: Final = "molecule.components"
+ENTRY_POINT_GROUP: Final = node_software.ENTRY_POINT_GROUP
 _REQUIRED_MEMBERS: Final = {
     "step": (),
     "operation": ("effect", "default_output", "prepare", "perform"),
@@ -107,6 +108,8 @@ class Registry:
     triggers: dict[str, Component] = field(default_factory=dict)
     expressions: Engine = field(default_factory=lambda: create_engine("jlens", Limits()))
     """The expression engine that compiles the expressions in all component configurations."""
+    extension_modules: set[str] = field(default_factory=set)
+    """The modules that the entry points of the installed extensions name."""
 
     def add(self, cls: type[Any]) -> None:
         """Register a decorated class.
@@ -180,6 +183,7 @@ def discover(
     if extensions:
         for point in entry_points(group=ENTRY_POINT_GROUP):
             loaded = _load_extension(point)
+            registry.extension_modules.add(point.module)
             registry.add_module(loaded) if isinstance(loaded, ModuleType) else registry.add(loaded)
     return registry
 

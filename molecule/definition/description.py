@@ -54,6 +54,8 @@ class Description:
     values: tuple[str, ...] = ()
     trigger: str = ""
     """The type of the process's trigger."""
+    dispatches: tuple[str, ...] = ()
+    """The processes that its `dispatch` steps name. Computed names are not detected."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,8 +147,19 @@ def _describe(
         )
     trigger = definition.trigger.type
     return Description(
-        definition.name, sources, tuple(effects), _environment_values(roots), trigger
+        definition.name,
+        sources,
+        tuple(effects),
+        _environment_values(roots),
+        trigger,
+        _dispatches(definition),
     )
+
+
+def _dispatches(definition: ProcessDefinition) -> tuple[str, ...]:
+    steps = (step for step in definition.all_steps() if step.type == "dispatch")
+    targets = (step.config.template("process") for step in steps)
+    return tuple(sorted({str(target.shape) for target in targets if target.fixed}))
 
 
 def _environment_values(roots: Mapping[str, YamlNode]) -> tuple[str, ...]:

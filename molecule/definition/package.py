@@ -374,7 +374,11 @@ class _Builder:
         return BuiltVersion(
             definition.name,
             version_of(package),
-            BuiltOptions.from_definition(definition, self._gates(definition)),
+            BuiltOptions.from_definition(
+                definition,
+                self._gates(definition),
+                definition.required_software(self.registry.extension_modules),
+            ),
             package,
             trigger_on=switched_on and (trigger.consumes or trigger.listening is not None),
             components=definition.types_used(),

@@ -18,6 +18,7 @@ from molecule.config import NodeConfig
 from molecule.model.errors import BrokenInvariant, MoleculeError
 from molecule.node import exit_policy, recovery_mode
 from molecule.node.clocks.cluster_clock import skewed_wall_clock
+from molecule.node.membership import duplicate_check
 from molecule.node.runtime import Runtime
 from molecule.node.wiring.startup import LaunchParameters, open_data
 from molecule.node.worker_runtime import WorkerRuntime
@@ -78,6 +79,7 @@ async def _run(config: NodeConfig, launch: LaunchParameters) -> int:
     drain_requested = asyncio.Event()
     loop.add_signal_handler(signal.SIGUSR1, drain_requested.set)
     if config.role == "worker":
+        await duplicate_check.refuse_if_running(config)
         return await _serve(
             _worker_node(config, launch, exit_request), exit_request, drain_requested
         )
@@ -90,6 +92,7 @@ async def _run(config: NodeConfig, launch: LaunchParameters) -> int:
             return await _run_recovery(
                 recovery_mode.RecoveryRuntime(config, launch, opened), exit_request
             )
+        await duplicate_check.refuse_if_running(config)
         runtime = Runtime(
             config,
             launch,

@@ -67,7 +67,11 @@ def plan_deadline_commands(
             never_ran_ms=_never_ran_ms(state, name, before_ms),
         )
         process_deadline = state.versions[deployment.process, deployment.version].deadline
-        times = _deadline_times(process_deadline, time_ms) if process_deadline is not None else None
+        times = (
+            _deadline_times(process_deadline, time_ms)
+            if process_deadline and not deployment.is_deleted
+            else None
+        )
         # Keep the elapsed due time until all breaches are reported, so that executions that finish
         # meanwhile are checked against it.
         if times is not None and len(late.get(name, [])) <= count_max:

@@ -13,6 +13,7 @@ from molecule.cluster.rules import placement, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Node, Version
 from molecule.config import Timing
 from molecule.model.naming.ids import ExecutionId, NodeId, ProcessName
+from molecule.model.settings import node_software
 from molecule.scheduler import trigger_placement
 from molecule.scheduler.liveness import Liveness
 from molecule.scheduler.node_selection import NodeSelector
@@ -68,7 +69,7 @@ def plan_drain(state: ClusterState, node: Node) -> DrainPlan:
     for execution_id in node.held:
         execution = state.executions[execution_id]
         version = run_queues.version_of(state, execution)
-        choice = selector.choose(version)
+        choice = selector.choose(execution.environment, version)
         if choice.node is not None:
             selector.reserve_slot(choice.node, execution.process)
         plan.executions.append(
@@ -77,7 +78,9 @@ def plan_drain(state: ClusterState, node: Node) -> DrainPlan:
                 execution.environment,
                 execution.process,
                 choice.node.id if choice.node is not None else None,
-                "least loaded" if choice.node is not None else _wait_reason(others, version),
+                "least loaded"
+                if choice.node is not None
+                else _wait_reason(state, execution.environment, version, others),
             )
         )
     running = Counter(trigger.node for trigger in state.triggers.values())
@@ -87,7 +90,7 @@ def plan_drain(state: ClusterState, node: Node) -> DrainPlan:
         if trigger.node != node.id:
             continue
         version = state.versions[trigger.process, trigger.version]
-        chosen = trigger_placement.choose(version, usable, running)
+        chosen = trigger_placement.choose(state, trigger.environment, version, usable, running)
         if chosen is not None:
             running[chosen.id] += 1
         plan.triggers.append(
@@ -96,18 +99,27 @@ def plan_drain(state: ClusterState, node: Node) -> DrainPlan:
                 trigger.environment,
                 trigger.process,
                 chosen.id if chosen is not None else None,
-                "fewest triggers" if chosen is not None else _wait_reason(others, version),
+                "fewest triggers"
+                if chosen is not None
+                else _wait_reason(state, trigger.environment, version, others),
             )
         )
     return plan
 
 
-def _wait_reason(others: list[Node], version: Version) -> str:
+def _wait_reason(
+    state: ClusterState, environment: str, version: Version, others: list[Node]
+) -> str:
     usable = [other for other in others if other.is_schedulable]
     if not usable:
         return "a node that takes work"
     inside = [other for other in usable if not placement.is_outside_zone(version, other)]
     if not inside:
         return f"a node in the zone {version.zone}"
-    missing = {placement.missing_label(version, other) for other in inside}
+    required = placement.requirements(state, environment, version)
+    capable = [other for other in inside if not placement.missing_software(required, other)]
+    if not capable:
+        lacking = placement.missing_software(required, inside[0])
+        return f"a node with {node_software.describe(lacking)}"
+    missing = {placement.missing_label(version, other) for other in capable}
     return "a free slot" if "" in missing else f"a node with the label {min(missing)}"

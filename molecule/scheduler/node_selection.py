@@ -65,9 +65,12 @@ class NodeSelector:
         self._of_process: dict[ProcessName, Counter[NodeId]] = {}
         self._state = state
 
-    def choose(self, version: Version, *, only: NodeId = NO_NODE) -> Choice:
+    def choose(self, environment: str, version: Version, *, only: NodeId = NO_NODE) -> Choice:
         """Choose a node for one execution of `version`. If `only` is set, consider no other."""
-        reasons = {node.id: self._ineligible_reason(version, node, only) for node in self._nodes}
+        required = placement.requirements(self._state, environment, version)
+        reasons = {
+            node.id: self._ineligible_reason(version, required, node, only) for node in self._nodes
+        }
         eligible = [node for node in self._nodes if not reasons[node.id]]
         if not eligible:
             return Choice(None, _to_not_chosen(reasons))
@@ -99,7 +102,9 @@ class NodeSelector:
             return 0
         return self._room[node.id] - self._taken[node.id]
 
-    def _ineligible_reason(self, version: Version, node: Node, only: NodeId) -> str:
+    def _ineligible_reason(
+        self, version: Version, required: tuple[str, ...], node: Node, only: NodeId
+    ) -> str:
         if not node.is_up:
             return "lost"
         if node.is_draining or node.id == self._leaving:
@@ -113,6 +118,8 @@ class NodeSelector:
         label = placement.missing_label(version, node)
         if label:
             return f"label {label}"
+        if missing := placement.missing_software(required, node):
+            return f"software {missing}"
         if self._free_slots(node) > 0:
             return ""
         return "full" if self._taken[node.id] >= node.slots else "slow_start"
@@ -177,7 +184,9 @@ def explain(
         time_ms=state.time_ms,
     )
     held_for = execution.progress.held_for if execution.progress is not None else NO_NODE
-    choice = selector.choose(run_queues.version_of(state, execution), only=held_for)
+    choice = selector.choose(
+        execution.environment, run_queues.version_of(state, execution), only=held_for
+    )
     return choice.not_chosen
 
 

@@ -264,7 +264,9 @@ class _LaneCursors:
             execution = min(candidates, key=lambda head: (not head.attempts, head.ready_serial))
             lane = run_queues.lane_of(execution)
             held_for = execution.progress.held_for if execution.progress is not None else NO_NODE
-            choice = selector.choose(run_queues.version_of(self._state, execution), only=held_for)
+            choice = selector.choose(
+                execution.environment, run_queues.version_of(self._state, execution), only=held_for
+            )
             if choice.node is not None or held_for:
                 del self._first[lane]
             else:

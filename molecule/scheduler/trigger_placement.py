@@ -38,7 +38,7 @@ def plan_triggers(
             continue
         if deployment.held is not None or name in state.controls.triggers:
             continue
-        node = choose(version, usable, running)
+        node = choose(state, deployment.environment, version, usable, running)
         if node is None:
             continue
         running[node.id] += 1
@@ -55,7 +55,13 @@ def plan_triggers(
     return planned
 
 
-def choose(version: Version, usable: list[Node], running: Counter[NodeId]) -> Node | None:
+def choose(
+    state: ClusterState,
+    environment: str,
+    version: Version,
+    usable: list[Node],
+    running: Counter[NodeId],
+) -> Node | None:
     """Return the node for one trigger, or None. `running` counts the triggers on each node."""
-    eligible = [node for node in usable if placement.fits(version, node)]
+    eligible = [node for node in usable if placement.fits(state, environment, version, node)]
     return min(eligible, key=lambda node: (running[node.id], len(node.held), node.id), default=None)

@@ -21,6 +21,7 @@ from molecule.model import instants
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime import reason_codes
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.settings import node_software
 from molecule.scheduler import fair_share, node_selection
 from molecule.scheduler.liveness import Liveness
 from molecule.scheduler.slow_start import SlowStart
@@ -87,6 +88,15 @@ def pending_causes(
         facts = {"reason": "no_node", **before, "not_chosen": not_chosen}
         text = f"no node can run it now: {nodes or 'no node has registered'}"
     yield Cause(text + ahead, facts=facts)
+    lacking = {
+        item.reason.partition(" ")[2] for item in choice if item.reason.startswith("software ")
+    }
+    for name in () if free else sorted(lacking):
+        hint = node_software.install_hint(name)
+        yield Cause(
+            f"no available node has {node_software.describe(name)}: {hint}, then restart the node",
+            facts={"reason": "software", "missing": name},
+        )
     for rejected in choice:
         node = state.nodes.get(rejected.node)
         if node is not None and rejected.reason == "draining":

@@ -130,5 +130,24 @@ def notification(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[s
     return {"record_notices": wire.RecordNotices(epoch=epoch, told=[result], done=done)}
 
 
-WRITERS = (begin, work, stop, trigger, queue, maintain, override_process, restore, notification)
-WEIGHTS = (2, 6, 1, 2, 2, 2, 2, 4, 2)
+def undeploy(state: ClusterState, a: int, b: int, _c: int, _d: int) -> dict[str, Any]:
+    """Delete a process, deploy a deleted one again, or record a duplicate node."""
+    for deleted in (item for item in state.deployments.values() if item.is_deleted):
+        again = wire.ActivateVersion(
+            environment=ENVIRONMENT,
+            process=deleted.process,
+            version=deleted.version,
+            trigger_on=state.versions[deleted.process, deleted.version].has_trigger,
+        )
+        return {"activate_version": again}
+    if b % 2:
+        return {"note_duplicate_node": wire.NoteDuplicateNode(node=f"n{a % 4}", location="h:/d")}
+    process = (*PROCESSES, _TRIGGERED)[a % (len(PROCESSES) + 1)]
+    return {"delete_process": wire.DeleteProcess(environment=ENVIRONMENT, process=process)}
+
+
+WRITERS = (
+    *(begin, work, stop, trigger, queue, maintain, override_process, restore, notification),
+    undeploy,
+)
+WEIGHTS = (2, 6, 1, 2, 2, 2, 2, 4, 2, 2)

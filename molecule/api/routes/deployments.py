@@ -26,6 +26,7 @@ _APPLY: Final = (
         "keeps its active version.",
         "flag",
     ),
+    Parameter("prune", "If `true`, delete the processes that are not in the files.", "flag"),
 )
 _SHOW: Final = (FRESH,)
 
@@ -55,6 +56,8 @@ def router(api: ApiContext) -> APIRouter:
         body = await bodies.read(request, ApplyBody, limits=limits, limit="package_bytes_max")
         files = _files(body, limits=limits)
         arguments = operations.ApplyArguments(settings_only=query.get("settings_only") == "true")
+        if query.get("prune") == "true":
+            arguments["prune"] = True
         return await api.act(request, operation, environment, arguments, files=files)
 
     async def apply(request: Request) -> Response:

@@ -17,12 +17,16 @@ from molecule.api.schemas.requests import (
     SettleKeyBody,
     StopBody,
 )
-from molecule.api.schemas.responses import ProcessPage, ProcessShape
+from molecule.api.schemas.responses import Deletion, ProcessPage, ProcessShape
 from molecule.api.schemas.versions import Activated, VersionSources
 from molecule.model import operations
 
 _FILTERS: Final = (Parameter("environment", "Name of the environment."), *PAGE)
 _SHOW: Final = (FRESH,)
+_DELETE_PLAN: Final = (
+    Parameter("environment", "Name of the environment. Required if there is more than one."),
+)
+_DELETE: Final = (*_DELETE_PLAN, Parameter("reason", "Reason, kept in the change history."))
 
 ProcessText = Annotated[str, Path(min_length=1, max_length=256)]
 
@@ -32,6 +36,7 @@ def router(api: ApiContext) -> APIRouter:
     routes = APIRouter(tags=["processes"])
     _add_actions(routes, api)
     _add_versions(routes, api)
+    _add_deletion(routes, api)
 
     @routes.get(
         "/processes",
@@ -145,3 +150,29 @@ def _add_versions(routes: APIRouter, api: ApiContext) -> None:
     async def rollback(request: Request, process: ProcessText) -> Response:
         """Roll a process back to an earlier version. Running executions stay on their version."""
         return await api.run_action(request, operations.ROLL_BACK, process, model=RollbackBody)
+
+
+def _add_deletion(routes: APIRouter, api: ApiContext) -> None:
+    def arguments(request: Request, allowed: tuple[Parameter, ...]) -> operations.ProcessArguments:
+        query = query_parameters.validate(request, allowed, limits=api.limits)
+        return {"environment": query.get("environment", ""), "reason": query.get("reason", "")}
+
+    @routes.get(
+        "/processes/{process}/delete-plan",
+        **response_docs(Deletion),
+        openapi_extra=query_parameters.parameter_docs(_DELETE_PLAN),
+    )
+    async def delete_plan(request: Request, process: ProcessText) -> Response:
+        """Preview the consequences of deleting a process."""
+        operation = operations.PLAN_DELETE_PROCESS
+        return await api.act(request, operation, process, arguments(request, _DELETE_PLAN))
+
+    @routes.delete(
+        "/processes/{process}",
+        **response_docs(Deletion),
+        openapi_extra=query_parameters.parameter_docs(_DELETE),
+    )
+    async def delete(request: Request, process: ProcessText) -> Response:
+        """Undeploy a process. Its trigger stops, and accepted executions continue."""
+        operation = operations.DELETE_PROCESS
+        return await api.act(request, operation, process, arguments(request, _DELETE))

@@ -217,6 +217,7 @@ class DeploymentShape(Levers, _Answer):
     activated_at_ms: int
     actor: str
     replaced: str
+    deleted_at_ms: int = 0
     former: list[FormerVersion]
     has_trigger: bool
     trigger_on: bool
@@ -284,12 +285,31 @@ class AppliedProcess(_Answer):
     trigger_on: bool
 
 
+class Deletion(_Answer):
+    """The consequences of deleting a process. `changes` is false if it was already deleted.
+
+    `unfinished` executions continue, unless the process is `paused`. `subscribers` are the
+    processes whose triggers wait for its executions to end.
+    """
+
+    environment: str
+    process: str
+    version: str
+    changes: bool
+    trigger_was_on: bool
+    listener_was: str
+    unfinished: int
+    paused: bool
+    subscribers: list[str]
+
+
 class Applied(_Answer):
     """The result of applying files. `warnings` lists lint findings that did not block it."""
 
     environment: str
     index: int
     processes: list[AppliedProcess]
+    deleted: list[Deletion] = []
     warnings: list[str]
 
 
@@ -318,6 +338,9 @@ class NodeShape(Restarting, _Answer):
     registered_at_ms: int
     lost_at_ms: int
     lost_reason: str
+    installed: list[str] = []
+    duplicate_at_ms: int = 0
+    duplicate_location: str = ""
 
 
 class NodePage(_Answer):

@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from molecule.api.schemas.responses import Deletion
 from pydantic import BaseModel, ConfigDict
 
 
@@ -68,6 +69,7 @@ class ApplyPlanShape(_Answer):
     processes: list[PlannedProcess]
     settings: list[ChangedSetting]
     left_alone: list[str]
+    deleted: list[Deletion] = []
     warnings: list[str]
 
 

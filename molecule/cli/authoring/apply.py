@@ -1,16 +1,17 @@
 """The `molecule apply` command: deploy a process repository to one environment."""
 
 import base64
+from dataclasses import replace
 from pathlib import Path
 from typing import Annotated, Any, Final
 
 from cyclopts import Parameter
 
-from molecule.cli.authoring import plan_output
+from molecule.cli.authoring import plan_output, undeploy
 from molecule.cli.client import output, repository_files
 from molecule.cli.client.api_client import REPOSITORY_TIMEOUT_S, ApiRequest
 from molecule.cli.client.failures import ExitCode, Failure
-from molecule.cli.client.options import SHARED, CommonOptions
+from molecule.cli.client.options import SHARED, CommonOptions, confirm, non_empty
 
 _FOLDERS: Final = ("processes", "connections", "tables", "functions")
 _COLUMNS: Final = ("process", "version", "trigger")
@@ -50,6 +51,11 @@ def apply(
             )
         ),
     ] = False,
+    prune: Annotated[
+        bool,
+        Parameter(help="Also delete the environment's processes that are not in the folder."),
+    ] = False,
+    yes: Annotated[bool, Parameter(help="Skip the confirmation prompt of --prune.")] = False,
     shared: CommonOptions = SHARED,
 ) -> int:
     """Deploy the processes in a folder to one environment."""
@@ -58,11 +64,19 @@ def apply(
         f"{'plan to ' if plan else ''}apply {file} to {environment}",
         "POST",
         f"/api/v1/apply{'/plan' if plan else ''}",
-        query={"environment": environment} | ({"settings_only": "true"} if settings_only else {}),
+        query=non_empty(
+            environment=environment, settings_only="true" * settings_only, prune="true" * prune
+        ),
         body={"files": files},
         wait_s=REPOSITORY_TIMEOUT_S,
     )
     with shared.cluster() as cluster:
+        if prune and not plan:
+            deleted = cluster.request(replace(call, path="/api/v1/apply/plan")).value["deleted"]
+            if deleted:
+                output.print_status(undeploy.describe(deleted))
+                names = ", ".join(entry["process"] for entry in deleted)
+                confirm(f"Delete {names} from {environment}?", assume_yes=yes)
         try:
             answer = cluster.request(call)
         except Failure as failure:
@@ -75,6 +89,8 @@ def apply(
         return plan_output.show(answer.value, form=shared.output)
     for warning in answer.value.get("warnings", ()):
         output.print_status(f"warning: {warning}")
+    for entry in answer.value.get("deleted", ()):
+        output.print_status(f"deleted {entry['process']} from {environment}")
     if settings_only:
         output.print_status(
             f"updated the settings of {environment}; every process stays on its current version"

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any, Final
 
+from molecule.cli.authoring import undeploy
 from molecule.cli.client import output
 from molecule.cli.client.failures import ExitCode
 
@@ -38,6 +39,8 @@ def _print_plan(plan: Mapping[str, Any]) -> None:
         print("\nmissing:")
         for process, text in missing:
             print(f"  {process}: {text}")
+    if plan.get("deleted"):
+        print(f"\n{undeploy.describe(plan['deleted'])}")
     if plan["left_alone"]:
         print(f"\nnot in this folder, will stay active: {', '.join(plan['left_alone'])}")
     for warning in plan["warnings"]:

@@ -75,6 +75,15 @@ for _place, _name, _help in (
         ),
     ),
     (
+        "molecule.cli.authoring.undeploy:delete",
+        "delete",
+        (
+            "Undeploy a process from an environment.\n\n"
+            "Its trigger stops and new submissions are refused. Accepted executions finish on "
+            "their version, and its history is kept."
+        ),
+    ),
+    (
         "molecule.cli.authoring.lint:schema",
         "schema",
         "Print the JSON Schema of process or test files.",

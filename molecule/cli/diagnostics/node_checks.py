@@ -15,6 +15,8 @@ _CLOCK_OFFSET_MAX_S: Final = 0.5
 _EXPIRY_NOTE_MS: Final = 21 * DAY_MS
 _EXPIRY_FAULT_MS: Final = 3 * DAY_MS
 _DESCRIPTORS_FRACTION_MAX: Final = 0.8
+_DUPLICATE_FAULT_MS: Final = 900_000
+"""How long a refused duplicate is a fault. Each new attempt renews the finding."""
 _LAG_ENTRIES: Final = 1_000
 _VOTERS_TOO_FEW: Final = 2
 """A cluster with this many voters or fewer tolerates no failure, even when all are up."""
@@ -26,6 +28,7 @@ def findings(snapshot: ClusterSnapshot) -> Iterator[Finding]:
     """Yield the findings of all node checks, most important first."""
     yield from _leadership(snapshot)
     yield from _reachability(snapshot)
+    yield from _duplicates(snapshot)
     yield from _links(snapshot)
     yield from _clocks(snapshot)
     yield from _certificates(snapshot)
@@ -71,6 +74,19 @@ def _reachability(snapshot: ClusterSnapshot) -> Iterator[Finding]:
                 f"{node['id']}."
             )
             yield Finding("fault", node["id"], message, f"{hint}{node['incarnation']}")
+
+
+def _duplicates(snapshot: ClusterSnapshot) -> Iterator[Finding]:
+    for node in snapshot.cluster["cluster"].get("nodes", ()):
+        ago_ms = snapshot.at_ms - node.get("duplicate_at_ms", 0)
+        if node.get("duplicate_at_ms") and ago_ms < DAY_MS:
+            message = (
+                f"a second node with this ID, on a copy of its data directory, was shut out "
+                f"{format_duration(max(ago_ms, 0))} ago: {node['duplicate_location']}"
+            )
+            hint = "remove the copy and its service; to add a node, use: molecule cluster join"
+            level: Level = "fault" if ago_ms < _DUPLICATE_FAULT_MS else "note"
+            yield Finding(level, node["id"], message, hint)
 
 
 def _leadership(snapshot: ClusterSnapshot) -> Iterator[Finding]:

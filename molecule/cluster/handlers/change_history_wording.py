@@ -23,6 +23,8 @@ def activation(state: ClusterState, command: wire.ActivateVersion) -> Descriptio
     short = command.version[:_SHORT_VERSION_LENGTH]
     if deployment is None:
         return "deployment", where, f"version {short} is the first one here"
+    if deployment.is_deleted:
+        return "deployment", where, f"deployed again with version {short}"
     if deployment.version == command.version:
         return "deployment", where, f"its trigger is {'on' if command.trigger_on else 'off'}"
     is_rollback = any(former.version == command.version for former in deployment.former)
@@ -38,6 +40,10 @@ def activation(state: ClusterState, command: wire.ActivateVersion) -> Descriptio
 def environment(state: ClusterState, command: wire.PutEnvironment) -> Description:
     is_new = command.environment not in state.environments
     return "settings", command.environment, "new environment" if is_new else "other settings"
+
+
+def process_deletion(_state: ClusterState, command: wire.DeleteProcess) -> Description:
+    return "deployment", f"{command.environment}/{command.process}", "deleted"
 
 
 def process_pause(_state: ClusterState, command: wire.PauseProcess) -> Description:
@@ -176,6 +182,10 @@ def process_release(_state: ClusterState, command: wire.ReleaseProcess) -> Descr
 
 def watchdog(_state: ClusterState, command: wire.NoteWatchdog) -> Description:
     return "watchdog", command.node, command.text
+
+
+def duplicate_node(_state: ClusterState, command: wire.NoteDuplicateNode) -> Description:
+    return "node", command.node, f"a second node with this ID was shut out: {command.location}"
 
 
 def node_death(_state: ClusterState, command: wire.ReportNodeDeath) -> Description:

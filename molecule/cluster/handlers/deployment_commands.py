@@ -112,6 +112,7 @@ def put_version(state: ClusterState, command: wire.PutVersion, changes: Changes)
         durability=options.durability or "durable",
         hearing=subscriptions.decode(options.hearing, rules_version=state.rules_version),
         retain_ms=retention.retain_ms(state, options),
+        requires=tuple(options.requires),
         deadline=deadline_breaches.decode_deadline(
             options.deadline, rules_version=state.rules_version
         ),
@@ -138,7 +139,8 @@ def put_environment(state: ClusterState, command: wire.PutEnvironment, changes: 
     if not _is_name(command.environment):
         return Rejected("invalid", {"field": "environment"})
     existing = state.environments.get(command.environment)
-    if existing is not None and existing.digest == command.digest:
+    drivers = dict(sorted(command.drivers.items()))
+    if existing is not None and (existing.digest, existing.drivers) == (command.digest, drivers):
         return Applied(0, {"repeated": True})
 
     owner = f"environment/{command.environment}"
@@ -152,6 +154,7 @@ def put_environment(state: ClusterState, command: wire.PutEnvironment, changes: 
         name=command.environment,
         digest=command.digest,
         settings=settings,
+        drivers=drivers,
         put_at_ms=state.time_ms,
         actor=actor_text(command.actor),
     )
@@ -173,7 +176,7 @@ def activate_version(
         return Rejected("unknown_version")
     current = state.deployments.get(name)
     wanted = (version.id, command.trigger_on)
-    if current is not None and (current.version, current.trigger_on) == wanted:
+    if current and not current.is_deleted and (current.version, current.trigger_on) == wanted:
         return Applied(0, {"repeated": True})
     if _has_version_conflict(state, current, command):
         return Rejected("overtaken", {"active": current.version if current is not None else ""})
@@ -183,8 +186,7 @@ def activate_version(
             path = f"{version.listener.method} {version.listener.path}"
             return Rejected("path_taken", {"process": route_process, "path": path})
 
-    changes.dirty.mark("deployments", "/".join(name))
-    state.deployments[name] = Deployment(
+    activated = Deployment(
         environment=command.environment,
         process=name[1],
         version=version.id,
@@ -200,12 +202,29 @@ def activate_version(
         held=current.held if current is not None else None,
         repeats=current.repeats if current is not None else 0,
     )
-    state.subscribers = subscriptions.build_index(state)
+    replace_deployment(state, activated, changes)
     connection_gates.configure(state, command.environment, version.gates, changes)
+    return Applied()
+
+
+def replace_deployment(state: ClusterState, deployment: Deployment, changes: Changes) -> None:
+    """Store a deployment, update the indexes that depend on it and stop its running trigger.
+
+    Only the affected indexes are updated, because one entry may activate a thousand processes.
+    """
+    name = (deployment.environment, deployment.process)
+    changes.dirty.mark("deployments", "/".join(name))
+    former = state.deployments.get(name, deployment)
+    state.deployments[name] = deployment
+    if (route := listener_routes.route_of(state, former)) is not None:
+        state.routes.pop(route, None)
+    if (route := listener_routes.route_of(state, deployment)) is not None:
+        state.routes[route] = deployment.process
+    if any(state.versions[item.process, item.version].hearing for item in (former, deployment)):
+        state.subscribers = subscriptions.build_index(state)
     changes.deployments_changed = True
     if name in state.triggers:
         unassign_trigger(state, changes, name)
-    return Applied()
 
 
 def pause_process(state: ClusterState, command: wire.PauseProcess, changes: Changes) -> Outcome:
@@ -266,7 +285,7 @@ def _has_version_conflict(
     """Return whether the active version differs from the one the caller expected to replace."""
     if state.rules_version < _ROLLBACK_RULES or not command.replaces:
         return False
-    return current is None or current.version != command.replaces
+    return current is None or current.is_deleted or current.version != command.replaces
 
 
 def _replaced_version(state: ClusterState, current: Deployment | None, version: VersionId) -> str:

@@ -99,7 +99,8 @@ def _assignment_blocker(state: ClusterState, execution: Execution, node: Node) -
         return "expired"
     if execution.progress is not None and execution.progress.held_for not in (NO_NODE, node.id):
         return "held_for"
-    return "" if placement.fits(run_queues.version_of(state, execution), node) else "labels"
+    version = run_queues.version_of(state, execution)
+    return "" if placement.fits(state, execution.environment, version, node) else "labels"
 
 
 def record_checkpoint(

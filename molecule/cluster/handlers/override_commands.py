@@ -78,7 +78,7 @@ def pause_trigger(state: ClusterState, command: wire.PauseTrigger, changes: Chan
     """Pause or resume a trigger; a pause persists across deployments."""
     name = (command.environment, ProcessName(command.process))
     deployment = state.deployments.get(name)
-    if deployment is None:
+    if deployment is None or deployment.is_deleted:
         return Rejected("unknown_process")
     version = state.versions[deployment.process, deployment.version]
     if command.paused and not version.has_trigger and version.listener is None:
@@ -95,6 +95,15 @@ def pause_trigger(state: ClusterState, command: wire.PauseTrigger, changes: Chan
     else:
         del state.controls.triggers[name]
     return Applied()
+
+
+def lift_trigger_pause(
+    state: ClusterState, name: tuple[str, ProcessName], changes: Changes
+) -> None:
+    """Remove an operator's pause of a trigger, if there is one."""
+    if name in state.controls.triggers:
+        _mark_dirty(changes, "trigger", *name)
+        del state.controls.triggers[name]
 
 
 def order_trigger(state: ClusterState, command: wire.OrderTrigger, changes: Changes) -> Outcome:

@@ -10,7 +10,13 @@ from typing import Final
 
 from molecule.cluster.handlers import submission_commands
 from molecule.cluster.lifecycle import waiting_callers
-from molecule.cluster.rules import cached_results, fencing, overlap_policy, run_queues
+from molecule.cluster.rules import (
+    cached_results,
+    child_executions,
+    fencing,
+    overlap_policy,
+    run_queues,
+)
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.concurrency_key import KeyName
@@ -74,6 +80,8 @@ def _validate(
         return Rejected("invalid", {"field": "environment"})
     if execution.depth >= state.bounds.dispatch_depth_max:
         return Rejected("limit", {"limit": "dispatch_depth_max"})
+    if _is_deleted_for(state, execution, submission):
+        return Rejected("unknown_process")
     if not wait:
         return None
     if len(execution.signals) >= state.bounds.signals_per_execution_max:
@@ -91,6 +99,22 @@ def _validate(
     ):
         return Rejected("waits_for_itself", {"concurrency_key": key.key})
     return None
+
+
+def _is_deleted_for(
+    state: ClusterState, caller: Execution, submission: wire.SubmitExecution
+) -> bool:
+    """Return whether the target process was deleted before the caller could depend on it.
+
+    A caller that was accepted before the deletion, or whose own process is deleted too, may still
+    dispatch, so that accepted work finishes.
+    """
+    target = state.deployments.get((submission.environment, ProcessName(submission.process)))
+    if target is None or not target.is_deleted or submission.idempotency_key in state.keys:
+        return False
+    own = state.deployments.get((caller.environment, caller.process))
+    accepted_at_ms = child_executions.parent_or_self(state, caller).accepted_at_ms
+    return accepted_at_ms > target.deleted_at_ms and not (own is not None and own.is_deleted)
 
 
 def _retry_key(state: ClusterState, key: str) -> str:

@@ -52,12 +52,17 @@ _RESERVED_ID_CHARACTERS: Final = frozenset({part_ids.SEPARATOR, "/"})
 def submit_external(
     state: ClusterState, command: wire.SubmitExecution, changes: Changes
 ) -> Outcome:
-    """Submit new external work, which maintenance mode may reject.
+    """Submit new external work, which maintenance mode or a deleted process may reject.
 
     Maintenance never rejects work started by an accepted execution, and a known idempotency key
     still gets its original outcome.
     """
     rejection = maintenance_mode.rejection(state)
+    deployment = state.deployments.get((command.environment, ProcessName(command.process)))
+    # A trigger's submission is rejected for its stale fencing token instead, so that the trigger
+    # leaves the message at its source.
+    if deployment is not None and deployment.is_deleted and not command.trigger_token:
+        rejection = Rejected("process_deleted")
     if rejection is not None and _repeat_outcome(state, command) is None:
         return rejection
     return submit_execution(state, command, changes)

@@ -47,7 +47,7 @@ def assign_trigger(state: ClusterState, command: wire.AssignTrigger, changes: Ch
         return Rejected("stale_incarnation")
     if not node.is_schedulable:
         return Rejected("not_schedulable")
-    if not placement.fits(version, node):
+    if not placement.fits(state, command.environment, version, node):
         return Rejected("labels")
 
     changes.dirty.mark("triggers", "/".join(name))

@@ -10,7 +10,12 @@ from collections.abc import Iterator
 
 from molecule.cluster.invariants import override_checks, queue_checks
 from molecule.cluster.lifecycle import transitions
-from molecule.cluster.rules import dead_letter_resolution, failover_tracking, run_queues
+from molecule.cluster.rules import (
+    dead_letter_resolution,
+    failover_tracking,
+    listener_routes,
+    run_queues,
+)
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.views import core_views
@@ -304,7 +309,11 @@ def _check_retention(state: ClusterState) -> Iterator[str]:
     for name, before_ms in state.horizons.items():
         if before_ms > state.time_ms:
             yield f"the retention cutoff of {name} is ahead of cluster time"
+    if state.routes != listener_routes.build_index(state):
+        yield "the enabled listeners and their index differ"
     for deployment in state.deployments.values():
+        if deployment.is_deleted and (deployment.environment, deployment.process) in state.triggers:
+            yield f"the trigger of the deleted process {deployment.process} is running"
         if deployment.purged_before_ms > state.time_ms:
             yield (f"the retention cutoff of process {deployment.process} is ahead of cluster time")
     owned = {

@@ -128,6 +128,7 @@ def register_node(state: ClusterState, command: wire.RegisterNode, changes: Chan
         voter=command.voter,
         registered_at_ms=state.time_ms,
         signs=command.signs,
+        installed=frozenset(command.installed),
         past_lives=past,
     )
     drain_commands.carry_over_drain(previous, node)
@@ -143,6 +144,20 @@ def note_watchdog(state: ClusterState, command: wire.NoteWatchdog, _changes: Cha
     The command changes nothing else.
     """
     return Applied() if NodeId(command.node) in state.nodes else Rejected("unknown_node")
+
+
+def note_duplicate_node(
+    state: ClusterState, command: wire.NoteDuplicateNode, changes: Changes
+) -> Outcome:
+    """Record that a second process was refused a running node's ID, for `molecule doctor`."""
+    node = state.nodes.get(NodeId(command.node))
+    if node is None:
+        return Rejected("unknown_node")
+
+    changes.dirty.mark("nodes", node.id)
+    node.duplicate_at_ms = state.time_ms
+    node.duplicate_location = step_records.truncate(state, command.location)
+    return Applied()
 
 
 def report_node_death(

@@ -15,7 +15,7 @@ from molecule.cluster.handlers import bulk_commands, override_commands
 from molecule.cluster.handlers.deployment_commands import actor_text
 from molecule.cluster.lifecycle import failover_hold, transitions
 from molecule.cluster.node_handlers import node_lifecycle_commands
-from molecule.cluster.rules import notification_outbox, step_records
+from molecule.cluster.rules import notification_outbox, run_queues, step_records
 from molecule.cluster.rules.failover_tracking import LossEvidence
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -80,7 +80,8 @@ def begin_generation(
     notification_outbox.clear(state, changes)
     for name, deployment in list(state.deployments.items()):
         changes.dirty.mark("deployments", "/".join(name))
-        held = RestoreHold(state.time_ms, state.serial_last)
+        is_gone = deployment.is_deleted and not run_queues.open_executions(state, name)
+        held = None if is_gone else RestoreHold(state.time_ms, state.serial_last)
         state.deployments[name] = replace(deployment, held=held)
         # An idempotency key created before the restore may have been used in the data-loss window.
         changes.dirty.mark("forgotten", "/".join(name))

@@ -38,6 +38,9 @@ FIELDS: Final[dict[str, int]] = {
     "Deadline.notify": 6,
     "Awaited.notify": 6,
     "RegisterNode.follows": 6,
+    "RegisterNode.installed": 7,
+    "VersionOptions.requires": 7,
+    "PutEnvironment.drivers": 7,
     "Listener.body": 7,
 }
 """The rules version that added each field to an existing protobuf message, keyed by

@@ -80,14 +80,24 @@ def active(state: ClusterState) -> Iterator[tuple[Deployment, Listener]]:
 
 def route_owner(state: ClusterState, environment: str, wanted: Listener) -> ProcessName | None:
     """Return the process that currently serves the same route as `wanted`, if any."""
-    wanted_key = route_key(wanted.method, wanted.path)
-    for deployment, listener in active(state):
-        if (
-            deployment.environment == environment
-            and route_key(listener.method, listener.path) == wanted_key
-        ):
-            return deployment.process
-    return None
+    return state.routes.get((environment, *route_key(wanted.method, wanted.path)))
+
+
+def route_of(state: ClusterState, deployment: Deployment) -> tuple[str, str, str] | None:
+    """Return the deployment's key in `state.routes`, or None if it has no enabled listener."""
+    listener = state.versions[deployment.process, deployment.version].listener
+    if listener is None or not deployment.trigger_on:
+        return None
+    return deployment.environment, *route_key(listener.method, listener.path)
+
+
+def build_index(state: ClusterState) -> dict[tuple[str, str, str], ProcessName]:
+    """Compute `state.routes` from the deployments."""
+    return {
+        route: deployment.process
+        for deployment in state.deployments.values()
+        if (route := route_of(state, deployment)) is not None
+    }
 
 
 def address(environment: str, listener: Listener | None) -> str:

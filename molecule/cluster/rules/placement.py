@@ -7,6 +7,8 @@ Invariant: a hint is honoured only if it overtakes no waiting execution of equal
 that could run on that node.
 """
 
+from collections.abc import Iterable
+
 from molecule.cluster.rules import overlap_policy, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Node, Version
 from molecule.cluster.state.concurrency_key import KeyName
@@ -27,9 +29,26 @@ def is_outside_zone(version: Version, node: Node) -> bool:
     return version.zone not in ("", node.zone)
 
 
-def fits(version: Version, node: Node) -> bool:
-    """Return whether the node is in the version's zone and has all its required labels."""
-    if is_outside_zone(version, node):
+def requirements(state: ClusterState, environment: str, version: Version) -> tuple[str, ...]:
+    """Return the extras and extensions that a version needs in an environment."""
+    settings = state.environments.get(environment)
+    if settings is None or not settings.drivers:
+        return version.requires
+    drivers = (settings.drivers.get(gate.connection) for gate in version.gates)
+    return (*version.requires, *filter(None, drivers))
+
+
+def missing_software(required: Iterable[str], node: Node) -> str:
+    """Return the first required extra or extension that the node lacks; empty if none."""
+    if not node.installed:
+        return ""
+    return next((name for name in required if name not in node.installed), "")
+
+
+def fits(state: ClusterState, environment: str, version: Version, node: Node) -> bool:
+    """Return whether the node is in the version's zone and has its labels and software."""
+    required = requirements(state, environment, version)
+    if is_outside_zone(version, node) or (required and missing_software(required, node)):
         return False
     return not version.require or not missing_label(version, node)
 
@@ -57,7 +76,9 @@ def immediate_start_blocker(
         return "not_schedulable"
     if node.slots_free <= 0:
         return "no_slot"
-    if not fits(version, node):
+    if missing_software(requirements(state, command.environment, version), node):
+        return "software"
+    if not fits(state, command.environment, version, node):
         return "zone" if is_outside_zone(version, node) else "labels"
     if run_queues.is_paused(state, command.environment, version.process):
         return "paused"
@@ -71,6 +92,6 @@ def immediate_start_blocker(
     for lane in state.lanes:
         if lane.priority < priority or run_queues.is_paused(state, lane.environment, lane.process):
             continue
-        if fits(state.versions[lane.process, lane.version], node):
+        if fits(state, lane.environment, state.versions[lane.process, lane.version], node):
             return "others_wait"
     return ""

@@ -185,6 +185,12 @@ def is_paused(state: ClusterState, environment: str, process: ProcessName) -> bo
     return is_held or deployment.pause is not None
 
 
+def open_executions(state: ClusterState, name: tuple[str, ProcessName]) -> int:
+    """Return the number of unfinished executions of a process in an environment."""
+    share = state.shares.get(name)
+    return share.open if share is not None else 0
+
+
 def is_held_by_restore(state: ClusterState, execution: Execution) -> bool:
     """Return whether the execution predates a restore and still awaits an operator's release."""
     deployment = state.deployments.get((execution.environment, execution.process))

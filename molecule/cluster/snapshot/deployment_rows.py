@@ -32,6 +32,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
         breaches=[state_pb2.BreachesRow(**entry._asdict()) for entry in deployment.breaches],
         held=restore_records.hold_row(deployment.held),
         repeats=deployment.repeats,
+        deleted_at_ms=deployment.deleted_at_ms,
     ).SerializeToString(deterministic=True)
 
 
@@ -69,4 +70,5 @@ def restore(state: ClusterState, _key: str, value: bytes) -> None:
         breaches=deadline_breaches.decode_breaches(row),
         held=restore_records.hold_from_row(row),
         repeats=row.repeats,
+        deleted_at_ms=row.deleted_at_ms,
     )

@@ -133,6 +133,9 @@ def _load_node(state: ClusterState, key: str, value: bytes) -> None:
         drain_actor=row.drain_actor,
         drain_index=row.drain_index,
         signs=row.signs,
+        installed=frozenset(row.installed),
+        duplicate_at_ms=row.duplicate_at_ms,
+        duplicate_location=row.duplicate_location,
     )
 
 
@@ -188,6 +191,7 @@ def _load_version(state: ClusterState, _key: str, value: bytes) -> None:
         durability=row.durability or "durable",
         hearing=subscriptions.decode(row.hearing),
         retain_ms=row.retain_ms,
+        requires=tuple(row.requires),
         deadline=deadline_breaches.decode_deadline(row.deadline),
     )
     state.versions[version.process, version.id] = version
@@ -199,6 +203,7 @@ def _load_environment(state: ClusterState, key: str, value: bytes) -> None:
         name=row.name,
         digest=row.digest,
         settings=row_codec.decode_summary(row.settings),
+        drivers=row_codec.decode_labels(row.drivers),
         put_at_ms=row.put_at_ms,
         actor=row.actor,
     )
@@ -326,6 +331,7 @@ def _rebuild_indexes(state: ClusterState) -> None:
     override_rows.rebuild_indexes(state)
     queue_rows.rebuild_indexes(state)
     state.subscribers = subscriptions.build_index(state)
+    state.routes = listener_routes.build_index(state)
     executions = sorted(state.executions.values(), key=lambda candidate: candidate.accepted_serial)
     # Rows are unordered, but search pagination relies on the table being in acceptance order.
     state.executions = {execution.id: execution for execution in executions}

@@ -143,6 +143,9 @@ def _encode_node(state: ClusterState, key: str) -> bytes | None:
         drain_actor=node.drain_actor,
         drain_index=node.drain_index,
         signs=node.signs,
+        installed=sorted(node.installed),
+        duplicate_at_ms=node.duplicate_at_ms,
+        duplicate_location=node.duplicate_location,
     ).SerializeToString(deterministic=True)
 
 
@@ -205,6 +208,7 @@ def _encode_version(state: ClusterState, key: str) -> bytes | None:
         durability=version.durability,
         hearing=subscriptions.encode(version.hearing),
         retain_ms=version.retain_ms,
+        requires=version.requires,
         deadline=deadline_breaches.encode_deadline(version.deadline),
     ).SerializeToString(deterministic=True)
 
@@ -219,6 +223,7 @@ def _encode_environment(state: ClusterState, key: str) -> bytes | None:
         settings=row_codec.encode_summary(environment.settings),
         put_at_ms=environment.put_at_ms,
         actor=environment.actor,
+        drivers=row_codec.encode_labels(environment.drivers),
     ).SerializeToString(deterministic=True)
 
 

@@ -106,6 +106,11 @@ class Node:
     drain_actor: str = ""
     drain_index: int = 0
     """Log index of the command that started the drain; 0 if the node is not draining."""
+    installed: frozenset[str] = frozenset()
+    """The node's extras and extensions. A node that reports none is assumed to have all."""
+    duplicate_at_ms: int = 0
+    duplicate_location: str = ""
+    """The host and data directory of the last process that was refused this node's ID."""
     held: dict[ExecutionId, None] = field(default_factory=dict)
     """Executions assigned to the node, in fencing token order; rebuilt when a snapshot is
     loaded.
@@ -172,6 +177,7 @@ class Version:
     hearing: Subscription | None = None
     retain_ms: int = 0  # after completion; 0: only cluster-wide retention applies
     deadline: Deadline | None = None
+    requires: tuple[str, ...] = ()  # the extras and extensions that its components need
 
 
 @dataclass(frozen=True, slots=True)
@@ -183,6 +189,8 @@ class Environment:
     settings: PayloadSummary
     put_at_ms: int
     actor: str
+    drivers: Labels = field(default_factory=dict)
+    """The extra that each database connection needs, which depends on its address."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -225,6 +233,12 @@ class Deployment:
     breaches: tuple[Breaches, ...] = ()
     held: RestoreHold | None = None  # set by a restore
     repeats: int = 0  # the generation for which an operator allowed effects to repeat
+    deleted_at_ms: int = 0
+
+    @property
+    def is_deleted(self) -> bool:
+        """True if the process was undeployed. Only executions accepted earlier still run."""
+        return self.deleted_at_ms > 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -410,6 +424,8 @@ class ClusterState:
     claim_ends: list[tuple[int, str]] = field(default_factory=list)
     subscribers: dict[DeploymentName, tuple[DeploymentName, ...]] = field(default_factory=dict)
     """Subscribers of each process, as computed by `subscriptions.build_index`."""
+    routes: dict[tuple[str, str, str], ProcessName] = field(default_factory=dict)
+    """The process with the enabled listener for each environment, method and path pattern."""
     item_queues: dict[QueueName, ItemQueue] = field(default_factory=dict)
     items_bytes: dict[str, int] = field(default_factory=dict)
     """Total size of all queues, by environment."""
@@ -424,3 +440,11 @@ class ClusterState:
     """Resolved dead letters, in order of resolution."""
     windows: dict[int, Ids] = field(default_factory=dict)
     """Finished executions by the deduplication window of their version, in completion order."""
+
+    def deployed_in(self, environment: str) -> list[Deployment]:
+        """Return the deployments of an environment that are not deleted, sorted by process."""
+        return [
+            deployment
+            for name in sorted(self.deployments)
+            if name[0] == environment and not (deployment := self.deployments[name]).is_deleted
+        ]

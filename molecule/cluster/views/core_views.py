@@ -59,6 +59,9 @@ def node_view(state: ClusterState, node: Node) -> dict[str, Any]:
         "registered_at_ms": node.registered_at_ms,
         "lost_at_ms": node.lost_at_ms,
         "lost_reason": node.lost_reason,
+        "installed": sorted(node.installed),
+        "duplicate_at_ms": node.duplicate_at_ms,
+        "duplicate_location": node.duplicate_location,
     }
 
 
@@ -110,11 +113,16 @@ def conservation_gap(sides: Mapping[str, int]) -> int:
     return sides["accepted"] - sum(count for name, count in sides.items() if name != "accepted")
 
 
-def list_deployments(state: ClusterState) -> list[dict[str, Any]]:
-    """Return each deployment with its active version and the node that runs its trigger."""
+def list_deployments(state: ClusterState, *, process: str = "") -> list[dict[str, Any]]:
+    """Return each deployment with its active version and the node that runs its trigger.
+
+    With `process`, return only the deployments of that process, including deleted ones.
+    """
     views = []
     for name in sorted(state.deployments):
         deployment = state.deployments[name]
+        if deployment.process != process and (process or deployment.is_deleted):
+            continue
         version = state.versions[deployment.process, deployment.version]
         trigger = state.triggers.get(name)
         views.append(
@@ -125,6 +133,7 @@ def list_deployments(state: ClusterState) -> list[dict[str, Any]]:
                 "activated_at_ms": deployment.activated_at_ms,
                 "actor": deployment.actor,
                 "replaced": deployment.replaced,
+                "deleted_at_ms": deployment.deleted_at_ms,
                 "former": [asdict(entry) for entry in deployment.former],
                 "has_trigger": version.has_trigger or version.listener is not None,
                 "trigger_on": deployment.trigger_on,

@@ -4,7 +4,7 @@ Only the parser builds it. Every step holds its component instance, so a definit
 checks: it has no unknown fields, and all its expressions compile.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
@@ -17,6 +17,7 @@ from molecule.expression.expression import Expression, Expressions
 from molecule.model.alerting.deadline import Deadline
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import ProcessName, StepId
+from molecule.model.settings import node_software, optional_extras
 from molecule.model.settings.gate_policy import NO_GATE, GatePolicy
 
 
@@ -220,6 +221,15 @@ class ProcessDefinition:
     def types_used(self) -> tuple[str, ...]:
         """Return the sorted component types of the trigger and all steps."""
         return tuple(sorted({self.trigger.type, *(step.type for step in self.all_steps())}))
+
+    def required_software(self, extension_modules: Iterable[str]) -> tuple[str, ...]:
+        """Return the sorted extras and extensions that the components and their formats need."""
+        parts: tuple[TriggerNode | StepNode, ...] = (self.trigger, *self.all_steps())
+        formats = (part.config.anything("format") for part in parts if part.config.has("format"))
+        extras = optional_extras.required_extras((*self.types_used(), *map(str, formats)))
+        used = {node_software.extension_of(type(part.component).__module__) for part in parts}
+        extensions = used.intersection(map(node_software.extension_of, extension_modules))
+        return tuple(sorted(extras | extensions))
 
     def all_steps(self) -> Iterator[StepNode]:
         """Yield every step, including nested ones, in file order."""

@@ -53,10 +53,14 @@ class BuiltOptions:
     hearing: EndSubscription | None = None
     retain_ms: int = 0
     deadline: Deadline | None = None
+    requires: tuple[str, ...] = ()
 
     @classmethod
     def from_definition(
-        cls, definition: ProcessDefinition, gates: tuple[GatePolicy, ...]
+        cls,
+        definition: ProcessDefinition,
+        gates: tuple[GatePolicy, ...],
+        requires: tuple[str, ...] = (),
     ) -> "BuiltOptions":
         """Collect the options of a process. `gates` are those of its connections and guards."""
         options = definition.options
@@ -87,6 +91,7 @@ class BuiltOptions:
             definition.trigger.hearing,
             options.retain_ms,
             options.deadline,
+            requires,
         )
 
 

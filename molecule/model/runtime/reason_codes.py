@@ -36,6 +36,7 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
     "zone": "the node is outside the zone that the process requires",
     "label": "the node lacks a label that the process requires",
     "labels": "the node lacks a label that the process requires",
+    "software": "the node lacks an extra or extension that the process needs",
     "held_for": "the execution is waiting for a different node (failover `hold`)",
     # What became of the placement hint at acceptance
     "no_hint": "the receiving node did not request an immediate start",

@@ -15,7 +15,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.cluster.state.listener import Listener
 from molecule.model import operations
 from molecule.model.naming.ids import ProcessName
-from molecule.node.actions import missing_credentials
+from molecule.node.actions import missing_credentials, undeploy
 from molecule.node.actions.deploy import Deployer
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.source_files import JsonObject, SourceQueries
@@ -47,7 +47,10 @@ class ApplyPlanner:
     @handles_action(operations.PLAN_APPLY)
     async def _handle_plan(self, call: ActionCall[operations.ApplyArguments]) -> View:
         settings_only = bool(call.arguments.get("settings_only"))
-        return await self.plan(call.actor, call.name, call.files, settings_only=settings_only)
+        prune = bool(call.arguments.get("prune"))
+        return await self.plan(
+            call.actor, call.name, call.files, settings_only=settings_only, prune=prune
+        )
 
     async def plan(
         self,
@@ -56,16 +59,22 @@ class ApplyPlanner:
         files: Mapping[str, bytes],
         *,
         settings_only: bool = False,
+        prune: bool = False,
     ) -> JsonObject:
         """Return the changes to processes and settings, and any missing values or credentials.
 
         Raises the errors that `apply` would raise.
         """
-        reply = await self._deployer.build(actor, environment, files, settings_only=settings_only)
+        reply = await self._deployer.build(
+            actor, environment, files, settings_only=settings_only, prune=prune
+        )
+        pruned = await self._deployer.pruned(actor, environment, reply) if prune else []
         state = self._state()
         current_settings = await self._sources.settings(environment)
         own = {built.process for built in reply.versions}
-        settings = _changed_settings(current_settings, reply.environment_settings, own)
+        others = {deployment.process for deployment in state.deployed_in(environment)} - own
+        left_alone = set() if prune else others
+        settings = _changed_settings(current_settings, reply.environment_settings, left_alone)
         processes = [
             await self._plan_process(
                 environment, built, reply.environment_settings, settings_changed=bool(settings)
@@ -76,16 +85,13 @@ class ApplyPlanner:
             "environment": environment,
             "is_new": environment not in state.environments,
             "changes": environment not in state.environments
-            or bool(settings)
+            or bool(settings or pruned)
             or any(process["change"] != "unchanged" for process in processes),
             "processes": processes,
             "settings": settings,
-            "left_alone": sorted(
-                process
-                for deployed_in, process in state.deployments
-                if deployed_in == environment and process not in own
-            ),
-            "warnings": self._deployer.warnings(environment, reply),
+            "left_alone": sorted(left_alone),
+            "deleted": [undeploy.deletion_view(state, deployment) for deployment in pruned],
+            "warnings": self._deployer.warnings(environment, reply, prune=prune),
         }
 
     async def _plan_process(
@@ -95,6 +101,8 @@ class ApplyPlanner:
         state = self._state()
         name = (environment, ProcessName(built.process))
         deployment = state.deployments.get(name)
+        if deployment is not None and deployment.is_deleted:
+            deployment = None
         change = _change_kind(deployment, built)
         description = _EMPTY_DESCRIPTION
         if settings_changed or change != "unchanged":
@@ -149,13 +157,15 @@ def _change_kind(deployment: Deployment | None, built: w.BuiltVersion) -> str:
     return "unchanged" if deployment.trigger_on == built.trigger_on else "switched"
 
 
-def _changed_settings(current: bytes, wanted: bytes, own: Collection[str]) -> list[dict[str, Any]]:
+def _changed_settings(
+    current: bytes, wanted: bytes, others: Collection[str]
+) -> list[dict[str, Any]]:
     """Return the environment settings that differ between `current` and `wanted`.
 
-    Settings that turn a trigger on or off are omitted for the processes in `own`, because the plan
-    reports them with their process.
+    Settings that turn a trigger on or off are included only for the processes in `others`, because
+    the plan reports the rest with their process.
     """
-    before, after = _flatten_settings(current, own), _flatten_settings(wanted, own)
+    before, after = _flatten_settings(current, others), _flatten_settings(wanted, others)
     return [
         {"name": name, "was": before.get(name), "becomes": after.get(name)}
         for name in sorted(before.keys() | after.keys())
@@ -163,7 +173,7 @@ def _changed_settings(current: bytes, wanted: bytes, own: Collection[str]) -> li
     ]
 
 
-def _flatten_settings(settings: bytes, own: Collection[str]) -> dict[str, Any]:
+def _flatten_settings(settings: bytes, others: Collection[str]) -> dict[str, Any]:
     if not settings:
         return {}
     parsed = orjson.loads(settings)
@@ -176,5 +186,5 @@ def _flatten_settings(settings: bytes, own: Collection[str]) -> dict[str, Any]:
         flat |= {
             f"routes.{route}.{name}": value for name, value in route_settings["written"].items()
         }
-    others = parsed["triggers"].items()
-    return flat | {f"triggers.{name}": is_on for name, is_on in others if name not in own}
+    switches = parsed["triggers"].items()
+    return flat | {f"triggers.{name}": is_on for name, is_on in switches if name in others}

@@ -109,7 +109,7 @@ class BackupRestoreActions:
         """
         policy.check(actor, Action.RELEASE)
         environment = find_deployment(
-            self._state(), ProcessName(process), str(fields.get("environment", ""))
+            self._state(), ProcessName(process), str(fields.get("environment", "")), or_deleted=True
         ).environment
         release = c.ReleaseProcess(
             environment=environment,

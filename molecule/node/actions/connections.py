@@ -123,11 +123,10 @@ def _test_request(state: ClusterState, environment: str, connection: str) -> w.T
         raise InvalidInput(
             "a guard has no target system of its own: test the connections used inside it"
         )
-    for (deployed_in, process), deployment in sorted(state.deployments.items()):
+    for deployment in state.deployed_in(environment):
+        process = deployment.process
         version = state.versions[process, deployment.version]
-        if deployed_in == environment and any(
-            gate.connection == connection for gate in version.gates
-        ):
+        if any(gate.connection == connection for gate in version.gates):
             return w.TestConnection(
                 process=process,
                 version=version.id,

@@ -1,7 +1,7 @@
 """Deploy processes: a worker validates and packages the files, and one log entry activates them.
 
-Deployment is all or nothing. A validation error in any file changes nothing, and all errors are
-reported together.
+A validation error in any file changes nothing, and all errors are
+reported together. `deploy_batches.py` handles deployments that are too large for one entry.
 """
 
 import hashlib
@@ -12,8 +12,8 @@ import orjson
 
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
-from molecule.cluster.rules import feature_gates, listener_routes
-from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.rules import feature_gates, listener_routes, run_queues
+from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import Limits
 from molecule.model import operations
@@ -27,8 +27,9 @@ from molecule.model.errors import (
     Unavailable,
 )
 from molecule.model.naming.ids import ProcessName, VersionId
+from molecule.node.actions import deploy_batches, required_software, undeploy
 from molecule.node.documents.payload_store import PayloadStore
-from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
+from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication import rejections, upgrade_guard, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
@@ -58,14 +59,15 @@ class Deployer:
         self._ask_worker = ask_worker
         self._limits = limits
 
-    @handles_action(operations.APPLY, catch_up=CatchUp.SKIP)
+    @handles_action(operations.APPLY)
     async def _handle_apply(self, call: ActionCall[operations.ApplyArguments]) -> View:
-        settings_only = bool(call.arguments.get("settings_only"))
-        if settings_only:
-            # The result depends on the versions that are currently active.
-            await call.barrier.catch_up()
         result = await self.apply(
-            call.actor, call.name, call.files, within_s=call.within_s, settings_only=settings_only
+            call.actor,
+            call.name,
+            call.files,
+            within_s=call.within_s,
+            settings_only=bool(call.arguments.get("settings_only")),
+            prune=bool(call.arguments.get("prune")),
         )
         await call.wait_until_visible()
         return result
@@ -78,15 +80,23 @@ class Deployer:
         *,
         within_s: float,
         settings_only: bool = False,
+        prune: bool = False,
     ) -> Mapping[str, Any]:
         """Deploy the files of a user's repository to `environment`.
 
         Raises `InvalidProcess` with all validation errors, in which case the active versions do not
         change.
         """
-        reply = await self.build(actor, environment, files, settings_only=settings_only)
+        reply = await self.build(
+            actor, environment, files, settings_only=settings_only, prune=prune
+        )
+        pruned = await self.pruned(actor, environment, reply) if prune else []
+        deleted = [undeploy.deletion_view(self._state(), deployment) for deployment in pruned]
         commands = await self._commands(actor, environment, reply, settings_only=settings_only)
-        result = await self._forwarder.propose_with_retry(commands, within_s=within_s)
+        # Deletions precede activations, because they may release a listener's path.
+        commands[1:1] = [undeploy.delete_command(actor, deployment) for deployment in pruned]
+        entries = deploy_batches.split(self._state(), commands, self._limits)
+        result = await deploy_batches.commit(self._forwarder, entries, within_s=within_s)
         for outcome in result.outcomes:
             if isinstance(outcome, Rejected) and outcome.reason == "overtaken":
                 raise OutcomeUnknown(
@@ -109,7 +119,8 @@ class Deployer:
                 }
                 for built in reply.versions
             ],
-            "warnings": self.warnings(environment, reply),
+            "deleted": deleted,
+            "warnings": self.warnings(environment, reply, prune=prune),
         }
 
     async def build(
@@ -119,6 +130,7 @@ class Deployer:
         files: Mapping[str, bytes],
         *,
         settings_only: bool = False,
+        prune: bool = False,
     ) -> w.WorkerReply:
         """Have a worker build and validate the files, without proposing anything.
 
@@ -128,6 +140,8 @@ class Deployer:
         policy.check(actor, Action.APPLY)
         if not environment:
             raise InvalidInput("specify the environment to apply to", field="environment")
+        if prune and settings_only:
+            raise InvalidInput("prune cannot be combined with settings_only", field="prune")
         size = sum(map(len, files.values()))
         if size > self._limits.package_bytes_max:
             raise LimitExceeded(
@@ -144,9 +158,38 @@ class Deployer:
         if settings_only:
             reply = await self._with_active_versions(environment, reply)
         upgrade_guard.check_components(self._state(), reply.versions)
-        self._check_paths(environment, reply.versions)
+        self._check_paths(environment, reply.versions, prune=prune)
+        self._check_software(reply)
         self._check_rates(reply.versions)
         return reply
+
+    async def pruned(
+        self, actor: Actor, environment: str, reply: w.WorkerReply
+    ) -> list[Deployment]:
+        """Return the deployments that are not in the built files, if they may all be deleted."""
+        state = self._state()
+        packages = {built.process: built.package for built in reply.versions}
+        absent = [item for item in state.deployed_in(environment) if item.process not in packages]
+        connections = orjson.loads(reply.environment_settings)["connections"]
+        for deployment in absent:
+            upgrade_guard.check_commands(state, [undeploy.delete_command(actor, deployment)])
+            undeploy.check_connections_kept(state, deployment, connections)
+        await undeploy.check_no_callers(self._sources, {item.process for item in absent}, packages)
+        return absent
+
+    def _check_software(self, reply: w.WorkerReply) -> None:
+        drivers = required_software.drivers(orjson.loads(reply.environment_settings)["connections"])
+        for built in reply.versions:
+            options = built.options
+            used = (
+                drivers[gate.connection] for gate in options.gates if gate.connection in drivers
+            )
+            required_software.check(
+                self._state(),
+                built.process,
+                (*options.requires, *used),
+                voters_only=options.durability == "volatile",
+            )
 
     async def _with_active_versions(self, environment: str, reply: w.WorkerReply) -> w.WorkerReply:
         """Combine the new settings with the active versions instead of the newly built ones."""
@@ -156,7 +199,7 @@ class Deployer:
         findings: dict[Finding, None] = {}
         for built in reply.versions:
             deployment = state.deployments.get((environment, ProcessName(built.process)))
-            if deployment is None:
+            if deployment is None or deployment.is_deleted:
                 continue
             version = state.versions[deployment.process, deployment.version]
             package = await self._sources.package(version)
@@ -165,7 +208,9 @@ class Deployer:
                 Finding(**finding) for finding in description["fit"]["findings"]
             )
             options = c.VersionOptions(
-                has_trigger=version.has_trigger, listener=listener_routes.encode(version.listener)
+                has_trigger=version.has_trigger,
+                listener=listener_routes.encode(version.listener),
+                gates=[c.GatePolicy(connection=gate.connection) for gate in version.gates],
             )
             has_any = version.has_trigger or version.listener is not None
             active_versions.append(
@@ -181,20 +226,22 @@ class Deployer:
             raise InvalidProcess(tuple(findings))
         return w.WorkerReply(versions=active_versions, environment_settings=settings)
 
-    def warnings(self, environment: str, reply: w.WorkerReply) -> list[str]:
+    def warnings(self, environment: str, reply: w.WorkerReply, *, prune: bool = False) -> list[str]:
         """Return the problems that do not block the deployment but may cause failures later."""
         return [
             *map(str, _findings(reply.warnings)),
-            *self._missing_connection_warnings(environment, reply),
+            *([] if prune else self._missing_connection_warnings(environment, reply)),
         ]
 
-    def _check_paths(self, environment: str, versions: Sequence[w.BuiltVersion]) -> None:
+    def _check_paths(
+        self, environment: str, versions: Sequence[w.BuiltVersion], *, prune: bool
+    ) -> None:
         """Reject the deployment if two processes would listen on the same method and path."""
         own = {built.process for built in versions}
         taken = {
             listener_routes.route_key(listener.method, listener.path): deployment.process
             for deployment, listener in listener_routes.active(self._state())
-            if deployment.environment == environment and deployment.process not in own
+            if deployment.environment == environment and deployment.process not in own and not prune
         }
         for built in versions:
             if not built.trigger_on or not built.options.HasField("listener"):
@@ -233,8 +280,9 @@ class Deployer:
         addressed = orjson.loads(reply.environment_settings)["connections"]
         lost = [
             (deployment.process, gate.connection)
-            for deployment in state.deployments.values()
+            for name, deployment in state.deployments.items()
             if deployment.environment == environment and deployment.process not in own
+            if not deployment.is_deleted or run_queues.open_executions(state, name)
             for gate in state.versions[deployment.process, deployment.version].gates
             if gate.connection not in addressed
         ]
@@ -252,19 +300,16 @@ class Deployer:
         self, environment: str, versions: Sequence[w.BuiltVersion]
     ) -> list[w.BuiltVersion]:
         """Order the versions so that, where possible, a path is released before it is claimed."""
-        taken = {
-            (deployment.process, listener_routes.route_key(listener.method, listener.path))
-            for deployment, listener in listener_routes.active(self._state())
-            if deployment.environment == environment
-        }
+        state = self._state()
 
         def waits(built: w.BuiltVersion) -> bool:
             if not built.trigger_on or not built.options.HasField("listener"):
                 return False
-            wanted = listener_routes.route_key(
-                built.options.listener.method, built.options.listener.path
+            wanted = listener_routes.decode(built.options.listener)
+            return listener_routes.route_owner(state, environment, wanted) not in (
+                None,
+                built.process,
             )
-            return any(claim == wanted for process, claim in taken if process != built.process)
 
         return sorted(versions, key=waits)
 
@@ -277,6 +322,7 @@ class Deployer:
             environment=environment,
             settings=await self._payloads.payload(settings),
             digest=hashlib.sha256(settings).hexdigest(),
+            drivers=required_software.drivers(orjson.loads(settings)["connections"]),
             actor=wire_actor,
         )
         commands = [c.Command(version=1, put_environment=put)]

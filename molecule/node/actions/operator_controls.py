@@ -87,7 +87,7 @@ class OperatorControls:
         environment, _, process = name.partition("/")
         state = self._state()
         deployment = state.deployments.get((environment, ProcessName(process)))
-        if deployment is None:
+        if deployment is None or deployment.is_deleted:
             return False
         version = state.versions[deployment.process, deployment.version]
         return version.has_trigger or version.listener is not None
@@ -244,7 +244,7 @@ class OperatorControls:
         """Return the type of a deployed trigger, which a worker reads from the package."""
         state, name = self._state(), ProcessName(process)
         deployment = state.deployments.get((environment, name))
-        if deployment is None:
+        if deployment is None or deployment.is_deleted:
             raise NotFound(f"no process {process} is deployed in {environment}")
         package = await self._sources.package(state.versions[name, deployment.version])
         return str((await self._sources.describe(package)).get("trigger", ""))

@@ -119,7 +119,9 @@ class ProcessActions:
 
     def _environment(self, process: str, fields: operations.ProcessArguments) -> str:
         environment = str(fields.get("environment", ""))
-        return find_deployment(self._state(), ProcessName(process), environment).environment
+        # The remaining executions of a deleted process can still be paused and resumed.
+        name = ProcessName(process)
+        return find_deployment(self._state(), name, environment, or_deleted=True).environment
 
     async def _propose(self, command: c.Command, process: str, within_s: float) -> None:
         # Retrying `settle_key` after an unknown outcome could release the key from dead letters

@@ -14,12 +14,13 @@ import orjson
 
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
+from molecule.cluster.rules import placement
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.config import Limits
 from molecule.model import operations
 from molecule.model.errors import Conflict, Finding, InvalidProcess, NotFound
 from molecule.model.naming.ids import ProcessName
-from molecule.node.actions import change_reason, missing_credentials
+from molecule.node.actions import change_reason, missing_credentials, required_software
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.source_files import (
     JsonObject,
@@ -85,10 +86,11 @@ class VersionActions:
                 f"there is no environment {target}; existing environments: {available} (to "
                 "create an environment, apply only its settings first)"
             )
+        current = state.deployments.get((target, name))
         activation = _Activation(
             target,
             state.versions[name, source_deployment.version],
-            state.deployments.get((target, name)),
+            None if current is None or current.is_deleted else current,
             change_reason.read(fields, self._limits),
         )
         _check_expected_version(activation, fields)
@@ -153,6 +155,9 @@ class VersionActions:
     ) -> JsonObject:
         version, active = activation.version, activation.active
         settings = orjson.loads(await self._sources.settings(activation.environment))
+        required = placement.requirements(self._state(), activation.environment, version)
+        is_volatile = version.durability == "volatile"
+        required_software.check(self._state(), version.process, required, voters_only=is_volatile)
         is_on = settings["triggers"].get(version.process, active.trigger_on if active else False)
         has_trigger = version.has_trigger or version.listener is not None
         command = c.ActivateVersion(

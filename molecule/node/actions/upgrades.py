@@ -262,7 +262,8 @@ class UpgradeActions:
         )
 
     def _environments(self) -> list[str]:
-        return sorted({environment for environment, _ in self._state().deployments})
+        state = self._state()
+        return sorted(name for name in state.environments if state.deployed_in(name))
 
     async def _check_processes(self, actor: Actor, environment: str) -> Check:
         name = f"processes of {environment}"

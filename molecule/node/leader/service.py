@@ -27,7 +27,7 @@ from molecule.model.naming.ids import Epoch, ExecutionId, NodeId, Token
 from molecule.model.runtime.disk_usage import DiskPressure, DiskReport
 from molecule.model.settings.storage_settings import Headroom
 from molecule.node.clocks.cluster_clock import ClusterClock, boottime_us
-from molecule.node.leader import assignment_messages, decisions, trigger_health
+from molecule.node.leader import assignment_messages, decisions, duplicate_nodes, trigger_health
 from molecule.node.leader.connection_tests import ConnectionTestCoordinator
 from molecule.node.leader.deadline_checker import DeadlineChecker
 from molecule.node.leader.decisions import Delivery, LeaderCore
@@ -69,6 +69,7 @@ class AgentSession:
 
     def __init__(self, node: NodeId, limits: Limits) -> None:
         self.node = node
+        self.exchange = duplicate_nodes.Exchange()
         self._messages_max = limits.session_messages_max
         self._outgoing: MessageQueue[p.ToAgent] = MessageQueue(limits)
 
@@ -217,6 +218,19 @@ class LeaderService:
             raise NoLeader(f"node {self._node} is not the leader")
         return trigger_health.health_reply(self._core.triggers)
 
+    async def check_duplicate(self, node: str, location: str) -> bool:
+        """Return whether `node`, which is about to start at `location`, is already running."""
+
+        def exchange() -> duplicate_nodes.Exchange | None:
+            session = self._sessions.get(NodeId(node))
+            record = self._replica.state.nodes.get(NodeId(node))
+            return session.exchange if session and record and record.is_up else None
+
+        if not await duplicate_nodes.is_alive(exchange, within_s=2 * self._timing.lease_ms / 1000):
+            return False
+        await duplicate_nodes.record(self._proposer.propose, node, location)
+        return True
+
     async def test_connection(self, order: w.TestConnection) -> p.TestReply:
         """Run a connection test or deliver a notification through the connected nodes.
 
@@ -292,6 +306,7 @@ class LeaderService:
             if message.HasField("tested"):
                 self._tests.record_result(session.node, message.tested)
                 continue
+            session.exchange.acknowledged = message.heartbeat.heard
             if message.heartbeat.HasField("measured"):
                 # Record metrics from every heartbeat here, because only the newest one is answered.
                 self._on_metrics(session.node, message.heartbeat.measured)
@@ -342,6 +357,7 @@ class LeaderService:
             cluster_time_ms=self._clock.now_ms(),
             set_forward_ms=self._clock.set_forward_ms(),
         )
+        session.exchange.replied = beat.number
         for message in answer.messages:
             session.send(message)
         self._queue_deliveries(answer.deliver)

@@ -96,6 +96,8 @@ def trigger_metrics(
         for report in reports.triggers
     }
     for name, deployment in state.deployments.items():
+        if deployment.is_deleted:
+            continue
         version = state.versions[deployment.process, deployment.version]
         trigger = state.triggers.get(name)
         reported = (

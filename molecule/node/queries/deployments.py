@@ -46,9 +46,7 @@ class DeploymentQueries:
         ]
         if not versions:
             raise NotFound(f"process {name} has never been applied")
-        deployments = [
-            view for view in core_views.list_deployments(state) if view["process"] == name
-        ]
+        deployments = core_views.list_deployments(state, process=name)
         held = [view for view in core_views.list_held_keys(state) if view["process"] == name]
         return {
             "process": name,

@@ -66,6 +66,7 @@ class SourceQueries:
                 deployment.environment
                 for deployment in state.deployments.values()
                 if (deployment.process, deployment.version) == (version.process, version.id)
+                and not deployment.is_deleted
             ),
             "effects": description["effects"],
             "files": description["files"],
@@ -82,19 +83,18 @@ class SourceQueries:
         if name not in state.environments:
             available = ", ".join(sorted(state.environments)) or "none"
             raise NotFound(f"there is no environment {name}; existing environments: {available}")
-        active = [
-            candidate for key, candidate in sorted(state.deployments.items()) if key[0] == name
-        ]
+        active = state.deployed_in(name)
         if not active:
             raise NotFound(f"no process is active in {name}")
         settings = orjson.loads(await self.settings(name))
+        names = {deployment.process for deployment in active}
+        settings["triggers"] = {key: on for key, on in settings["triggers"].items() if key in names}
         files: dict[str, str] = {}
         first_process_by_path: dict[str, str] = {}
         differing = []
         for deployment in active:
             version = state.versions[deployment.process, deployment.version]
-            description = await self.describe(await self.package(version))
-            for path, text in description["files"].items():
+            for path, text in orjson.loads(await self.package(version))["files"].items():
                 if files.setdefault(path, text) != text:
                     differing.append(f"{path} ({first_process_by_path[path]}, {version.process})")
                 first_process_by_path.setdefault(path, version.process)

@@ -84,6 +84,10 @@ ERRORS: Final[Mapping[str, tuple[type[MoleculeError], str]]] = {
         NotFound,
         "process {process} is not deployed in this environment: apply it first",
     ),
+    "process_deleted": (
+        NotFound,
+        "process {process} was deleted from this environment: apply it again to use it",
+    ),
     "unknown_connection": (
         NotFound,
         (

@@ -147,6 +147,13 @@ class PeerService(peer_pb2_grpc.PeerServicer):
         self._caller()
         return self._handlers.members()
 
+    async def CheckDuplicate(  # noqa: N802
+        self, request: p.DuplicateRequest, _context: Any
+    ) -> p.DuplicateReply:
+        """Return whether another process is running under the ID of the calling node."""
+        is_running = await self._leader.check_duplicate(self._caller(), request.location)
+        return p.DuplicateReply(is_running=is_running)
+
     async def Package(self, request: p.PackageRequest, _context: Any) -> p.PackageReply:  # noqa: N802
         """Return the packaged files of a process version, or the settings of an environment."""
         self._caller()

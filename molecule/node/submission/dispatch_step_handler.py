@@ -90,11 +90,11 @@ class Dispatcher:
             submissions=[d.Submission(idempotency_key=key, input=dispatch.input)],
         )
         try:
-            _, version = self._submit.find_deployment(request)
+            _, version = self._submit.find_deployment(request, or_deleted=True)
         except NotFound:
             # A deployment just made through another node may not have been replicated here yet.
             await self._read_barrier()
-            _, version = self._submit.find_deployment(request)
+            _, version = self._submit.find_deployment(request, or_deleted=True)
         if version.durability == _VOLATILE:
             raise InvalidInput(
                 f"{dispatch.process} is volatile: it runs only while a caller waits for its result"

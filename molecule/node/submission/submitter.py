@@ -13,10 +13,10 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 
 from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Action, Actor, ActorKind
 from molecule.cluster.rules import maintenance_mode
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
-from molecule.cluster.state.command_outcome import Applied, Outcome
+from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.config import Limits
 from molecule.model.errors import (
     Conflict,
@@ -62,10 +62,18 @@ def new_execution_id(now_ms: int) -> str:
     return execution_ids.make_id(now_ms, secrets.randbits(execution_ids.UNIQUE_BITS))
 
 
-def find_deployment(state: ClusterState, process: ProcessName, environment: str) -> Deployment:
-    """Return the deployment of `process`. `environment` may be empty if there is only one."""
+def find_deployment(
+    state: ClusterState, process: ProcessName, environment: str, *, or_deleted: bool = False
+) -> Deployment:
+    """Return the deployment of `process`. `environment` may be empty if there is only one.
+
+    A deleted deployment is returned only with `or_deleted`.
+    """
     if not environment:
-        environments = [name for name, process_name in state.deployments if process_name == process]
+        known = [name for name in state.environments if (name, process) in state.deployments]
+        environments = [
+            name for name in known if not state.deployments[name, process].is_deleted
+        ] or known
         if len(environments) > 1:
             raise Conflict(
                 f"process {process} is deployed in {', '.join(sorted(environments))}: specify "
@@ -79,7 +87,13 @@ def find_deployment(state: ClusterState, process: ProcessName, environment: str)
             f"process {process} is not deployed{where}: apply it first (a process with "
             "trigger `called` is part of the processes that call it; submit one of those)"
         )
+    if deployment.is_deleted and not or_deleted:
+        raise _deleted_error(deployment)
     return deployment
+
+
+def _deleted_error(deployment: Deployment) -> MoleculeError:
+    return rejections.rejection_error(Rejected("process_deleted"), process=deployment.process)
 
 
 def body_digest(environment: str, process: str, content: bytes) -> str:
@@ -124,8 +138,13 @@ class Submitter:
         policy.check(actor, Action.SUBMIT)
         self.check_sizes(request.submissions)
         blocking_error = self._admission_error(actor, request)
-        deployment, version = self.find_deployment(request)
-        stamps = await self._evaluate_keys(request, deployment, version)
+        deployment, version = self.find_deployment(request, or_deleted=True)
+        if deployment.is_deleted:
+            # Only repeated idempotency keys get a result, and they need no evaluation.
+            blocking_error = _deleted_error(deployment)
+            stamps: Sequence[w.DoorStamp] = [w.DoorStamp() for _ in request.submissions]
+        else:
+            stamps = await self._evaluate_keys(request, deployment, version)
         commands: list[c.Command | None] = []
         reserved: Counter[NodeId] = Counter()
         answers: list[SubmissionResult] = []
@@ -189,7 +208,9 @@ class Submitter:
         self.check_sizes(request.submissions)
         if request.submissions[0].idempotency_key not in self._state().keys:
             self._check_disk_space(actor, request.submissions)
-        deployment, version = self.find_deployment(request)
+        # The state machine decides whether a running execution may still start a deleted process.
+        is_dispatch = actor.kind is ActorKind.EXECUTION
+        deployment, version = self.find_deployment(request, or_deleted=is_dispatch)
         (stamp,) = await self._evaluate_keys(request, deployment, version)
         if stamp.code:
             raise InvalidInput(stamp.message)
@@ -307,11 +328,13 @@ class Submitter:
         has_documents = any(len(submission.input) > inline_max for submission in submissions)
         self._check_disk(has_documents=has_documents, entry_point=actor.kind.value)
 
-    def find_deployment(self, request: d.SubmitRequest) -> tuple[Deployment, Version]:
+    def find_deployment(
+        self, request: d.SubmitRequest, *, or_deleted: bool = False
+    ) -> tuple[Deployment, Version]:
         """Return the deployment and version for `request`, or raise `NotFound`."""
         state = self._state()
         process = ProcessName(request.process)
-        deployment = find_deployment(state, process, request.environment)
+        deployment = find_deployment(state, process, request.environment, or_deleted=or_deleted)
         version_id = VersionId(request.version) if request.version else deployment.version
         version = state.versions.get((process, version_id))
         if version is None:

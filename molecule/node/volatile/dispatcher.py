@@ -16,13 +16,14 @@ from typing import Final, Protocol
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.cluster.handlers import volatile_execution_commands
-from molecule.cluster.rules import maintenance_mode, run_queues
+from molecule.cluster.rules import maintenance_mode, placement, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.cluster.state.entry_changes import EntryResult
 from molecule.config import Limits
 from molecule.model.errors import DeadlineExceeded, InvalidInput, MoleculeError, Unavailable
-from molecule.model.naming.ids import NodeId, ProcessName
+from molecule.model.naming.ids import NodeId, ProcessName, VersionId
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.settings import node_software
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.submission import listener_requests
@@ -305,11 +306,12 @@ class VolatileDispatcher:
         raise most_actionable_error(refusals)
 
     def _candidate_nodes(self, pending: _PendingSubmission) -> list[str]:
-        """Return the nodes to try, in order: this node, then the other voters by load.
+        """Return the capable nodes, in order: this node, then the other voters by load.
 
         Nodes on which an attempt of this execution was already lost come last.
         """
-        nodes = self._state().nodes
+        state, order = self._state(), pending.order
+        nodes = state.nodes
         others = [
             node
             for node in self._voters()
@@ -319,7 +321,20 @@ class VolatileDispatcher:
             and not node_state.is_draining
         ]
         others.sort(key=self._load)
-        return sorted([self._node, *others], key=pending.lost_on_nodes.count)
+        version = state.versions[ProcessName(order.process), VersionId(order.version)]
+        required = placement.requirements(state, order.environment, version)
+        missing = {
+            node: placement.missing_software(required, nodes[NodeId(node)]) if node in nodes else ""
+            for node in (self._node, *others)
+        }
+        if all(missing.values()):
+            name = missing[self._node]
+            raise Unavailable(
+                f"process {order.process} needs {node_software.describe(name)}, which no "
+                f"available voter has: {node_software.install_hint(name)}"
+            )
+        capable = (node for node, name in missing.items() if not name)
+        return sorted(capable, key=pending.lost_on_nodes.count)
 
     def _load(self, node: str) -> tuple[int, str]:
         node_state = self._state().nodes.get(NodeId(node))

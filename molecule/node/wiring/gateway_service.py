@@ -28,6 +28,7 @@ from molecule.node.actions.promote_rollback import VersionActions
 from molecule.node.actions.router import ActionRouter
 from molecule.node.actions.signals import SignalActions
 from molecule.node.actions.tables import TableActions
+from molecule.node.actions.undeploy import ProcessDeleter
 from molecule.node.actions.upgrades import UpgradeActions
 from molecule.node.backup.runner import BackupRunner
 from molecule.node.certificates.manager import CertificateManager
@@ -149,6 +150,7 @@ def _build_actions(
         ExecutionActions(forwarder=forwarder, state=state, limits=limits),
         TableActions(forwarder=forwarder, state=state, limits=limits),
         _build_credential_actions(deps),
+        ProcessDeleter(forwarder=forwarder, sources=sources, state=state, limits=limits),
         ProcessActions(forwarder=forwarder, state=state, limits=limits),
         deps.volatile.build_dry_runs(deps.submit),
         ConnectionActions(

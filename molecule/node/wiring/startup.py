@@ -18,6 +18,7 @@ from molecule.cluster.apply import StateMachine
 from molecule.cluster.rules import feature_gates
 from molecule.config import NodeConfig
 from molecule.node.agent.decisions import AgentCore
+from molecule.node.agent.registration import installed_software
 from molecule.node.agent.worker_pool import WorkerPool
 from molecule.node.clocks import cluster_clock
 from molecule.raft.model.settings import RaftLimits
@@ -74,6 +75,7 @@ def registration_command(config: NodeConfig, launch: LaunchParameters) -> c.Regi
         software=feature_gates.software_string(__version__),
         voter=config.role == "voter",
         signs=config.ca_key is not None,
+        installed=installed_software(),
     )
 
 

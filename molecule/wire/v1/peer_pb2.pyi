@@ -877,6 +877,45 @@ class ChangeReply(_message.Message):
 Global___ChangeReply: _TypeAlias = ChangeReply  # noqa: Y015
 
 @_typing.final
+class DuplicateRequest(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    LOCATION_FIELD_NUMBER: _builtins.int
+    location: _builtins.str
+    """The caller's host and data directory."""
+    def __init__(
+        self,
+        *,
+        location: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["location", b"location"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___DuplicateRequest: _TypeAlias = DuplicateRequest  # noqa: Y015
+
+@_typing.final
+class DuplicateReply(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    IS_RUNNING_FIELD_NUMBER: _builtins.int
+    is_running: _builtins.bool
+    def __init__(
+        self,
+        *,
+        is_running: _builtins.bool = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["is_running", b"is_running"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___DuplicateReply: _TypeAlias = DuplicateReply  # noqa: Y015
+
+@_typing.final
 class MembersRequest(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 

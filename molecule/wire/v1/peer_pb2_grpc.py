@@ -81,6 +81,11 @@ class PeerStub:
                 request_serializer=molecule_dot_wire_dot_v1_dot_worker__pb2.DispatchAsk.SerializeToString,
                 response_deserializer=molecule_dot_wire_dot_v1_dot_worker__pb2.WordOutcome.FromString,
                 _registered_method=True)
+        self.CheckDuplicate = channel.unary_unary(
+                '/molecule.wire.v1.Peer/CheckDuplicate',
+                request_serializer=molecule_dot_wire_dot_v1_dot_peer__pb2.DuplicateRequest.SerializeToString,
+                response_deserializer=molecule_dot_wire_dot_v1_dot_peer__pb2.DuplicateReply.FromString,
+                _registered_method=True)
         self.Join = channel.unary_unary(
                 '/molecule.wire.v1.Peer/Join',
                 request_serializer=molecule_dot_wire_dot_v1_dot_peer__pb2.JoinRequest.SerializeToString,
@@ -172,6 +177,13 @@ class PeerServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def CheckDuplicate(self, request, context):
+        """Asks, before a node starts, whether another process is running under its ID. Leader only.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def Join(self, request, context):
         """Asks to replicate the log to a joining node with an empty data directory. Leader only.
         """
@@ -255,6 +267,11 @@ def add_PeerServicer_to_server(servicer, server):
                     servicer.Dispatch,
                     request_deserializer=molecule_dot_wire_dot_v1_dot_worker__pb2.DispatchAsk.FromString,
                     response_serializer=molecule_dot_wire_dot_v1_dot_worker__pb2.WordOutcome.SerializeToString,
+            ),
+            'CheckDuplicate': grpc.unary_unary_rpc_method_handler(
+                    servicer.CheckDuplicate,
+                    request_deserializer=molecule_dot_wire_dot_v1_dot_peer__pb2.DuplicateRequest.FromString,
+                    response_serializer=molecule_dot_wire_dot_v1_dot_peer__pb2.DuplicateReply.SerializeToString,
             ),
             'Join': grpc.unary_unary_rpc_method_handler(
                     servicer.Join,
@@ -525,6 +542,33 @@ class Peer:
             '/molecule.wire.v1.Peer/Dispatch',
             molecule_dot_wire_dot_v1_dot_worker__pb2.DispatchAsk.SerializeToString,
             molecule_dot_wire_dot_v1_dot_worker__pb2.WordOutcome.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def CheckDuplicate(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/molecule.wire.v1.Peer/CheckDuplicate',
+            molecule_dot_wire_dot_v1_dot_peer__pb2.DuplicateRequest.SerializeToString,
+            molecule_dot_wire_dot_v1_dot_peer__pb2.DuplicateReply.FromString,
             options,
             channel_credentials,
             insecure,

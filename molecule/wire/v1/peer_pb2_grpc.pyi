@@ -53,6 +53,8 @@ class PeerStub:
     Group: _grpc.UnaryUnaryMultiCallable[_peer_pb2.GroupRequest, _peer_pb2.GroupReply]
     Gate: _grpc.UnaryUnaryMultiCallable[_worker_pb2.GateAsk, _peer_pb2.GateReply]
     Dispatch: _grpc.UnaryUnaryMultiCallable[_worker_pb2.DispatchAsk, _worker_pb2.WordOutcome]
+    CheckDuplicate: _grpc.UnaryUnaryMultiCallable[_peer_pb2.DuplicateRequest, _peer_pb2.DuplicateReply]
+    """Asks, before a node starts, whether another process is running under its ID. Leader only."""
     Join: _grpc.UnaryUnaryMultiCallable[_peer_pb2.JoinRequest, _peer_pb2.ChangeReply]
     """Asks to replicate the log to a joining node with an empty data directory. Leader only."""
     Change: _grpc.UnaryUnaryMultiCallable[_peer_pb2.ChangeRequest, _peer_pb2.ChangeReply]
@@ -87,6 +89,8 @@ class PeerAsyncStub(PeerStub):
     Group: _aio.UnaryUnaryMultiCallable[_peer_pb2.GroupRequest, _peer_pb2.GroupReply]  # type: ignore[assignment]
     Gate: _aio.UnaryUnaryMultiCallable[_worker_pb2.GateAsk, _peer_pb2.GateReply]  # type: ignore[assignment]
     Dispatch: _aio.UnaryUnaryMultiCallable[_worker_pb2.DispatchAsk, _worker_pb2.WordOutcome]  # type: ignore[assignment]
+    CheckDuplicate: _aio.UnaryUnaryMultiCallable[_peer_pb2.DuplicateRequest, _peer_pb2.DuplicateReply]  # type: ignore[assignment]
+    """Asks, before a node starts, whether another process is running under its ID. Leader only."""
     Join: _aio.UnaryUnaryMultiCallable[_peer_pb2.JoinRequest, _peer_pb2.ChangeReply]  # type: ignore[assignment]
     """Asks to replicate the log to a joining node with an empty data directory. Leader only."""
     Change: _aio.UnaryUnaryMultiCallable[_peer_pb2.ChangeRequest, _peer_pb2.ChangeReply]  # type: ignore[assignment]
@@ -172,6 +176,14 @@ class PeerServicer(metaclass=_abc_1.ABCMeta):
         request: _worker_pb2.DispatchAsk,
         context: _ServicerContext,
     ) -> _typing.Union[_worker_pb2.WordOutcome, _abc.Awaitable[_worker_pb2.WordOutcome]]: ...
+
+    @_abc_1.abstractmethod
+    def CheckDuplicate(
+        self,
+        request: _peer_pb2.DuplicateRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_peer_pb2.DuplicateReply, _abc.Awaitable[_peer_pb2.DuplicateReply]]:
+        """Asks, before a node starts, whether another process is running under its ID. Leader only."""
 
     @_abc_1.abstractmethod
     def Join(

@@ -395,6 +395,9 @@ class NodeRow(_message.Message):
     DRAIN_ACTOR_FIELD_NUMBER: _builtins.int
     SIGNS_FIELD_NUMBER: _builtins.int
     DRAIN_INDEX_FIELD_NUMBER: _builtins.int
+    INSTALLED_FIELD_NUMBER: _builtins.int
+    DUPLICATE_AT_MS_FIELD_NUMBER: _builtins.int
+    DUPLICATE_LOCATION_FIELD_NUMBER: _builtins.int
     id: _builtins.str
     life: _builtins.str
     incarnation: _builtins.int
@@ -416,10 +419,14 @@ class NodeRow(_message.Message):
     signs: _builtins.bool
     drain_index: _builtins.int
     """Log index of the drain command."""
+    duplicate_at_ms: _builtins.int
+    duplicate_location: _builtins.str
     @_builtins.property
     def labels(self) -> _containers.RepeatedCompositeFieldContainer[Global___Pair]: ...
     @_builtins.property
     def past_lives(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
+    @_builtins.property
+    def installed(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
     def __init__(
         self,
         *,
@@ -445,10 +452,13 @@ class NodeRow(_message.Message):
         drain_actor: _builtins.str = ...,
         signs: _builtins.bool = ...,
         drain_index: _builtins.int = ...,
+        installed: _abc.Iterable[_builtins.str] | None = ...,
+        duplicate_at_ms: _builtins.int = ...,
+        duplicate_location: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["drain_actor", b"drain_actor", "drain_at_ms", b"drain_at_ms", "drain_index", b"drain_index", "drain_life", b"drain_life", "drain_until_ms", b"drain_until_ms", "http_address", b"http_address", "id", b"id", "incarnation", b"incarnation", "is_draining", b"is_draining", "is_up", b"is_up", "labels", b"labels", "life", b"life", "lost_at_ms", b"lost_at_ms", "lost_reason", b"lost_reason", "past_lives", b"past_lives", "registered_at_ms", b"registered_at_ms", "rpc_address", b"rpc_address", "signs", b"signs", "slots", b"slots", "software", b"software", "voter", b"voter", "zone", b"zone"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["drain_actor", b"drain_actor", "drain_at_ms", b"drain_at_ms", "drain_index", b"drain_index", "drain_life", b"drain_life", "drain_until_ms", b"drain_until_ms", "duplicate_at_ms", b"duplicate_at_ms", "duplicate_location", b"duplicate_location", "http_address", b"http_address", "id", b"id", "incarnation", b"incarnation", "installed", b"installed", "is_draining", b"is_draining", "is_up", b"is_up", "labels", b"labels", "life", b"life", "lost_at_ms", b"lost_at_ms", "lost_reason", b"lost_reason", "past_lives", b"past_lives", "registered_at_ms", b"registered_at_ms", "rpc_address", b"rpc_address", "signs", b"signs", "slots", b"slots", "software", b"software", "voter", b"voter", "zone", b"zone"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -489,6 +499,7 @@ class VersionRow(_message.Message):
     HEARING_FIELD_NUMBER: _builtins.int
     RETAIN_MS_FIELD_NUMBER: _builtins.int
     DEADLINE_FIELD_NUMBER: _builtins.int
+    REQUIRES_FIELD_NUMBER: _builtins.int
     process: _builtins.str
     id: _builtins.str
     failover: _builtins.str
@@ -527,6 +538,8 @@ class VersionRow(_message.Message):
     def hearing(self) -> _commands_pb2.Hearing: ...
     @_builtins.property
     def deadline(self) -> _commands_pb2.Deadline: ...
+    @_builtins.property
+    def requires(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
     def __init__(
         self,
         *,
@@ -561,10 +574,11 @@ class VersionRow(_message.Message):
         hearing: _commands_pb2.Hearing | None = ...,
         retain_ms: _builtins.int = ...,
         deadline: _commands_pb2.Deadline | None = ...,
+        requires: _abc.Iterable[_builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["deadline", b"deadline", "hearing", b"hearing", "listener", b"listener", "package", b"package"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "concurrency_limit", b"concurrency_limit", "crash_budget", b"crash_budget", "deadline", b"deadline", "dedup_window_ms", b"dedup_window_ms", "durability", b"durability", "expires_ms", b"expires_ms", "failover", b"failover", "gates", b"gates", "has_trigger", b"has_trigger", "hearing", b"hearing", "hold_for_ms", b"hold_for_ms", "id", b"id", "isolation", b"isolation", "keyed", b"keyed", "listener", b"listener", "on_dead_letter", b"on_dead_letter", "on_park", b"on_park", "overlap", b"overlap", "package", b"package", "prefer", b"prefer", "priority", b"priority", "process", b"process", "put_at_ms", b"put_at_ms", "require", b"require", "retain_ms", b"retain_ms", "share", b"share", "spread", b"spread", "timeout_ms", b"timeout_ms", "tracked", b"tracked", "zone", b"zone"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "concurrency_limit", b"concurrency_limit", "crash_budget", b"crash_budget", "deadline", b"deadline", "dedup_window_ms", b"dedup_window_ms", "durability", b"durability", "expires_ms", b"expires_ms", "failover", b"failover", "gates", b"gates", "has_trigger", b"has_trigger", "hearing", b"hearing", "hold_for_ms", b"hold_for_ms", "id", b"id", "isolation", b"isolation", "keyed", b"keyed", "listener", b"listener", "on_dead_letter", b"on_dead_letter", "on_park", b"on_park", "overlap", b"overlap", "package", b"package", "prefer", b"prefer", "priority", b"priority", "process", b"process", "put_at_ms", b"put_at_ms", "require", b"require", "requires", b"requires", "retain_ms", b"retain_ms", "share", b"share", "spread", b"spread", "timeout_ms", b"timeout_ms", "tracked", b"tracked", "zone", b"zone"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -579,12 +593,15 @@ class EnvironmentRow(_message.Message):
     SETTINGS_FIELD_NUMBER: _builtins.int
     PUT_AT_MS_FIELD_NUMBER: _builtins.int
     ACTOR_FIELD_NUMBER: _builtins.int
+    DRIVERS_FIELD_NUMBER: _builtins.int
     name: _builtins.str
     digest: _builtins.str
     put_at_ms: _builtins.int
     actor: _builtins.str
     @_builtins.property
     def settings(self) -> Global___PayloadMarkRow: ...
+    @_builtins.property
+    def drivers(self) -> _containers.RepeatedCompositeFieldContainer[Global___Pair]: ...
     def __init__(
         self,
         *,
@@ -593,10 +610,11 @@ class EnvironmentRow(_message.Message):
         settings: Global___PayloadMarkRow | None = ...,
         put_at_ms: _builtins.int = ...,
         actor: _builtins.str = ...,
+        drivers: _abc.Iterable[Global___Pair] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["settings", b"settings"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "digest", b"digest", "name", b"name", "put_at_ms", b"put_at_ms", "settings", b"settings"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "digest", b"digest", "drivers", b"drivers", "name", b"name", "put_at_ms", b"put_at_ms", "settings", b"settings"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -621,6 +639,7 @@ class DeploymentRow(_message.Message):
     BREACHES_FIELD_NUMBER: _builtins.int
     HELD_FIELD_NUMBER: _builtins.int
     REPEATS_FIELD_NUMBER: _builtins.int
+    DELETED_AT_MS_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     process: _builtins.str
     version: _builtins.str
@@ -636,6 +655,8 @@ class DeploymentRow(_message.Message):
     """Next due time of its time-of-day deadline."""
     repeats: _builtins.int
     """The generation for which an operator allowed earlier effects to be repeated."""
+    deleted_at_ms: _builtins.int
+    """0: the process is deployed."""
     @_builtins.property
     def pause(self) -> Global___PauseRow:
         """Absent if the process is not paused."""
@@ -668,10 +689,11 @@ class DeploymentRow(_message.Message):
         breaches: _abc.Iterable[Global___BreachesRow] | None = ...,
         held: Global___HeldRow | None = ...,
         repeats: _builtins.int = ...,
+        deleted_at_ms: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["held", b"held", "pause", b"pause"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["activated_at_ms", b"activated_at_ms", "actor", b"actor", "breaches", b"breaches", "due_ms", b"due_ms", "environment", b"environment", "former", b"former", "held", b"held", "pause", b"pause", "process", b"process", "purged_before_ms", b"purged_before_ms", "repeats", b"repeats", "replaced", b"replaced", "trigger_on", b"trigger_on", "trigger_since_ms", b"trigger_since_ms", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["activated_at_ms", b"activated_at_ms", "actor", b"actor", "breaches", b"breaches", "deleted_at_ms", b"deleted_at_ms", "due_ms", b"due_ms", "environment", b"environment", "former", b"former", "held", b"held", "pause", b"pause", "process", b"process", "purged_before_ms", b"purged_before_ms", "repeats", b"repeats", "replaced", b"replaced", "trigger_on", b"trigger_on", "trigger_since_ms", b"trigger_since_ms", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

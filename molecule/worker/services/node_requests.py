@@ -185,6 +185,7 @@ def _options(options: BuiltOptions) -> c.VersionOptions:
         durability=options.durability,
         hearing=c.Hearing(**asdict(options.hearing)) if options.hearing is not None else None,
         retain_ms=options.retain_ms,
+        requires=options.requires,
         deadline=c.Deadline(**asdict(options.deadline)) if options.deadline is not None else None,
     )
 
