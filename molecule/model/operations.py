@@ -86,6 +86,7 @@ class ApplyArguments(TypedDict, total=False):
     """The options for applying files to an environment."""
 
     settings_only: bool
+    prune: bool
 
 
 class ActivationArguments(ReasonArguments, total=False):
@@ -165,6 +166,12 @@ STOP_PROCESS = ActionOperation("stop", PauseArguments, idempotent=False)
 RESUME_PROCESS = ActionOperation("resume", PauseArguments, idempotent=True)
 SET_LOG_LEVEL = ActionOperation("log_level", LogLevelArguments, idempotent=True)
 SETTLE_KEY = ActionOperation("settle_key", SettleKeyArguments, idempotent=False)
+DELETE_PROCESS = ActionOperation(
+    "delete_process", ProcessArguments, idempotent=True, needs_worker=True
+)
+PLAN_DELETE_PROCESS = ActionOperation(
+    "plan_delete_process", ProcessArguments, idempotent=True, needs_worker=True
+)
 # A dry run sends no effects.
 DRY_RUN = ActionOperation("dry_run", DryRunArguments, idempotent=True)
 

@@ -11,7 +11,7 @@ from typing import Any, Final, Protocol
 
 from molecule.config import Limits
 from molecule.model.errors import InvalidInput, LimitExceeded, MoleculeError, NotFound, StorageFull
-from molecule.rpc import errors
+from molecule.rpc import errors, large_payloads
 from molecule.rpc.identity import Identity, caller
 from molecule.wire.v1 import peer_documents_pb2
 from molecule.wire.v1.peer_documents_pb2_grpc import (
@@ -113,19 +113,22 @@ class DocumentsService(PeerDocumentsServicer):
                 asked=first.size_bytes,
             )
         self._may_write(caller(), first.execution, first.token)
-        payload = bytearray(first.content)
+        parts = [first.content]
+        size_bytes = len(parts[0])
         async for part in request_iterator:
-            payload += part.content
-            if len(payload) > first.size_bytes:
+            parts.append(part.content)
+            size_bytes += len(parts[-1])
+            if size_bytes > first.size_bytes:
                 break
-        if len(payload) != first.size_bytes:
+        if size_bytes != first.size_bytes:
             raise InvalidInput(
                 f"the document does not have its declared size of {first.size_bytes} bytes"
             )
+        await large_payloads.wait_turn(size_bytes)
         # The assignment may have ended during the transfer.
         self._may_write(caller(), first.execution, first.token)
         try:
-            await self._store.put_with_digest(first.digest, bytes(payload))
+            await self._store.put_with_digest(first.digest, b"".join(parts))
         except StorageFull:
             if first.execution:
                 self._on_full()

@@ -13,6 +13,7 @@ from typing import Generic, TypeVar
 from google.protobuf.message import Message
 
 from molecule.config import Limits
+from molecule.rpc import large_payloads
 
 MessageT = TypeVar("MessageT", bound=Message)
 
@@ -57,6 +58,9 @@ class MessageQueue(Generic[MessageT]):
             await self._ready.wait()
         taken = [waiting.popleft()]
         size_bytes = taken[0].ByteSize()
+        if size_bytes >= large_payloads.LARGE_BYTES:
+            await large_payloads.wait_turn(size_bytes)
+            return taken
         while waiting and (size_bytes := size_bytes + waiting[0].ByteSize()) <= self._bytes_max:
             taken.append(waiting.popleft())
         return taken

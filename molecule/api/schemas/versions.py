@@ -2,8 +2,9 @@
 
 from typing import Any
 
-from molecule.api.schemas.responses import Deletion
 from pydantic import BaseModel, ConfigDict
+
+from molecule.api.schemas.responses import Deletion
 
 
 class _Answer(BaseModel):

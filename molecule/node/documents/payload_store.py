@@ -24,6 +24,7 @@ from molecule.model.errors import (
     Unavailable,
 )
 from molecule.model.naming.ids import Digest
+from molecule.rpc import large_payloads
 from molecule.wire.v1 import commands_pb2 as c
 
 _log = structlog.get_logger()
@@ -246,6 +247,8 @@ class PayloadStore:
                 )
         if content is None:
             raise NotFound(f"no voter has the document {digest}")
+        # Nearly every caller copies the document into a message.
+        await large_payloads.wait_turn(len(content))
         return content
 
     async def _fetch(self, digest: Digest) -> tuple[bytes | None, list[str]]:

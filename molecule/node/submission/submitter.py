@@ -35,6 +35,7 @@ from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission import listener_requests
+from molecule.rpc import large_payloads
 from molecule.scheduler import placement_hint
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
@@ -101,8 +102,9 @@ def body_digest(environment: str, process: str, content: bytes) -> str:
 
     The digest excludes the process version, so a retry after a deployment is the same submission.
     """
-    head = f"{environment}\0{process}\0\0".encode()
-    return hashlib.sha256(head + content).hexdigest()
+    digest = hashlib.sha256(f"{environment}\0{process}\0\0".encode())
+    digest.update(content)
+    return digest.hexdigest()
 
 
 class Submitter:
@@ -136,8 +138,9 @@ class Submitter:
         submissions is raised.
         """
         policy.check(actor, Action.SUBMIT)
-        self.check_sizes(request.submissions)
-        blocking_error = self._admission_error(actor, request)
+        largest_bytes = self.check_sizes(request.submissions)
+        await large_payloads.wait_turn(largest_bytes)
+        blocking_error = self._admission_error(actor, request, largest_bytes)
         deployment, version = self.find_deployment(request, or_deleted=True)
         if deployment.is_deleted:
             # Only repeated idempotency keys get a result, and they need no evaluation.
@@ -205,9 +208,9 @@ class Submitter:
     async def prepare_command(self, actor: Actor, request: d.SubmitRequest) -> c.SubmitExecution:
         """Validate a request with a single submission and return its command, uncommitted."""
         policy.check(actor, Action.SUBMIT)
-        self.check_sizes(request.submissions)
+        largest_bytes = self.check_sizes(request.submissions)
         if request.submissions[0].idempotency_key not in self._state().keys:
-            self._check_disk_space(actor, request.submissions)
+            self._check_disk_space(actor, largest_bytes)
         # The state machine decides whether a running execution may still start a deleted process.
         is_dispatch = actor.kind is ActorKind.EXECUTION
         deployment, version = self.find_deployment(request, or_deleted=is_dispatch)
@@ -262,9 +265,12 @@ class Submitter:
                 break
         return index, results
 
-    def check_sizes(self, submissions: Sequence[d.Submission]) -> None:
-        """Raise if the batch is empty, lacks an idempotency key or exceeds a size limit."""
-        limits = self._limits
+    def check_sizes(self, submissions: Sequence[d.Submission]) -> int:
+        """Return the size of the largest input.
+
+        Raises if the batch is empty, lacks an idempotency key or exceeds a size limit.
+        """
+        limits, largest_bytes = self._limits, 0
         if not submissions:
             raise InvalidInput("there is nothing to submit")
         if len(submissions) > limits.submissions_per_batch_max:
@@ -274,7 +280,9 @@ class Submitter:
                 asked=len(submissions),
             )
         for submission in submissions:
-            key = submission.idempotency_key
+            # Each access to a protobuf field copies it.
+            key, size_bytes = submission.idempotency_key, len(submission.input)
+            largest_bytes = max(largest_bytes, size_bytes)
             if not key:
                 raise InvalidInput("a submission needs an idempotency key")
             if len(key) > limits.idempotency_key_length_max:
@@ -284,16 +292,17 @@ class Submitter:
                     asked=len(key),
                 )
             if (
-                len(submission.input) > limits.submission_body_bytes_max
+                size_bytes > limits.submission_body_bytes_max
                 and not submission.begins_at
             ):
                 raise LimitExceeded(
                     limit="submission_body_bytes_max",
                     allowed=limits.submission_body_bytes_max,
-                    asked=len(submission.input),
+                    asked=size_bytes,
                 )
+        return largest_bytes
 
-    def _admission_error(self, actor: Actor, request: d.SubmitRequest) -> MoleculeError | None:
+    def _admission_error(self, actor: Actor, request: d.SubmitRequest, largest_bytes: int) -> MoleculeError | None:
         """Return the error that currently blocks new submissions, or None.
 
         The error is raised instead if no submission in the request can repeat an earlier one. A
@@ -309,7 +318,7 @@ class Submitter:
         )
         if blocking_error is None:
             try:
-                self._check_disk_space(actor, request.submissions)
+                self._check_disk_space(actor, largest_bytes)
             except StorageFull as full:
                 blocking_error = full
         if blocking_error is None or listener_requests.derives_keys(state, request):
@@ -322,10 +331,9 @@ class Submitter:
                 return blocking_error
         raise blocking_error
 
-    def _check_disk_space(self, actor: Actor, submissions: Sequence[d.Submission]) -> None:
+    def _check_disk_space(self, actor: Actor, largest_bytes: int) -> None:
         """Reject the batch if disk space is too low for its largest submission."""
-        inline_max = self._limits.payload_inline_bytes_max
-        has_documents = any(len(submission.input) > inline_max for submission in submissions)
+        has_documents = largest_bytes > self._limits.payload_inline_bytes_max
         self._check_disk(has_documents=has_documents, entry_point=actor.kind.value)
 
     def find_deployment(
@@ -385,18 +393,18 @@ class Submitter:
         input. It is also marked as expired, so that it cannot start if its key has just left the
         dedup window.
         """
+        content = submission.input
+        hashed = (deployment.environment, version.process, submission.content.encode() or content)
+        is_large = len(hashed[-1]) >= large_payloads.LARGE_BYTES
+        digest = await asyncio.to_thread(body_digest, *hashed) if is_large else body_digest(*hashed)
         return c.SubmitExecution(
             execution=new_execution_id(wall_ms()),
             idempotency_key=submission.idempotency_key,
-            body_digest=body_digest(
-                deployment.environment,
-                version.process,
-                submission.content.encode() or submission.input,
-            ),
+            body_digest=digest,
             environment=deployment.environment,
             process=version.process,
             version=version.id,
-            input=None if is_repeat else await self._payloads.payload(submission.input),
+            input=None if is_repeat else await self._payloads.payload(content),
             concurrency_key=stamp.concurrency_key,
             track=stamp.track,
             actor=wire_conversion.actor_to_wire(actor),
