@@ -128,7 +128,7 @@ def register_node(state: ClusterState, command: wire.RegisterNode, changes: Chan
         voter=command.voter,
         registered_at_ms=state.time_ms,
         signs=command.signs,
-        installed=frozenset(command.installed),
+        installed=tuple(command.installed),
         past_lives=past,
     )
     drain_commands.carry_over_drain(previous, node)

@@ -133,7 +133,7 @@ def _load_node(state: ClusterState, key: str, value: bytes) -> None:
         drain_actor=row.drain_actor,
         drain_index=row.drain_index,
         signs=row.signs,
-        installed=frozenset(row.installed),
+        installed=tuple(row.installed),
         duplicate_at_ms=row.duplicate_at_ms,
         duplicate_location=row.duplicate_location,
     )

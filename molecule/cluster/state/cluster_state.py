@@ -106,7 +106,7 @@ class Node:
     drain_actor: str = ""
     drain_index: int = 0
     """Log index of the command that started the drain; 0 if the node is not draining."""
-    installed: frozenset[str] = frozenset()
+    installed: tuple[str, ...] = ()
     """The node's extras and extensions. A node that reports none is assumed to have all."""
     duplicate_at_ms: int = 0
     duplicate_location: str = ""

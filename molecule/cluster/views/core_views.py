@@ -59,7 +59,7 @@ def node_view(state: ClusterState, node: Node) -> dict[str, Any]:
         "registered_at_ms": node.registered_at_ms,
         "lost_at_ms": node.lost_at_ms,
         "lost_reason": node.lost_reason,
-        "installed": sorted(node.installed),
+        "installed": list(node.installed),
         "duplicate_at_ms": node.duplicate_at_ms,
         "duplicate_location": node.duplicate_location,
     }

@@ -291,10 +291,7 @@ class Submitter:
                     allowed=limits.idempotency_key_length_max,
                     asked=len(key),
                 )
-            if (
-                size_bytes > limits.submission_body_bytes_max
-                and not submission.begins_at
-            ):
+            if size_bytes > limits.submission_body_bytes_max and not submission.begins_at:
                 raise LimitExceeded(
                     limit="submission_body_bytes_max",
                     allowed=limits.submission_body_bytes_max,
@@ -302,7 +299,9 @@ class Submitter:
                 )
         return largest_bytes
 
-    def _admission_error(self, actor: Actor, request: d.SubmitRequest, largest_bytes: int) -> MoleculeError | None:
+    def _admission_error(
+        self, actor: Actor, request: d.SubmitRequest, largest_bytes: int
+    ) -> MoleculeError | None:
         """Return the error that currently blocks new submissions, or None.
 
         The error is raised instead if no submission in the request can repeat an earlier one. A

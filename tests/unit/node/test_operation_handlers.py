@@ -53,7 +53,7 @@ def test_the_actions_that_need_no_current_replica(service: GatewayService) -> No
         "log_level",
     }
     assert names(CatchUp.SKIP) == {
-        *("apply", "cancel", "release", "fail", "steer", "table_put", "table_delete", "signal"),
+        *("cancel", "release", "fail", "steer", "table_put", "table_delete", "signal"),
         *("token", "admit_node", "authority", "transfer"),
     }
 
