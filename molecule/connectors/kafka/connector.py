@@ -235,8 +235,8 @@ class Kafka:
 
     async def _ensure_connected(self) -> "AIOKafkaClient":
         # Known limit: the client reads `servers` only once. If all brokers change address within
-        # three minutes, publishing fails until the worker restarts. A new client would also need new
-        # producer IDs.
+        # three minutes, publishing fails until the worker restarts. A new client would also need
+        # new producer IDs.
         if self._tokens is not None:
             await self._tokens.get()  # The library would hide the token server's error.
         async with self._connecting:

@@ -15,12 +15,12 @@ from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
 from molecule.connectors.amqp.connector import Amqp, classify_error, translate_library_cancellation
+from molecule.connectors.amqp.redelivery import as_published, republish_endangered
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.triggers import messages
-from molecule.triggers.brokers.amqp_redelivery import as_published, republish_endangered
 from molecule.triggers.messages import Intake, Message, header_to_json
 
 if TYPE_CHECKING:
