@@ -62,6 +62,7 @@ class PartReader:
         self, document: Document, options: ReadOptions, chunks: ChunksFrom, cursor: Cursor
     ) -> None:
         self.cursor = cursor
+        self.report = options.report
         self._document = document
         self._source = ResumableRecords(chunks, options, cursor.mark)
         self._records = self._records_from(cursor.next)
@@ -81,6 +82,9 @@ class PartReader:
         try:
             for record in () if self._read_error else self._records:
                 self.cursor = Cursor(record.number + 1, self._source.mark)
+                if 0 < until <= record.number:  # The row before `until` was blank.
+                    is_last = False
+                    break
                 if isinstance(record, BadRecord):
                     bad.append(self._bad_part(record))
                 else:

@@ -14,7 +14,10 @@ import time
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
+from functools import cached_property
 from typing import Any, Final
+
+import structlog
 
 from molecule.component.config import Config
 from molecule.component.formats import records
@@ -36,6 +39,8 @@ from molecule.model.document import Document
 from molecule.model.encoding.trace_context import HEADER
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId
+
+_log = structlog.get_logger()
 
 FIELDS: Final = {
     "format": Field.choice("Format of the message body.", records.FORMATS, default="json"),
@@ -100,7 +105,7 @@ class Message:
 
 
 class Intake:
-    """Parses and submits messages. It is stateless, and is built from the values of `FIELDS`."""
+    """Parses and submits messages. It is built from the values of `FIELDS`."""
 
     def __init__(self, config: Config, trigger: str) -> None:
         """Read the settings for the trigger type `trigger`. Raises `InvalidConfig`."""
@@ -115,6 +120,11 @@ class Intake:
             layout=read_layout(format_, config.anything("layout")),
         )
 
+    @cached_property
+    def _warnings(self) -> records.ReadReport:
+        """The warnings about all messages, so that a repeated one is logged once."""
+        return records.ReadReport()
+
     def admit(self, document: Document, names: Names) -> str:
         """Return the document's idempotency key from the `dedup` expression, or "" if unset.
 
@@ -128,6 +138,7 @@ class Intake:
         Acknowledge the messages after this call returns.
         """
         parsed = await asyncio.to_thread(self._documents, messages)
+        log_warnings(context, self._warnings, self._trigger)
         dead_letters: list[BadRecord] = []
         pending: list[_PendingSubmission] = []
         time_slicer = TimeSlicer()
@@ -155,7 +166,7 @@ class Intake:
         documents: list[Document] = []
         try:
             plain = _decompress(message.content, self._compression)
-            declared = self._declared
+            declared = replace(self._declared, report=records.ReadReport())
             if self._compression == "zip":
                 # The total size is within the limit. Each member is read as a file of its own.
                 plain, declared = message.content, replace(declared, compression="zip")
@@ -163,6 +174,8 @@ class Intake:
                 if isinstance(record, records.BadRecord):
                     return f"{record.location}: {record.reason}"
                 documents.append(self._document(message, len(documents), record.value))
+            for warning in declared.report.warnings:
+                self._warnings.warn(warning)
         except records.UnreadableInput as error:
             return str(error)
         return documents or "the message contains no records"
@@ -197,6 +210,12 @@ class TimeSlicer:
         if time.perf_counter() - self._started_s > _TIME_SLICE_S:
             await asyncio.sleep(0)
             self._started_s = time.perf_counter()
+
+
+def log_warnings(context: TriggerContext, report: records.ReadReport, source: str) -> None:
+    """Log each of a reader's warnings about the input `source` that has not been logged yet."""
+    for warning in report.take_warnings():
+        _log.warning("input_may_be_misread", process=context.process, source=source, reason=warning)
 
 
 def to_dead_letters(

@@ -19,6 +19,7 @@ from starlette.requests import Request
 from molecule.api.http.bodies import parse
 from molecule.api.http.problems import UnsupportedMediaType
 from molecule.api.ingress import multipart
+from molecule.component.formats.text_input import marked_charset
 from molecule.component.hmac_signatures import METHOD, PATH
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.model.document import Document
@@ -34,7 +35,7 @@ _MULTIPART_FORM: Final = "multipart/form-data"
 _BOUNDARY: Final = re.compile(r';\s*boundary=(?:"([^"]{1,200})"|([^;\s"]{1,200}))', re.IGNORECASE)
 _BINARY: Final = "application/octet-stream"
 _FORM_FIELDS_MAX: Final = 1_000
-_CHARSETS: Final = {"utf-8": "utf-8", "utf8": "utf-8", "us-ascii": "ascii", "iso-8859-1": "latin-1"}
+_CHARSETS: Final = {"utf-8": "utf-8", "utf8": "utf-8", "us-ascii": "ascii", "iso-8859-1": "latin-1", **{name: name for name in ("iso-8859-15", "windows-1252", "utf-16", "utf-16le", "utf-16be")}}
 _TOKEN_CHARACTERS: Final = frozenset("!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyz")
 
 
@@ -123,7 +124,7 @@ def decode_body(body: bytes, content_type: ContentType) -> Any:
     if content_type.media_type == _MULTIPART_FORM:
         return _group_fields(multipart.parse_parts(body, content_type.boundary))
     if content_type.media_type.startswith("text/"):
-        return _decode_text(body, content_type.charset)
+        return _decode_text(body, marked_charset(body) or content_type.charset)
     return body
 
 
@@ -173,7 +174,7 @@ def _decode_text(body: bytes, charset: str) -> str:
     try:
         return body.decode(charset)
     except UnicodeDecodeError:
-        raise InvalidInput(f"the body is not valid {charset}") from None
+        raise InvalidInput(f"the body is not valid {charset}; declare its charset in the content-type") from None
 
 
 def _parse_fields(text: str) -> dict[str, Any]:

@@ -58,6 +58,11 @@ def _raising(error: UnreadableInput) -> Iterator[_T]:
     raise error
 
 
+def marked_charset(content: bytes) -> str:
+    """Return the charset that a leading byte order mark selects, or "" if there is none."""
+    return next((name for mark, name in _BYTE_ORDER_MARKS.items() if content.startswith(mark)), "")
+
+
 def select_charset(
     chunks: Iterable[bytes], options: ReadOptions
 ) -> tuple[Iterator[bytes], ReadOptions]:
@@ -72,9 +77,7 @@ def select_charset(
     if not options.is_text and (not is_text or options.charset == "utf-16"):
         missing = (mark for mark, start in _UNMARKED_UTF16.items() if start.match(beginning))
         beginning = next(missing, b"") + beginning
-    charset = next(
-        (name for mark, name in _BYTE_ORDER_MARKS.items() if beginning.startswith(mark)), ""
-    )
+    charset = marked_charset(beginning)
     if charset:
         options.report.detected["charset"] = charset
     elif options.format in {"json", "json_lines"}:

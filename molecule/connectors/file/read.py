@@ -108,7 +108,8 @@ class BaseRead:
             values = tuple(_record_value(record, name) for record in read_all(chunks, declared))
         except UnreadableInput as error:
             raise data_error(f"{name}: {error}", field="path") from None
-        return Reply(values, f"{name}: {len(values)} records")
+        warnings = "".join(f"; warning: {warning}" for warning in declared.report.warnings)
+        return Reply(values, f"{name}: {len(values)} records{warnings}")
 
 
 @operation(

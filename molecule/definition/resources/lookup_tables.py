@@ -1,64 +1,45 @@
 """Parse a repository's lookup tables: CSV files whose first column is the row key."""
 
-import csv
-import re
-from itertools import islice
 from typing import Final
 
 from molecule.component.contract import Table
+from molecule.component.formats.reading import read
+from molecule.component.formats.records import BadRecord, ReadOptions, UnreadableInput
 from molecule.definition.syntax.findings import Findings
 
-_LINE: Final = re.compile(r"[^\r\n]*(?:\r\n|\r|\n)|[^\r\n]+")
-"""Matches one line of a CSV file. `str.splitlines` is not used, because it also splits at Unicode
-line separators.
-"""
+_NO_LAYOUT: Final = (
+    "a lookup table has no settings: save it as UTF-8, with the header on top and nothing below "
+    "the rows; a first line such as sep=; names the delimiter"
+)
 
 
 def read_table(name: str, content: bytes, findings: Findings) -> Table | None:
     """Parse a table. If it is invalid, report every bad row and return None."""
-    try:
-        text = content.decode("utf-8-sig")
-    except UnicodeDecodeError as error:
-        findings.add(
-            (content[: error.start].count(b"\n") + 1, 1), "", "the file is not valid UTF-8"
-        )
-        return None
-    reader = csv.reader(_LINE.findall(text), strict=True)
+    options = ReadOptions("csv", record_bytes_max=len(content) * 2)
     before = len(findings.errors)
     rows: dict[str, dict[str, str]] = {}
-    columns: tuple[str, ...] = ()
     try:
-        columns = tuple(next(islice(reader, 1), ()))
-        if not columns or len(set(columns)) != len(columns) or not all(columns):
-            findings.add(
-                (1, 1),
-                "",
-                "invalid CSV header: the first line must give every column a unique, "
-                "non-empty name",
-            )
-            return None
-        for row in reader:
-            if row:
-                _add_row(rows, row, columns, reader.line_num, findings)
-    except csv.Error as error:
-        findings.add((reader.line_num, 1), "", f"invalid CSV: {error}")
-    return Table(name, columns, rows) if len(findings.errors) == before else None
+        for record in read([content], options):
+            position = (record.line, 1)
+            if isinstance(record, BadRecord):
+                findings.add(position, "", *_with_hint(record.reason))
+                continue
+            column, key = next(iter(record.value.items()))
+            if not key:
+                findings.add(position, column, "the key in the first column is empty")
+            elif key in rows:
+                findings.add(position, column, f"duplicate key {key!r}")
+            else:
+                rows[key] = record.value
+    except UnreadableInput as error:
+        findings.add((1, 1), "", *_with_hint(str(error)))
+    for warning in options.report.warnings:
+        findings.warn((1, 1), "", *_with_hint(warning))
+    return Table(name, options.report.columns, rows) if len(findings.errors) == before else None
 
 
-def _add_row(
-    rows: dict[str, dict[str, str]],
-    row: list[str],
-    columns: tuple[str, ...],
-    line: int,
-    findings: Findings,
-) -> None:
-    if len(row) != len(columns):
-        findings.add(
-            (line, 1), "", f"the row has {len(row)} fields, but the header has {len(columns)}"
-        )
-    elif not row[0]:
-        findings.add((line, 1), columns[0], "the key in the first column is empty")
-    elif row[0] in rows:
-        findings.add((line, 1), columns[0], f"duplicate key {row[0]!r}")
-    else:
-        rows[row[0]] = dict(zip(columns, row, strict=True))
+def _with_hint(message: str) -> tuple[str, str]:
+    """Split a reader's message into its cause and a fix that does not need a setting."""
+    clauses = message.split("; ")
+    cause = [clause for clause in clauses if "layout." not in clause and "`charset`" not in clause]
+    return ("; ".join(cause), _NO_LAYOUT) if 0 < len(cause) < len(clauses) else (message, "")

@@ -17,7 +17,7 @@ FROM: Final = Field.texts(
 
 def input_text(document: Document, names: tuple[str, ...]) -> str:
     """Return the string at the path `names`. Raises a `data` error for any other value."""
-    value = _resolve_path(document, names)
+    value = input_value(document, names)
     if isinstance(value, str):
         return value
     raise data_error(f"from: must be a string, but is {_describe(value)}", field="from")
@@ -28,7 +28,7 @@ def input_bytes(document: Document, names: tuple[str, ...]) -> bytes:
 
     Raises a `data` error for any other value.
     """
-    value = _resolve_path(document, names)
+    value = input_value(document, names)
     if isinstance(value, bytes):
         return value
     if isinstance(value, str):
@@ -47,7 +47,8 @@ def emit_result(document: Document, result: str | bytes) -> Emit:
     return Emit(None, replace(document, value=result, media_type=media_type))
 
 
-def _resolve_path(document: Document, names: tuple[str, ...]) -> Any:
+def input_value(document: Document, names: tuple[str, ...]) -> Any:
+    """Return the value at the path `names`. Raises a `data` error if there is none."""
     value = document.value
     for depth, name in enumerate(names):
         if not isinstance(value, dict) or name not in value:

@@ -24,9 +24,10 @@ from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.streaming_split import part_of
 from molecule.expression.expression import NOTHING, data_error
-from molecule.model.document import Document, Stored
+from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.steps.lists.split_input import select_contents
 
 _PARTS_DEFAULT: Final = 10_000
 _PARTS_MAX: Final = 100_000
@@ -48,6 +49,17 @@ _LINE_END: Final = re.compile(r"\r\n|\r|\n")
                 "Format of the records in a string or bytes document. `lines` outputs "
                 "one string per line.",
                 (*FORMATS, LINES),
+                required=False,
+            ),
+            "from": Field.texts(
+                "Document field to parse with `format`, or a list of names for a nested field. It "
+                "holds a string, bytes, an uploaded file or an email's attachments. Default: the "
+                "document's whole value.",
+                required=False,
+            ),
+            "files": Field.text(
+                "Name pattern of the attachments or uploaded files to parse, such as `*.csv`. "
+                "Case is ignored. Default: all of them.",
                 required=False,
             ),
             "charset": Field.choice(
@@ -88,13 +100,17 @@ class Split:
         self._compression = config.text("compression")
         self._members = members_pattern(config)
         self._layout = read_layout(self._format or "", config.anything("layout"))
+        self._from = config.texts("from")
+        self._files = config.optional_text("files")
         self._max = config.integer("max")
         if (self._path is None) == (self._format is None):
             raise InvalidConfig("split needs exactly one of path and format")
+        if self._path is not None and (self._from or self._files):
+            raise InvalidConfig("from and files require format instead of path")
 
     def process(self, document: Document, context: StepContext) -> list[Emit]:
         """Emit the parts in order."""
-        values = self._items(document, context) if self._path else self._records(document)
+        values = self._items(document, context) if self._path else self._records(document, context)
         parts = list(islice(values, self._max + 1))
         if len(parts) > self._max:
             message = f"split: more than {self._max} parts (max)"
@@ -123,25 +139,27 @@ class Split:
             return iter(())
         return iter(value if isinstance(value, list) else [value])
 
-    def _records(self, document: Document) -> Iterator[Any]:
-        content, declared = document.value, self.declared()
-        if isinstance(content, Stored):
-            message = "format: stored bytes can only be split directly before a foreach"
-            raise data_error(message, field="format")
+    def _records(self, document: Document, context: StepContext) -> Iterator[Any]:
+        for name, content in select_contents(document, self._from, self._files):
+            yield from self._parse(name, content, context)
+
+    def _parse(self, name: str, content: str | bytes, context: StepContext) -> Iterator[Any]:
+        options = self.declared()
         if isinstance(content, str):
-            content, declared = content.encode(), replace(declared, charset="utf-8", is_text=True)
-        if not isinstance(content, bytes):
-            raise data_error("format: the document must be a string or bytes", field="format")
+            content, options = content.encode(), replace(options, charset="utf-8", is_text=True)
         is_lines = self._format == LINES
         if is_lines:
-            declared = replace(declared, format="text")
+            options = replace(options, format="text")
         try:
-            for record in read_all([content], declared):
+            for record in read_all([content], options):
                 if isinstance(record, BadRecord):
-                    raise data_error(f"{record.location}: {record.reason}", field="format")
+                    location = f"{name}:{record.place}" if name else record.location
+                    raise data_error(f"{location}: {record.reason}", field="format")
                 yield from _split_lines(record.value) if is_lines else [record.value]
         except UnreadableInput as error:
-            raise data_error(f"format: {error}", field="format") from None
+            raise data_error(f"{name or 'format'}: {error}", field="format") from None
+        for warning in options.report.warnings:
+            context.log(f"warning: {name}: {warning}" if name else f"warning: {warning}")
 
 
 def _split_lines(text: str) -> list[str]:

@@ -39,7 +39,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
-from molecule.triggers.messages import PERMANENT_REJECTIONS, TimeSlicer
+from molecule.triggers.messages import PERMANENT_REJECTIONS, TimeSlicer, log_warnings
 from molecule.triggers.watch.file_records import (
     EndOfFile,
     FileProgress,
@@ -248,6 +248,7 @@ class FileTrigger(ABC):
                     await self._submit_records(context, reading, parsed, thread)
             else:
                 await self._submit_whole(context, reading, read_all(content.chunks(), declared))
+            log_warnings(context, declared.report, file.display_name)
         except FileChanged:
             if await asyncio.to_thread(content.has_same_content):
                 return False

@@ -13,6 +13,8 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 from typing import Any, Final
 
+import structlog
+
 from molecule.component.streaming_split import Cursor, PartReader, Parts
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import RunnableProcess
@@ -23,6 +25,8 @@ from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.errors import MoleculeError, StepError
 from molecule.model.naming.ids import Digest, DocumentId
 from molecule.wire.v1 import commands_pb2 as c
+
+_log = structlog.get_logger()
 
 _OPEN_MAX: Final = 4
 _CHUNK_BYTES: Final = 256 * 1024
@@ -68,6 +72,9 @@ class RecordReader:
                 chunks = partial(self._chunks, document.value, loop)
                 reader = PartReader(document, step.component.declared(), chunks, cursor)
             batch = reader.take(size=size, until=until)
+            for warning in reader.report.take_warnings():
+                source = document.value.name
+                _log.warning("input_may_be_misread", step=step.path, source=source, reason=warning)
             self._open[step.path, document.id, batch.cursor] = reader
             while len(self._open) > _OPEN_MAX:
                 self._open.popitem(last=False)

@@ -17,7 +17,7 @@ from molecule.component.formats.delimited.rows import Dialect, Row
 from molecule.component.formats.records import ReadOptions, UnreadableInput
 from molecule.component.formats.text_input import NumberedLine, peek
 
-_SAMPLE_LINES: Final = 200
+_SAMPLE_LINES: Final = 100
 _SAMPLE_BYTES: Final = 256 * 1024
 _NAMES_SHOWN: Final = 10
 _NAME_LENGTH_MAX: Final = 60

@@ -101,6 +101,8 @@ async def test_key_of_the_caller_names_the_request_whatever_its_other_headers_ar
         ("application/json; charset=utf-8", b'{"a": 1}', {"a": 1}),
         ("application/vnd.x+json", b"[1]", [1]),
         ("text/csv; charset=iso-8859-1", b"\xe9", "é"),
+        ("text/csv; charset=windows-1252", b"\x80", "€"),
+        ("text/csv", "é".encode("utf-16"), "é"),
         ("application/x-www-form-urlencoded", b"a=1&b=2&b=3", {"a": "1", "b": ["2", "3"]}),
         ("application/pdf", b"%PDF", b"%PDF"),
     ],
