@@ -61,7 +61,7 @@ def test_the_delimiter_of_a_written_file_is_detected(rows, delimiter):
     st.lists(
         st.fixed_dictionaries(
             {
-                "n": st.none() | st.integers(-(2**63), 2**63) | st.floats(-1e9, 1e9, width=16),
+                "n": st.none() | st.integers(-(2**63), 2**63) | st.floats(-1e9, 1e9, width=32),
                 "day": st.none() | st.dates().map(str),
             }
         ),

@@ -35,7 +35,13 @@ _MULTIPART_FORM: Final = "multipart/form-data"
 _BOUNDARY: Final = re.compile(r';\s*boundary=(?:"([^"]{1,200})"|([^;\s"]{1,200}))', re.IGNORECASE)
 _BINARY: Final = "application/octet-stream"
 _FORM_FIELDS_MAX: Final = 1_000
-_CHARSETS: Final = {"utf-8": "utf-8", "utf8": "utf-8", "us-ascii": "ascii", "iso-8859-1": "latin-1", **{name: name for name in ("iso-8859-15", "windows-1252", "utf-16", "utf-16le", "utf-16be")}}
+_CHARSETS: Final = {
+    "utf-8": "utf-8",
+    "utf8": "utf-8",
+    "us-ascii": "ascii",
+    "iso-8859-1": "latin-1",
+    **{name: name for name in ("iso-8859-15", "windows-1252", "utf-16", "utf-16le", "utf-16be")},
+}
 _TOKEN_CHARACTERS: Final = frozenset("!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyz")
 
 
@@ -174,7 +180,9 @@ def _decode_text(body: bytes, charset: str) -> str:
     try:
         return body.decode(charset)
     except UnicodeDecodeError:
-        raise InvalidInput(f"the body is not valid {charset}; declare its charset in the content-type") from None
+        raise InvalidInput(
+            f"the body is not valid {charset}; declare its charset in the content-type"
+        ) from None
 
 
 def _parse_fields(text: str) -> dict[str, Any]:

@@ -32,7 +32,9 @@ def select_contents(
             raise data_error("from: must be a string, bytes or files", field="from")
         message = "format: the document must be a string or bytes; to parse a field, set `from`"
         raise data_error(message, field="format")
-    selected = [file for file in files if fnmatchcase(file["name"].lower(), (pattern or "*").lower())]
+    selected = [
+        file for file in files if fnmatchcase(file["name"].lower(), (pattern or "*").lower())
+    ]
     if not selected:
         names = ", ".join(file["name"] for file in files[:_NAMES_SHOWN]) or "none"
         raise data_error(

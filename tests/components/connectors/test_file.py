@@ -137,7 +137,7 @@ async def test_a_packed_bomb_is_an_error_before_it_fills_the_memory(
         ("csv", b"a,b\n1,2\n3\n", "a:3: the row has 1 fields, but the header has 2"),
         ("json", b"{", "invalid JSON"),
         ("text", b"\xff", "invalid utf-8"),
-        ("csv", b"", "must give every column a unique"),
+        ("csv", b"", "has no CSV header"),
     ],
 )
 async def test_a_bad_record_is_a_data_error_with_its_line(

@@ -203,7 +203,7 @@ async def test_bad_rows_are_kept_apart_with_line_and_reason_and_the_rest_goes_on
         "flights-1.csv:4",
         "flights-1.csv:5",
     ]
-    assert [reason.split(":")[0] for _, reason in cluster.bad] == [
+    assert [reason.split(":")[0].split(";")[0] for _, reason in cluster.bad] == [
         "the row has 1 fields, but the header has 2",
         "invalid utf-8 at byte 0 of the row",
         "invalid CSV",
@@ -241,8 +241,8 @@ async def test_a_file_with_a_failed_execution_goes_to_failed(tmp_path: Path) -> 
 @pytest.mark.parametrize(
     ("content", "kept", "told"),
     [
-        (b"", 0, "must give every column a unique"),
-        (b"a,a\n1,2\n", 0, "must give every column a unique"),
+        (b"", 0, "has no CSV header"),
+        (b"a,a\n1,2\n", 0, "2 columns have the name 'a'"),
         (gzip.compress(CSV.encode())[:-200], 2000, "is truncated"),
         (b"no gzip at all", 0, "invalid gzip data"),
     ],

@@ -148,16 +148,22 @@ def _is_title(candidate: Candidate, start: int, title_cells: int) -> bool:
     first, above, header, below = rows[0], rows[:start], rows[start], rows[start + 1 :]
     if _fit(above[1:], _width(first)) == 1 and has_typed_column(first, above[1:], rows_min=2):
         return False  # The file holds two tables.
+    if len(_filled(first)) >= len(_filled(header)):
+        return False  # The first row can be the header, even if it starts like a comment.
+    # With commas as the delimiter, such a file can be a valid one with a single column.
+    may_be_one_column = candidate.dialect.delimiter != "," and len(first[2]) == 1
+    is_uniform = bool(below) and _fit(below, _width(header)) == 1
+    if may_be_one_column and not is_uniform:
+        return False
     is_set_apart = header[0] > above[-1][0] + max(1, above[-1][1].count(b"\n"))
-    is_comment = title_cells == 0
+    is_narrow = title_cells * 2 <= len(_filled(header))
     if has_typed_column(header, below):
-        return is_set_apart or title_cells * 2 <= len(_filled(header))
-    # With only text below it, the row could be data. It is the header if the first row cannot be.
-    is_padded = len(first[2]) == len(header[2]) and title_cells * 2 <= len(_filled(header))
-    is_one_column = candidate.dialect.delimiter != "," and b"," not in first[1]
-    if is_comment:
-        return first[1].startswith(b"```") or start > 1 or _width(first) < _width(header)
-    return is_padded or (is_set_apart and not (is_one_column and _width(first) == 1))
+        return is_set_apart or is_narrow
+    # With only text below it, the row could be data, so the title must be unmistakable.
+    if not title_cells:
+        return is_uniform  # All rows above are comments.
+    is_padded = len(first[2]) == len(header[2]) and is_narrow
+    return is_padded or (is_set_apart and not may_be_one_column)
 
 
 def _is_header(row: Row, below: Sequence[Row]) -> bool:
@@ -212,7 +218,8 @@ def _is_table(candidate: Candidate) -> bool:
     if candidate.width <= 1:
         return False
     divided = sum(len(row[2]) > 1 for row in candidate.data)
-    return candidate.dialect.delimiter == "," or divided * 2 > len(candidate.data) - 1
+    is_comma = candidate.dialect.delimiter == ","
+    return is_comma or not candidate.data or divided * 2 > len(candidate.data)
 
 
 def _warn_about_one_column(others: Sequence[Candidate], options: ReadOptions) -> None:

@@ -93,6 +93,13 @@ def test_a_file_with_one_column_keeps_it(content):
     assert (outcome.records, outcome.bad) == ([{name: value} for value in values], {})
 
 
+def test_a_header_can_start_like_a_comment():
+    assert parse("# of items,note\nnone,x\n3,y\n4,z\n").records[0] == {
+        "# of items": "none",
+        "note": "x",
+    }
+
+
 def test_a_doubtful_header_is_not_guessed():
     assert "set layout.first_row" in parse("Staff\nname;town\nAnn;Halle\n").warnings
     outcome = parse("name\nSmith, Ann\nJones, Bob\n")

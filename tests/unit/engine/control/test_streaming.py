@@ -43,8 +43,7 @@ def test_what_is_no_such_file_fails_as_a_whole() -> None:
     assert ended.failure is not None
     assert (ended.failure.step, ended.state) == ("rows", ExecutionState.FAILED)
     assert ended.failure.message.startswith(
-        "rows.csv: invalid CSV header: the first line must give every column a unique, "
-        "non-empty name"
+        "rows.csv: invalid CSV header on line 1: 2 columns have the name 'a'"
     )
 
 
