@@ -186,4 +186,9 @@ def _libraries(snapshot: ClusterSnapshot) -> Iterator[Finding]:
                 hint = (
                     f"on that machine, {optional_extras.install_hint(extra)}, then restart the node"
                 )
-                yield Finding("fault", node.id, message, hint)
+                # The scheduler sends the work to the nodes that have the extra.
+                members = snapshot.cluster["cluster"].get("nodes", ())
+                is_covered = any(
+                    item["up"] and extra in item.get("installed", ()) for item in members
+                )
+                yield Finding("note" if is_covered else "fault", node.id, message, hint)

@@ -74,7 +74,9 @@ class ApplyPlanner:
         own = {built.process for built in reply.versions}
         others = {deployment.process for deployment in state.deployed_in(environment)} - own
         left_alone = set() if prune else others
-        settings = _changed_settings(current_settings, reply.environment_settings, left_alone)
+        known = {process for name, process in state.deployments if name == environment}
+        omitted = (own | known) - left_alone
+        settings = _changed_settings(current_settings, reply.environment_settings, omitted)
         processes = [
             await self._plan_process(
                 environment, built, reply.environment_settings, settings_changed=bool(settings)
@@ -158,14 +160,14 @@ def _change_kind(deployment: Deployment | None, built: w.BuiltVersion) -> str:
 
 
 def _changed_settings(
-    current: bytes, wanted: bytes, others: Collection[str]
+    current: bytes, wanted: bytes, omitted: Collection[str]
 ) -> list[dict[str, Any]]:
     """Return the environment settings that differ between `current` and `wanted`.
 
-    Settings that turn a trigger on or off are included only for the processes in `others`, because
-    the plan reports the rest with their process.
+    Settings that turn a trigger on or off are left out for the processes in `omitted`, which are
+    deleted or have their own entry in the plan.
     """
-    before, after = _flatten_settings(current, others), _flatten_settings(wanted, others)
+    before, after = _flatten_settings(current, omitted), _flatten_settings(wanted, omitted)
     return [
         {"name": name, "was": before.get(name), "becomes": after.get(name)}
         for name in sorted(before.keys() | after.keys())
@@ -173,7 +175,7 @@ def _changed_settings(
     ]
 
 
-def _flatten_settings(settings: bytes, others: Collection[str]) -> dict[str, Any]:
+def _flatten_settings(settings: bytes, omitted: Collection[str]) -> dict[str, Any]:
     if not settings:
         return {}
     parsed = orjson.loads(settings)
@@ -187,4 +189,4 @@ def _flatten_settings(settings: bytes, others: Collection[str]) -> dict[str, Any
             f"routes.{route}.{name}": value for name, value in route_settings["written"].items()
         }
     switches = parsed["triggers"].items()
-    return flat | {f"triggers.{name}": is_on for name, is_on in switches if name in others}
+    return flat | {f"triggers.{name}": is_on for name, is_on in switches if name not in omitted}

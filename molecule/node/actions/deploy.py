@@ -203,11 +203,12 @@ class Deployer:
                 continue
             version = state.versions[deployment.process, deployment.version]
             package = await self._sources.package(version)
-            description = await self._sources.describe(package, settings)
-            findings |= dict.fromkeys(
-                Finding(**finding) for finding in description["fit"]["findings"]
-            )
+            # The build has already checked its own versions against the settings.
+            if version.id != built.version:
+                fit = (await self._sources.describe(package, settings))["fit"]
+                findings |= dict.fromkeys(Finding(**finding) for finding in fit["findings"])
             options = c.VersionOptions(
+                requires=version.requires,
                 has_trigger=version.has_trigger,
                 listener=listener_routes.encode(version.listener),
                 gates=[c.GatePolicy(connection=gate.connection) for gate in version.gates],

@@ -41,7 +41,8 @@ class TriggerHealthClient:
         reports: p.TriggersReply | None = None
         if leader is not None and any(deployment["trigger_node"] for deployment in deployments):
             reports = await self._fetch(leader)
-        return [{**deployment, **health_fields(deployment, reports)} for deployment in deployments]
+        index = None if reports is None else index_reports(reports)
+        return [{**deployment, **health_fields(deployment, index)} for deployment in deployments]
 
     async def _fetch(self, leader: str) -> p.TriggersReply | None:
         try:
@@ -68,9 +69,21 @@ def health_reply(triggers: Mapping[NodeId, Sequence[p.Heartbeat.HeldTrigger]]) -
     return reply
 
 
-def health_fields(deployment: Deployment, reports: p.TriggersReply | None) -> dict[str, Any]:
+def index_reports(reports: p.TriggersReply) -> dict[tuple[Any, ...], w.TriggerHealth]:
+    """Return the reported health by node, environment, process and fencing token."""
+    return {
+        (report.node, status.environment, status.process, status.token): status.health
+        for report in reports.triggers
+        for status in (report.status,)
+    }
+
+
+def health_fields(
+    deployment: Deployment, reports: Mapping[tuple[Any, ...], w.TriggerHealth] | None
+) -> dict[str, Any]:
     """Return a deployment's trigger health fields. `reports` is None without a leader."""
-    reported = _find_health(deployment, reports)
+    names = ("trigger_node", "environment", "process", "trigger_token")
+    reported = (reports or {}).get(tuple(deployment[name] for name in names))
     health = reported if reported is not None else w.TriggerHealth()
     return {
         "trigger_state": _trigger_state(deployment, reported, has_reports=reports is not None),
@@ -86,15 +99,7 @@ def trigger_metrics(
     state: ClusterState, reports: p.TriggersReply, *, now_ms: int
 ) -> Iterator[TriggerSample]:
     """Yield the metrics of every trigger, given the health that the nodes reported."""
-    health_by_assignment = {
-        (
-            report.node,
-            report.status.environment,
-            report.status.process,
-            report.status.token,
-        ): report.status.health
-        for report in reports.triggers
-    }
+    health_by_assignment = index_reports(reports)
     for name, deployment in state.deployments.items():
         if deployment.is_deleted:
             continue
@@ -135,17 +140,6 @@ def with_restore_holds(state: ClusterState, deployments: Sequence[Deployment]) -
         {**deployment, "trigger_held": (deployment["environment"], deployment["process"]) in held}
         for deployment in deployments
     ]
-
-
-def _find_health(deployment: Deployment, reports: p.TriggersReply | None) -> w.TriggerHealth | None:
-    wanted = tuple(
-        deployment[name] for name in ("trigger_node", "environment", "process", "trigger_token")
-    )
-    for report in reports.triggers if reports is not None else ():
-        status = report.status
-        if (report.node, status.environment, status.process, status.token) == wanted:
-            return status.health
-    return None
 
 
 def _trigger_state(

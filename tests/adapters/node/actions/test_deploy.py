@@ -121,7 +121,12 @@ async def test_apply_that_the_worker_could_not_do_is_refused(node: OneNode) -> N
 
 
 async def test_apply_that_the_state_refuses_says_what_is_invalid(node: OneNode) -> None:
-    node.replies = [w.WorkerReply(versions=[w.BuiltVersion(process="", version="v7")])]
+    node.replies = [
+        w.WorkerReply(
+            versions=[w.BuiltVersion(process="", version="v7")],
+            environment_settings=b'{"connections": {}}',
+        )
+    ]
     with pytest.raises(InvalidInput, match="process is invalid"):
         await make_deployer(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
 

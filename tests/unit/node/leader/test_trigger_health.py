@@ -37,7 +37,7 @@ def heard(token: int = 4, health: w.TriggerHealth | None = FAILING) -> p.Trigger
 
 
 def test_a_failing_trigger_is_shown_with_its_last_error() -> None:
-    assert trigger_health.health_fields(a_deployment(), heard()) == {
+    assert trigger_health.health_fields(a_deployment(), trigger_health.index_reports(heard())) == {
         "trigger_state": "failing",
         "trigger_failures": 3,
         "trigger_last_success_at_ms": 5,
@@ -50,12 +50,16 @@ def test_a_failing_trigger_is_shown_with_its_last_error() -> None:
 def test_the_lag_of_a_trigger_is_shown_as_far_as_somebody_knows_it() -> None:
     health = TriggerHealthTracker(error_length_max=9)
     assert (
-        trigger_health.health_fields(a_deployment(), heard(health=health.snapshot()))["trigger_lag"]
+        trigger_health.health_fields(
+            a_deployment(), trigger_health.index_reports(heard(health=health.snapshot()))
+        )["trigger_lag"]
         is None
     )
     health.record_lag(0, now_ms=1)
     assert (
-        trigger_health.health_fields(a_deployment(), heard(health=health.snapshot()))["trigger_lag"]
+        trigger_health.health_fields(
+            a_deployment(), trigger_health.index_reports(heard(health=health.snapshot()))
+        )["trigger_lag"]
         == 0
     )
 
@@ -77,7 +81,9 @@ def test_the_lag_of_a_trigger_is_shown_as_far_as_somebody_knows_it() -> None:
 def test_the_state_of_a_trigger(
     fields: dict[str, object], answer: p.TriggersReply | None, state: str
 ) -> None:
-    result = trigger_health.health_fields(a_deployment(**fields), answer)
+    result = trigger_health.health_fields(
+        a_deployment(**fields), answer and trigger_health.index_reports(answer)
+    )
     assert (result["trigger_state"], result["trigger_failures"]) == (state, 0)
 
 
