@@ -95,6 +95,10 @@ class TriggerSubmission:
     """True if the idempotency key identifies one message or row that the source may redeliver
     indefinitely, as opposed to a key chosen by the sender or derived from the content.
     """
+    rerun_failed_before_ms: int = 0
+    """If the key belongs to an execution that failed before this cluster time, run the submission
+    as its retry, unless that could repeat a `once` effect. If 0, a known key never runs again.
+    """
 
 
 class SubmissionRefused(MoleculeError):
@@ -180,7 +184,7 @@ class TriggerContext(Protocol):
         """Submit executions and the trigger's read progress, retrying until all are committed.
 
         Returns the IDs of earlier executions with the same idempotency keys that failed or were
-        cancelled; they are not run again. Raises `SubmissionRefused` if any submission is
+        cancelled, and were not run again. Raises `SubmissionRefused` if any submission is
         permanently rejected.
         """
         ...
@@ -207,6 +211,9 @@ class TriggerContext(Protocol):
 
     def report_lag(self, messages: int) -> None:
         """Report the number of messages waiting at the source."""
+
+    def report_warning(self, message: str) -> None:
+        """Report a doubt about an event that was accepted, for the log and the trigger's status."""
 
     def report_fired(self, late_ms: int) -> None:
         """Count a scheduled execution that fired `late_ms` after its due time."""

@@ -230,6 +230,8 @@ class DeploymentShape(Levers, _Answer):
     trigger_last_success_at_ms: int
     trigger_last_error: str
     trigger_last_error_at_ms: int
+    trigger_last_warning: str = ""
+    trigger_last_warning_at_ms: int = 0
     trigger_lag: int | None
     failover: str
     timeout_ms: int

@@ -19,7 +19,7 @@ app = App(name="trigger", help="Inspect, pause, fire and rewind triggers.")
 _PATH: Final = "/api/v1/triggers"
 _COLUMNS: Final = (
     *("environment", "process", "state", "node", "last_success_at_ms", "lag", "failures"),
-    *("last_error", "paused_by"),
+    *("last_error", "last_warning", "paused_by"),
 )
 _Environment = Annotated[str, Parameter(help="Environment of the process. Default: dev.")]
 _Reason = Annotated[

@@ -43,6 +43,7 @@ other paths keep every field except `_FREE_TEXT_FIELDS`.
 _FREE_TEXT_FIELDS: Final = frozenset(
     {
         *("error", "last_error", "trigger_last_error", "files", "track"),
+        *("last_warning", "trigger_last_warning"),
         *("filter", "collects", "concurrency_key", "key"),
     }
 )

@@ -16,6 +16,7 @@ from molecule.cluster.rules import (
     cached_results,
     child_executions,
     document_refs,
+    event_reruns,
     fencing,
     step_records,
     stragglers,
@@ -101,6 +102,8 @@ def _record_intent(
 ) -> None:
     progress = ensure_progress(execution)
     progress.once_started = progress.once_started or _EFFECTS[requested.effect] is Effect.ONCE
+    if _EFFECTS[requested.effect] is Effect.ONCE:
+        event_reruns.count_lasting_effects(state, execution, 1, changes)
     intents = progress.intents
     former = intents.pop(key, None)
     if former is not None and former.request_digest:
@@ -158,6 +161,8 @@ def confirm_effects(state: ClusterState, command: wire.ConfirmEffects, changes: 
     intents = ensure_progress(execution).intents
     for key, how in confirmed.items():
         intents[key] = replace(intents[key], resolution=_CONFIRMED[how])
+        if intents[key].effect is Effect.ONCE and intents[key].resolution == "not_done":
+            event_reruns.count_lasting_effects(state, execution, -1, changes)
         changes.add_event(state, execution, "confirmed", {"effect": key, "how": how})
     for confirmation in command.confirmations:
         cached_results.confirm_result(execution, EffectKey(confirmation.effect_key))

@@ -18,6 +18,7 @@ from molecule.cluster.rules import (
     data_loss_window,
     dead_letter_resolution,
     document_refs,
+    event_reruns,
     fencing,
     item_queues,
     maintenance_mode,
@@ -82,6 +83,7 @@ def submit_execution(
     process's `overlap` policy.
     """
     is_redrive = command.HasField("redrive")
+    command = event_reruns.as_rerun(state, command)
     previous_outcome = _repeat_outcome(state, command)
     if previous_outcome is not None:
         if command.names_event and isinstance(previous_outcome, Applied):
@@ -127,6 +129,7 @@ def submit_execution(
     taken = item_queues.find(state, queue, command.item.serial) if command.item.queue else None
     if data_loss_window.flag_submission(state, execution, command, taken):
         facts |= data_loss_window.FACT
+    event_reruns.on_accepted(state, execution, command, changes)
     transitions.accept(state, execution, changes)
     changes.add_event(state, execution, "accepted", facts)
     if taken is not None:
@@ -175,6 +178,8 @@ def _outcome_for_known_key(state: ClusterState, command: wire.SubmitExecution) -
     original = state.executions.get(execution_id) or state.ended[execution_id]
     if original.body_digest != fingerprint(command.body_digest):
         return Rejected("key_conflict", {"execution": original.id})
+    if (successor := event_reruns.successor_outcome(state, original.id, command)) is not None:
+        return successor
     return Applied(
         original.token, {"execution": original.id, "state": original.state.value, "repeated": True}
     )
@@ -244,7 +249,9 @@ def limit_reached(state: ClusterState, name: DeploymentName) -> str:
 def is_overloaded(state: ClusterState, command: wire.SubmitExecution) -> bool:
     """Return whether the submission would be rejected because too many executions are open."""
     name = (command.environment, ProcessName(command.process))
-    return bool(limit_reached(state, name)) and _repeat_outcome(state, command) is None
+    if not limit_reached(state, name):
+        return False
+    return _repeat_outcome(state, event_reruns.as_rerun(state, command)) is None
 
 
 def _new_execution(

@@ -9,7 +9,13 @@ is never accepted as new.
 from collections import OrderedDict
 from typing import Final
 
-from molecule.cluster.rules import child_executions, diff_baselines, item_queues, key_claims
+from molecule.cluster.rules import (
+    child_executions,
+    diff_baselines,
+    event_reruns,
+    item_queues,
+    key_claims,
+)
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, Version
 from molecule.cluster.state.entry_changes import Changes, DirtyMarks
 from molecule.cluster.state.execution import EndedExecution, Execution
@@ -49,6 +55,9 @@ def remember(state: ClusterState, execution: Execution, version: Version, change
     key_claims.finish(state, execution, changes)
     item_queues.finish(state, execution, changes)
     diff_baselines.finish(state, execution, changes)
+    original = event_reruns.on_finished(state, execution, changes)
+    if original is not None and original.id not in state.stragglers:
+        _restart_window(state, changes.dirty, original)
     state.serial_last += 1
     changes.dirty.mark("ended", execution.id)
     put(
@@ -66,6 +75,7 @@ def remember(state: ClusterState, execution: Execution, version: Version, change
             ended_at_ms=state.time_ms,
             serial=state.serial_last,
             signals=tuple(signal.body_digest for signal in execution.signals.values()),
+            rerun=event_reruns.first_status(execution),
         ),
     )
 
@@ -93,10 +103,14 @@ def renew(state: ClusterState, execution: ExecutionId, changes: Changes) -> None
     window = ended.window_ms
     if state.time_ms - ended.ended_at_ms <= (window or state.bounds.dedup_window_ms) // 2:
         return
-    changes.dirty.mark("ended", execution)
+    _restart_window(state, changes.dirty, ended)
+
+
+def _restart_window(state: ClusterState, dirty: DirtyMarks, ended: EndedExecution) -> None:
+    dirty.mark("ended", ended.id)
     state.serial_last += 1
-    del state.ended[execution]
-    del state.windows[window][execution]
+    del state.ended[ended.id]
+    del state.windows[ended.window_ms][ended.id]
     put(state, ended._replace(ended_at_ms=state.time_ms, serial=state.serial_last))
 
 
@@ -127,6 +141,10 @@ def _try_remove(state: ClusterState, dirty: DirtyMarks, oldest: EndedExecution) 
     # Removing a future-dated key would make all keys created before then count as too old.
     if created_ms > state.time_ms:
         return False
+    if oldest.rerun == event_reruns.RUNNING and oldest.id not in state.stragglers:
+        # The key must outlive the rerun, or the event could be processed a second time.
+        _restart_window(state, dirty, oldest)
+        return True
     dirty.mark("ended", oldest.id)
     del state.ended[oldest.id]
     window_ids = state.windows[oldest.window_ms]

@@ -13,6 +13,7 @@ from molecule.cluster.rules import (
     child_executions,
     dead_letter_resolution,
     document_refs,
+    event_reruns,
     failover_tracking,
 )
 from molecule.cluster.state.cluster_state import ClusterState, Group
@@ -42,6 +43,8 @@ def record_steps(
         # Always record compensations: a retry looks them up here so that it does not repeat them.
         is_compensation = step.detail.startswith(COMPENSATION_PREFIX)
         changes.add_event(state, execution, "step", step_facts(state, step), always=is_compensation)
+        if is_compensation:
+            event_reruns.count_lasting_effects(state, execution, 1, changes)
         if is_compensation and execution.origin:
             compensated_step = step.detail.partition("\n")[0].removeprefix(COMPENSATION_PREFIX)
             origin_facts = {"execution": execution.id, "step": truncate(state, compensated_step)}

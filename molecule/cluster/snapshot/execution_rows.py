@@ -161,6 +161,8 @@ def execution_row(execution: Execution) -> state_pb2.ExecutionRow:
         expires_at_ms=execution.expires_at_ms,
         is_late=execution.is_late,
         trace=execution.trace,
+        is_rerunnable=execution.is_rerunnable,
+        lasting_effects=execution.lasting_effects,
         begins_at=execution.begins_at,
         accepted_serial=execution.accepted_serial,
         state=execution.state.value,
@@ -199,6 +201,8 @@ def encode_ended(state: ClusterState, key: str) -> bytes | None:
         serial=ended.serial,
         late_words=ended.stale_commands,
         signals=ended.signals,
+        rerun=ended.rerun,
+        successor=ended.successor,
     ).SerializeToString(deterministic=True)
 
 
@@ -306,6 +310,8 @@ def restore(state: ClusterState, key: str, value: bytes) -> None:
         expires_at_ms=row.expires_at_ms,
         is_late=row.is_late,
         trace=row.trace,
+        is_rerunnable=row.is_rerunnable,
+        lasting_effects=row.lasting_effects,
         begins_at=sys.intern(row.begins_at),
         accepted_serial=row.accepted_serial,
         state=_S(row.state),
@@ -342,4 +348,6 @@ def restore_ended(state: ClusterState, key: str, value: bytes) -> None:
         serial=row.serial,
         stale_commands=row.late_words,
         signals=tuple(row.signals),
+        rerun=row.rerun,
+        successor=row.successor,
     )

@@ -273,6 +273,10 @@ class Execution:
     """True once a breach of the process deadline has been reported."""
     trace: bytes = b""
     """The packed trace context of the parent span; see `model/encoding/trace_context.py`."""
+    is_rerunnable: bool = False
+    """True if its trigger may run it again after a failure; see `event_reruns.py`."""
+    lasting_effects: int = 0
+    """If rerunnable, the number of compensations and of `once` effects that may have happened."""
     progress: Progress | None = None
 
     @property
@@ -354,6 +358,10 @@ class EndedExecution(NamedTuple):
     """Number of stale commands recorded in the timeline; limited so that it cannot grow forever."""
     signals: tuple[bytes, ...] = ()
     """Fingerprints of the signals received, so that a repeated signal gets the same result."""
+    rerun: str = ""
+    """Whether its trigger may run it again; see `event_reruns.py`."""
+    successor: str = ""
+    """The latest execution that processed the same event again."""
 
 
 def ensure_progress(execution: Execution) -> Progress:

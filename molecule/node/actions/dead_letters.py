@@ -15,7 +15,7 @@ from typing import Any, Final
 from molecule.access import policy
 from molecule.access.policy import Action, Actor
 from molecule.cluster.handlers import dead_letter_commands
-from molecule.cluster.rules import dead_letter_resolution
+from molecule.cluster.rules import dead_letter_resolution, event_reruns
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
 from molecule.model import operations
@@ -141,7 +141,7 @@ class DeadLetterActions:
         content = await self._content(name, row, fields)
         command = c.SubmitExecution(
             execution=new_execution_id(wall_ms()),
-            idempotency_key=f"deadletter/{name}",
+            idempotency_key=f"{event_reruns.REDRIVE_KEY_PREFIX}{name}",
             body_digest=_digest(content, fields),
             actor=wire_conversion.actor_to_wire(actor),
             redrive=c.Redrive(
@@ -185,9 +185,9 @@ class DeadLetterActions:
         """
         if row.error_code == _BAD_RECORD_CODE:
             raise WrongState(
-                f"dead letter {name} is a record that a trigger could not read, so it "
-                "never reached a process and cannot be redriven: fix the record at its "
-                "source, then discard the dead letter"
+                f"dead letter {name} never reached a process, so it cannot be redriven "
+                f"({row.error}). Fix the record at its source or the trigger's settings, deliver "
+                "the file or message again, then discard the dead letter"
             )
         original = await self._payloads.read_row(row)
         if "document" not in fields:
@@ -216,6 +216,12 @@ class DeadLetterActions:
                 f"{row.execution} was purged, along with its keys: submit the document as "
                 "a new execution, then discard the dead letter"
             ) from error
+        rerun = event_reruns.completed_by(self._state(), original["origin"])
+        if rerun and not fields.get("repeat"):
+            raise Conflict(
+                f"the input of dead letter {name} has since been processed by execution {rerun}: "
+                "discard the dead letter, or process its document a second time (repeat)"
+            )
         request = d.SubmitRequest(
             process=row.process,
             environment=row.environment,

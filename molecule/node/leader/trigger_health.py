@@ -91,6 +91,8 @@ def health_fields(
         "trigger_last_success_at_ms": health.succeeded_at_ms,
         "trigger_last_error": health.error,
         "trigger_last_error_at_ms": health.failed_at_ms,
+        "trigger_last_warning": health.warning,
+        "trigger_last_warning_at_ms": health.warned_at_ms,
         "trigger_lag": health.lag if health.HasField("lag") else None,
     }
 

@@ -138,7 +138,7 @@ class Submitter:
         submissions is raised.
         """
         policy.check(actor, Action.SUBMIT)
-        largest_bytes = self.check_sizes(request.submissions)
+        largest_bytes = self.check_sizes(request)
         await large_payloads.wait_turn(largest_bytes)
         blocking_error = self._admission_error(actor, request, largest_bytes)
         deployment, version = self.find_deployment(request, or_deleted=True)
@@ -208,7 +208,7 @@ class Submitter:
     async def prepare_command(self, actor: Actor, request: d.SubmitRequest) -> c.SubmitExecution:
         """Validate a request with a single submission and return its command, uncommitted."""
         policy.check(actor, Action.SUBMIT)
-        largest_bytes = self.check_sizes(request.submissions)
+        largest_bytes = self.check_sizes(request)
         if request.submissions[0].idempotency_key not in self._state().keys:
             self._check_disk_space(actor, largest_bytes)
         # The state machine decides whether a running execution may still start a deleted process.
@@ -265,12 +265,13 @@ class Submitter:
                 break
         return index, results
 
-    def check_sizes(self, submissions: Sequence[d.Submission]) -> int:
+    def check_sizes(self, request: d.SubmitRequest) -> int:
         """Return the size of the largest input.
 
-        Raises if the batch is empty, lacks an idempotency key or exceeds a size limit.
+        Raises if the batch is empty, lacks an idempotency key or exceeds a size limit. The limit on
+        request bodies does not apply to a retry or redrive, whose input the cluster has stored.
         """
-        limits, largest_bytes = self._limits, 0
+        limits, submissions, largest_bytes = self._limits, request.submissions, 0
         if not submissions:
             raise InvalidInput("there is nothing to submit")
         if len(submissions) > limits.submissions_per_batch_max:
@@ -291,7 +292,8 @@ class Submitter:
                     allowed=limits.idempotency_key_length_max,
                     asked=len(key),
                 )
-            if size_bytes > limits.submission_body_bytes_max and not submission.begins_at:
+            is_stored = request.retry_of or submission.begins_at
+            if size_bytes > limits.submission_body_bytes_max and not is_stored:
                 raise LimitExceeded(
                     limit="submission_body_bytes_max",
                     allowed=limits.submission_body_bytes_max,

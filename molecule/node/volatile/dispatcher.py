@@ -138,7 +138,7 @@ class VolatileDispatcher:
             return None
         actor = listener_requests.submitting_actor(self._state(), request, self._authenticator)
         policy.check(actor, Action.SUBMIT)
-        self._submitter.check_sizes(request.submissions)
+        self._submitter.check_sizes(request)
         self._validate(request, wait_ms)
         if (paused := listener_requests.paused_error(self._state(), request)) is not None:
             raise paused

@@ -50,6 +50,10 @@ class FakeCluster:
     """
     failed: set[str] = field(default_factory=set)
     """The idempotency keys of the executions that count as failed."""
+    unrepeatable: set[str] = field(default_factory=set)
+    """The keys in `failed` whose executions performed a `once` effect, and so are never rerun."""
+    reruns: list[str] = field(default_factory=list)
+    """The idempotency keys of the failed executions that were run again."""
     accepts_max: int = 1_000
     """A batch with more submissions than this is rejected."""
     finished: bool = False
@@ -80,6 +84,17 @@ class FakeCluster:
             self.groups[group.group] = group
             self.fire = 0 if group.fired == self.fire else self.fire
             self.bad += [(record.place, record.reason) for record in group.bad_records]
+
+    def rerun_failed(self, submissions: Sequence[TriggerSubmission]) -> None:
+        """Forget failed executions of settled groups, where a submission asks for a rerun."""
+        for submission in submissions:
+            key = submission.idempotency_key
+            is_failed = key in self.failed and key in self.settled_keys
+            if submission.rerun_failed_before_ms and is_failed and key not in self.unrepeatable:
+                self.failed.remove(key)
+                self.settled_keys.remove(key)
+                del self.executions[key]
+                self.reruns.append(key)
 
     def progress(self, name: str) -> GroupProgress:
         """Return the committed progress of a submission group, such as the records of one file."""
@@ -163,6 +178,7 @@ class FakeTriggerContext(TriggerContext):
     clock_ms: int = 1_000_000
     waits: list[float] = field(default_factory=list)
     lags: list[int] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
     fired_late_ms: list[int] = field(default_factory=list)
     missed: int = 0
 
@@ -171,6 +187,7 @@ class FakeTriggerContext(TriggerContext):
     ) -> Sequence[str]:
         """Commit the submissions, and return the idempotency keys of those that failed earlier."""
         self._maybe_crash()
+        self.cluster.rerun_failed(submissions)
         keys = {submission.idempotency_key for submission in submissions}
         failed_before = sorted(keys & self.cluster.executions.keys() & self.cluster.failed)
         self.cluster.take(submissions, group)
@@ -214,6 +231,10 @@ class FakeTriggerContext(TriggerContext):
     def report_lag(self, messages: int) -> None:
         """Append the number of messages waiting at the source to `lags`."""
         self.lags.append(messages)
+
+    def report_warning(self, message: str) -> None:
+        """Append the message to `warnings`."""
+        self.warnings.append(message)
 
     def report_fired(self, late_ms: int) -> None:
         """Append how late a scheduled execution was accepted to `fired_late_ms`."""

@@ -15,6 +15,7 @@ from molecule.component.triggering import (
     BadRecord,
     GroupProgress,
     GroupRecord,
+    Stamp,
     SubmissionRefused,
     TriggerContext,
     TriggerSubmission,
@@ -71,6 +72,7 @@ class FileProgress:
     content: OpenFile
     group: str
     progress: GroupProgress
+    opened_at_ms: int
     through: int = 0
     rejected: int = 0
     bad: list[BadRecord] = field(default_factory=list)
@@ -95,6 +97,22 @@ class FileProgress:
         if isinstance(record.value, bytes):
             media_type = "application/octet-stream"
         return Document(DocumentId(str(at)), record.value, media_type, {TRIGGER_PROPERTY: facts})
+
+    def submission(
+        self, documents: Sequence[Document], name: str, stamp: Stamp, *, through: int = 0
+    ) -> TriggerSubmission:
+        """Build the submission of the file's part `name`, which is rerun if it failed earlier."""
+        # The key is based on the content, so a renamed copy of the file is the same submission.
+        key = f"{self.group}/{name}"
+        return TriggerSubmission(
+            tuple(documents),
+            key,
+            stamp,
+            content=key,
+            through=through,
+            came_at_ms=self.content.source.version.came_at_ms,
+            rerun_failed_before_ms=self.opened_at_ms,
+        )
 
     def add_bad_record(self, record: records.BadRecord) -> None:
         """Add a record that could not be parsed to the pending dead letters."""
@@ -129,8 +147,10 @@ def describe_earlier_failures(executions: Sequence[str]) -> str:
     """Explain why a file that was seen before is treated as failed."""
     return (
         f"this file was processed before, and {len(executions)} of its executions did not "
-        "complete. They are not rerun automatically: retry them, starting with "
-        f"{executions[0]}"
+        "complete. They were not rerun, because that could repeat a `once` effect, or because "
+        "they were already compensated, retried or redriven. Check `molecule why "
+        f"{executions[0]}`, then redrive its dead letters, or run all of it again with: "
+        f"molecule execution retry {executions[0]}"
     )
 
 

@@ -3,7 +3,7 @@
 A file is identified by the digest of its content, and a record by its number in the file. Reading a
 file again therefore submits the same idempotency keys. Each file has a progress record in the
 cluster (its group), which is committed together with the submissions, so a successor on another
-node resumes from it.
+node resumes from it. If a failed file arrives again, the cluster reruns its failed executions.
 
 Invariant: a file is moved only after all its executions have finished, and its progress record is
 deleted (settled) only after the move.
@@ -104,6 +104,11 @@ FIELDS: Final[Mapping[str, Field]] = {
     ),
 }
 """The fields that all file-watching triggers share."""
+ACROSS_FAILOVER: Final = (
+    "The next node resumes after the last committed record; nothing is submitted twice. "
+    "Within the process's `dedup_window`, a file with the same content as an earlier one reruns "
+    "only the executions that failed without performing a `once` effect."
+)
 
 
 class FileTrigger(ABC):
@@ -239,9 +244,9 @@ class FileTrigger(ABC):
             # The group is closed but empty: a delayed command from an earlier run recreated it. If
             # this is the same file after all, the idempotency keys catch that.
             progress = GroupProgress()
-        reading = FileProgress(self.name, content, group, progress)
+        reading = FileProgress(self.name, content, group, progress, context.now_ms())
+        declared = self._declared(context.client)
         try:
-            declared = self._declared(context.client)
             if self._per_document:
                 parsed = read(content.chunks(), declared)
                 with dedicated_thread() as thread:
@@ -271,6 +276,8 @@ class FileTrigger(ABC):
         except (records.UnreadableInput, OSError) as error:
             reading.add_dead_letter(reading.through, file.display_name, str(error), None)
             await context.submit((), reading.record(closed=True))
+        for warning in declared.report.warnings:
+            context.report_warning(f"{file.display_name}: {warning}")
         if reading.failed_before:
             scanner.failed_before.add(file.digest)
             reading.add_dead_letter(
@@ -343,12 +350,7 @@ class FileTrigger(ABC):
         if documents:
             stamp = self._stamp(context, reading, documents, 0)
             if stamp is not None:
-                key = f"{reading.group}/event"
-                came_at_ms = reading.content.source.version.came_at_ms
-                submission = TriggerSubmission(
-                    tuple(documents), key, stamp, content=key, came_at_ms=came_at_ms
-                )
-                submissions.append(submission)
+                submissions.append(reading.submission(documents, "event", stamp))
         reading.failed_before += await context.submit(submissions, reading.record(closed=True))
 
     def _submission(
@@ -361,13 +363,7 @@ class FileTrigger(ABC):
         stamp = self._stamp(context, reading, documents, record.number)
         if stamp is None:
             return None
-        # The key is based on the content, so a renamed copy of the file is the same submission.
-        key = f"{reading.group}/{record.number}"
-        through = record.number + 1
-        came_at_ms = reading.content.source.version.came_at_ms
-        return TriggerSubmission(
-            tuple(documents), key, stamp, content=key, through=through, came_at_ms=came_at_ms
-        )
+        return reading.submission(documents, str(record.number), stamp, through=record.number + 1)
 
     def _stamp(
         self, context: TriggerContext, reading: FileProgress, documents: list[Document], number: int

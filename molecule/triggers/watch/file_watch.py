@@ -3,7 +3,7 @@
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Spec
 from molecule.connectors.file.connector import File
-from molecule.triggers.watch.file_trigger import FIELDS, FileTrigger
+from molecule.triggers.watch.file_trigger import ACROSS_FAILOVER, FIELDS, FileTrigger
 from molecule.triggers.watch.folder_scanner import WatchedFolder
 from molecule.triggers.watch.local_folder import LocalFolder
 
@@ -20,12 +20,7 @@ from molecule.triggers.watch.local_folder import LocalFolder
             "file moves to the `after.failed` folder. The trigger is `failing` while the "
             "folder is missing."
         ),
-        across_failover=(
-            "The next node resumes after the last committed record; nothing is submitted "
-            "twice. Within the process's `dedup_window`, a file with the same content as "
-            "an earlier file does not run again, and moves to the `after.failed` folder "
-            "if any part of the earlier file failed."
-        ),
+        across_failover=ACROSS_FAILOVER,
         example=Example(
             config="""
                 type: file.watch

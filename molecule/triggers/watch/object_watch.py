@@ -3,7 +3,7 @@
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.object.connector import ObjectClient
-from molecule.triggers.watch.file_trigger import FIELDS, FileTrigger
+from molecule.triggers.watch.file_trigger import ACROSS_FAILOVER, FIELDS, FileTrigger
 from molecule.triggers.watch.folder_scanner import WatchedFolder
 from molecule.triggers.watch.object_folder import ObjectFolder
 
@@ -33,11 +33,7 @@ from molecule.triggers.watch.object_folder import ObjectFolder
             "folder. The trigger is `failing` while the store is unreachable."
         ),
         across_failover=(
-            "The next node resumes after the last committed record; nothing is submitted "
-            "twice. Within the process's `dedup_window`, an object with the same content "
-            "as an earlier object does not run again, and moves to the `after.failed` "
-            "folder if any part of the earlier object failed. The next node completes an "
-            "interrupted move (copy, then delete)."
+            f"{ACROSS_FAILOVER} The next node completes an interrupted move (copy, then delete)."
         ),
         example=Example(
             config="""

@@ -7,7 +7,7 @@ from molecule.component.registry import trigger
 from molecule.component.spec import Example, Spec
 from molecule.connectors.remote.connector import RemoteFiles
 from molecule.model.errors import InvalidConfig
-from molecule.triggers.watch.file_trigger import FIELDS, FileTrigger
+from molecule.triggers.watch.file_trigger import ACROSS_FAILOVER, FIELDS, FileTrigger
 from molecule.triggers.watch.folder_scanner import WatchedFolder
 from molecule.triggers.watch.remote_folder import RemoteFolder
 
@@ -28,12 +28,7 @@ def _spec(connector: str) -> Spec:
             "folder. A file with a line break in its name is ignored. The trigger is "
             "`failing` while the server or the folder is unavailable."
         ),
-        across_failover=(
-            "The next node resumes after the last committed record; nothing is submitted "
-            "twice. Within the process's `dedup_window`, a file with the same content as "
-            "an earlier file does not run again, and moves to the `after.failed` folder "
-            "if any part of the earlier file failed."
-        ),
+        across_failover=ACROSS_FAILOVER,
         example=Example(
             config=f"""
                 type: {connector}.watch

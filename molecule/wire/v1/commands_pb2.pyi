@@ -2064,6 +2064,7 @@ class SubmitExecution(_message.Message):
     TRACE_FIELD_NUMBER: _builtins.int
     CAME_AT_MS_FIELD_NUMBER: _builtins.int
     NAMES_EVENT_FIELD_NUMBER: _builtins.int
+    RERUN_FAILED_BEFORE_MS_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     idempotency_key: _builtins.str
     body_digest: _builtins.str
@@ -2093,6 +2094,10 @@ class SubmitExecution(_message.Message):
     names_event: _builtins.bool
     """The key identifies an event at the trigger's source, and stays in force while the source
     redelivers that event.
+    """
+    rerun_failed_before_ms: _builtins.int
+    """If the key's execution failed before this time and performed no `once` effect, this submission
+    retries it. 0: a known key never runs again.
     """
     @_builtins.property
     def input(self) -> Global___Payload:
@@ -2140,10 +2145,11 @@ class SubmitExecution(_message.Message):
         trace: _builtins.bytes = ...,
         came_at_ms: _builtins.int = ...,
         names_event: _builtins.bool = ...,
+        rerun_failed_before_ms: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "hint", b"hint", "input", b"input", "item", b"item", "redrive", b"redrive"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "begins_at", b"begins_at", "body_digest", b"body_digest", "came_at_ms", b"came_at_ms", "concurrency_key", b"concurrency_key", "environment", b"environment", "execution", b"execution", "expires_at_ms", b"expires_at_ms", "expires_in_ms", b"expires_in_ms", "group", b"group", "hint", b"hint", "idempotency_key", b"idempotency_key", "input", b"input", "item", b"item", "names_event", b"names_event", "origin", b"origin", "priority", b"priority", "process", b"process", "redrive", b"redrive", "trace", b"trace", "track", b"track", "trigger_token", b"trigger_token", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "begins_at", b"begins_at", "body_digest", b"body_digest", "came_at_ms", b"came_at_ms", "concurrency_key", b"concurrency_key", "environment", b"environment", "execution", b"execution", "expires_at_ms", b"expires_at_ms", "expires_in_ms", b"expires_in_ms", "group", b"group", "hint", b"hint", "idempotency_key", b"idempotency_key", "input", b"input", "item", b"item", "names_event", b"names_event", "origin", b"origin", "priority", b"priority", "process", b"process", "redrive", b"redrive", "rerun_failed_before_ms", b"rerun_failed_before_ms", "trace", b"trace", "track", b"track", "trigger_token", b"trigger_token", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

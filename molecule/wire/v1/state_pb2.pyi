@@ -1312,6 +1312,8 @@ class ExecutionRow(_message.Message):
     CALLERS_FIELD_NUMBER: _builtins.int
     IS_LATE_FIELD_NUMBER: _builtins.int
     TRACE_FIELD_NUMBER: _builtins.int
+    IS_RERUNNABLE_FIELD_NUMBER: _builtins.int
+    LASTING_EFFECTS_FIELD_NUMBER: _builtins.int
     id: _builtins.str
     environment: _builtins.str
     process: _builtins.str
@@ -1345,6 +1347,10 @@ class ExecutionRow(_message.Message):
     """Its deadline breach has been reported."""
     trace: _builtins.bytes
     """As in SubmitExecution."""
+    is_rerunnable: _builtins.bool
+    """Its trigger may run it again after a failure."""
+    lasting_effects: _builtins.int
+    """Compensations, and `once` effects that may have happened."""
     @_builtins.property
     def track(self) -> _containers.RepeatedCompositeFieldContainer[Global___Pair]: ...
     @_builtins.property
@@ -1394,10 +1400,12 @@ class ExecutionRow(_message.Message):
         callers: _abc.Iterable[_builtins.str] | None = ...,
         is_late: _builtins.bool = ...,
         trace: _builtins.bytes = ...,
+        is_rerunnable: _builtins.bool = ...,
+        lasting_effects: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["input", b"input", "progress", b"progress"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted_at_ms", b"accepted_at_ms", "accepted_serial", b"accepted_serial", "actor", b"actor", "attempts", b"attempts", "begins_at", b"begins_at", "body_digest", b"body_digest", "callers", b"callers", "changed_at_ms", b"changed_at_ms", "concurrency_key", b"concurrency_key", "deadline_at_ms", b"deadline_at_ms", "depth", b"depth", "environment", b"environment", "expires_at_ms", b"expires_at_ms", "group", b"group", "id", b"id", "idempotency_key", b"idempotency_key", "incarnation", b"incarnation", "input", b"input", "is_late", b"is_late", "node", b"node", "origin", b"origin", "priority", b"priority", "process", b"process", "progress", b"progress", "ready_serial", b"ready_serial", "reason", b"reason", "started_at_ms", b"started_at_ms", "state", b"state", "timeline_rows", b"timeline_rows", "token", b"token", "token_ended", b"token_ended", "trace", b"trace", "track", b"track", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted_at_ms", b"accepted_at_ms", "accepted_serial", b"accepted_serial", "actor", b"actor", "attempts", b"attempts", "begins_at", b"begins_at", "body_digest", b"body_digest", "callers", b"callers", "changed_at_ms", b"changed_at_ms", "concurrency_key", b"concurrency_key", "deadline_at_ms", b"deadline_at_ms", "depth", b"depth", "environment", b"environment", "expires_at_ms", b"expires_at_ms", "group", b"group", "id", b"id", "idempotency_key", b"idempotency_key", "incarnation", b"incarnation", "input", b"input", "is_late", b"is_late", "is_rerunnable", b"is_rerunnable", "lasting_effects", b"lasting_effects", "node", b"node", "origin", b"origin", "priority", b"priority", "process", b"process", "progress", b"progress", "ready_serial", b"ready_serial", "reason", b"reason", "started_at_ms", b"started_at_ms", "state", b"state", "timeline_rows", b"timeline_rows", "token", b"token", "token_ended", b"token_ended", "trace", b"trace", "track", b"track", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -1420,6 +1428,8 @@ class EndedRow(_message.Message):
     ENVIRONMENT_FIELD_NUMBER: _builtins.int
     PROCESS_FIELD_NUMBER: _builtins.int
     WINDOW_MS_FIELD_NUMBER: _builtins.int
+    RERUN_FIELD_NUMBER: _builtins.int
+    SUCCESSOR_FIELD_NUMBER: _builtins.int
     id: _builtins.str
     state: _builtins.str
     idempotency_key: _builtins.str
@@ -1433,6 +1443,10 @@ class EndedRow(_message.Message):
     process: _builtins.str
     window_ms: _builtins.int
     """Deduplication window; 0: the cluster's default."""
+    rerun: _builtins.str
+    """allowed | running | blocked | completed; empty: never rerun."""
+    successor: _builtins.str
+    """The latest execution that processed the same event again."""
     @_builtins.property
     def signals(self) -> _containers.RepeatedScalarFieldContainer[_builtins.bytes]:
         """Fingerprints of the id and content of each signal it received."""
@@ -1453,10 +1467,12 @@ class EndedRow(_message.Message):
         environment: _builtins.str = ...,
         process: _builtins.str = ...,
         window_ms: _builtins.int = ...,
+        rerun: _builtins.str = ...,
+        successor: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["body_digest", b"body_digest", "ended_at_ms", b"ended_at_ms", "environment", b"environment", "id", b"id", "idempotency_key", b"idempotency_key", "late_words", b"late_words", "process", b"process", "serial", b"serial", "signals", b"signals", "state", b"state", "token", b"token", "token_ended", b"token_ended", "window_ms", b"window_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["body_digest", b"body_digest", "ended_at_ms", b"ended_at_ms", "environment", b"environment", "id", b"id", "idempotency_key", b"idempotency_key", "late_words", b"late_words", "process", b"process", "rerun", b"rerun", "serial", b"serial", "signals", b"signals", "state", b"state", "successor", b"successor", "token", b"token", "token_ended", b"token_ended", "window_ms", b"window_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -399,6 +399,8 @@ class TriggerHealth(_message.Message):
     ERROR_FIELD_NUMBER: _builtins.int
     LAG_FIELD_NUMBER: _builtins.int
     LAGS_SINCE_MS_FIELD_NUMBER: _builtins.int
+    WARNING_FIELD_NUMBER: _builtins.int
+    WARNED_AT_MS_FIELD_NUMBER: _builtins.int
     succeeded_at_ms: _builtins.int
     """Last completed poll or accepted submission."""
     failures: _builtins.int
@@ -410,6 +412,9 @@ class TriggerHealth(_message.Message):
     """Number of messages waiting at the source; absent: unknown."""
     lags_since_ms: _builtins.int
     """Since when the lag has been continuously above 0; 0: no lag."""
+    warning: _builtins.str
+    """The last doubt about an event that was accepted."""
+    warned_at_ms: _builtins.int
     def __init__(
         self,
         *,
@@ -419,10 +424,12 @@ class TriggerHealth(_message.Message):
         error: _builtins.str = ...,
         lag: _builtins.int | None = ...,
         lags_since_ms: _builtins.int = ...,
+        warning: _builtins.str = ...,
+        warned_at_ms: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["_lag", b"_lag", "lag", b"lag"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["_lag", b"_lag", "error", b"error", "failed_at_ms", b"failed_at_ms", "failures", b"failures", "lag", b"lag", "lags_since_ms", b"lags_since_ms", "succeeded_at_ms", b"succeeded_at_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_lag", b"_lag", "error", b"error", "failed_at_ms", b"failed_at_ms", "failures", b"failures", "lag", b"lag", "lags_since_ms", b"lags_since_ms", "succeeded_at_ms", b"succeeded_at_ms", "warned_at_ms", b"warned_at_ms", "warning", b"warning"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType__lag: _TypeAlias = _typing.Literal["lag"]  # noqa: Y015
     _WhichOneofArgType__lag: _TypeAlias = _typing.Literal["_lag", b"_lag"]  # noqa: Y015

@@ -39,7 +39,14 @@ class TriggerHealthTracker:
         self._has_failed = True
         self._health.failures += 1
         self._health.failed_at_ms = now_ms
-        self._health.error = self._redact(escape_invalid(message))[: self._error_length_max]
+        self._health.error = self._sanitize(message)
+
+    def record_warning(self, message: str, *, now_ms: int) -> None:
+        """Record a warning, which does not count as a failure."""
+        self._health.warning, self._health.warned_at_ms = self._sanitize(message), now_ms
+
+    def _sanitize(self, message: str) -> str:
+        return self._redact(escape_invalid(message))[: self._error_length_max]
 
     def record_restart(self) -> None:
         """Start the first poll after a restart."""

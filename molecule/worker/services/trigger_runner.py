@@ -286,6 +286,11 @@ class TriggerRunner(TriggerContext):
         """Report the number of messages waiting at the source."""
         self.health.record_lag(messages, now_ms=self.now_ms())
 
+    def report_warning(self, message: str) -> None:
+        """Log a doubt about an accepted event, and show it with the trigger's status."""
+        _log.warning("trigger_warning", warning=message)
+        self.health.record_warning(message, now_ms=self.now_ms())
+
     def report_fired(self, late_ms: int) -> None:
         """Report that a scheduled execution was accepted, and how late."""
         self._metrics.record_schedule_fired(late_ms)
@@ -321,6 +326,7 @@ class TriggerRunner(TriggerContext):
             # not stop the trigger.
             came_at_ms=min(max(submission.came_at_ms, 0), instants.MS_MAX),
             names_event=submission.names_event,
+            rerun_failed_before_ms=submission.rerun_failed_before_ms,
         )
         if submission.queue:
             command.item.CopyFrom(c.QueueItem(queue=submission.queue, serial=submission.item))

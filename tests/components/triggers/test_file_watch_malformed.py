@@ -62,7 +62,7 @@ async def test_a_link_that_took_the_place_of_a_file_leads_nowhere(tmp_path: Path
 
 
 @pytest.mark.parametrize("per", ["document", "event"])
-async def test_a_failed_file_that_is_brought_again_is_not_taken_for_done(
+async def test_a_failed_file_with_once_effects_fails_again_and_names_the_retry(
     tmp_path: Path, per: str
 ) -> None:
     file = tmp_path / "flights-1.csv"
@@ -70,13 +70,13 @@ async def test_a_failed_file_that_is_brought_again_is_not_taken_for_done(
     cluster = Cluster()
     await live(tmp_path, cluster, a_trigger(per=per))
     first = next(iter(cluster.executions))
-    cluster.failed, cluster.finished = {first}, True
+    cluster.failed, cluster.unrepeatable, cluster.finished = {first}, {first}, True
     await live(tmp_path, cluster, a_trigger(per=per))
     (tmp_path / "failed" / "flights-1.csv").rename(file)
     await live(tmp_path, cluster, a_trigger(per=per))
     assert names(tmp_path) == ["failed/flights-1.csv"]
     ((place, result),) = cluster.bad
-    assert (place, result.endswith(first)) == ("flights-1.csv", True)
+    assert (place, result.endswith(f"molecule execution retry {first}")) == ("flights-1.csv", True)
 
 
 @pytest.mark.parametrize("per", ["document", "event"])
@@ -89,6 +89,7 @@ async def test_a_failed_file_that_is_brought_again_fails_whenever_its_trigger_di
     cluster = Cluster()
     await live(tmp_path, cluster, a_trigger(per=per))
     cluster.failed, cluster.finished = {next(iter(cluster.executions))}, True
+    cluster.unrepeatable = set(cluster.failed)
     await live(tmp_path, cluster, a_trigger(per=per))
     (tmp_path / "failed" / "flights-1.csv").rename(file)
     await live(tmp_path, cluster, a_trigger(per=per), dies_at=dies_at)

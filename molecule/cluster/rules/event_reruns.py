@@ -1,0 +1,144 @@
+"""Run a failed trigger event again when it is delivered again, such as a file that is put back.
+
+A rerun is a retry: it names the first execution as its origin, and so has the same effect keys. The
+dedup record of that first execution tracks what its successors (reruns, retries and redrives) did.
+
+Invariant: an event is rerun only if no execution completed it, and none of its executions may have
+performed a `once` effect or ran a compensation.
+"""
+
+from typing import Final
+
+from molecule.cluster.rules import child_executions
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied
+from molecule.cluster.state.entry_changes import Changes
+from molecule.cluster.state.execution import EndedExecution, Execution
+from molecule.cluster.state.hashing import fingerprint
+from molecule.model.naming import part_ids
+from molecule.model.naming.ids import ExecutionId, IdempotencyKey
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.wire.v1 import commands_pb2 as wire
+
+ALLOWED: Final = "allowed"
+RUNNING: Final = "running"
+BLOCKED: Final = "blocked"
+COMPLETED: Final = "completed"
+"""The values of `EndedExecution.rerun`. It is empty unless the submission set
+`rerun_failed_before_ms`, which older rules versions ignore.
+"""
+REDRIVE_KEY_PREFIX: Final = "deadletter/"
+
+
+def as_rerun(state: ClusterState, command: wire.SubmitExecution) -> wire.SubmitExecution:
+    """Return the submission as a retry of its key's failed execution if allowed, else unchanged."""
+    if not command.rerun_failed_before_ms:
+        return command
+    known = state.keys.get(IdempotencyKey(command.idempotency_key))
+    original = state.ended.get(known) if known is not None else None
+    if (
+        original is None
+        or original.rerun != ALLOWED
+        # A later failure belongs to this same delivery, whose command was sent twice.
+        or original.ended_at_ms >= command.rerun_failed_before_ms
+        or original.body_digest != fingerprint(command.body_digest)
+    ):
+        return command
+    rerun = wire.SubmitExecution()
+    rerun.CopyFrom(command)
+    rerun.origin = original.id
+    rerun.idempotency_key = f"{command.idempotency_key}/rerun/{command.execution}"
+    return rerun
+
+
+def successor_outcome(
+    state: ClusterState, original: ExecutionId, command: wire.SubmitExecution
+) -> Applied | None:
+    """Return the outcome of a repeated submission that a successor of `original` takes care of."""
+    ended = state.ended.get(original)
+    if ended is None or not command.rerun_failed_before_ms:
+        return None
+    running = state.executions.get(ExecutionId(ended.successor))
+    if ended.rerun == COMPLETED:
+        successor_state = ExecutionState.COMPLETED
+    elif running is not None and running.group == command.group:
+        successor_state = running.state
+    else:
+        return None
+    facts = {"execution": ended.successor, "state": successor_state.value, "repeated": True}
+    return Applied(0, facts)
+
+
+def completed_by(state: ClusterState, origin: str) -> str:
+    """Return the successor that completed the whole event of `origin`, or an empty string."""
+    ended = state.ended.get(ExecutionId(origin))
+    return ended.successor if ended is not None and ended.rerun == COMPLETED else ""
+
+
+def on_accepted(
+    state: ClusterState, execution: Execution, command: wire.SubmitExecution, changes: Changes
+) -> None:
+    """Start tracking a new execution if its event may be rerun."""
+    if not execution.origin:
+        execution.is_rerunnable = command.rerun_failed_before_ms > 0
+        return
+    original = state.ended.get(ExecutionId(execution.origin))
+    if original is not None and original.rerun in (ALLOWED, RUNNING):
+        # Only one successor is tracked at a time, so a concurrent one rules out further reruns.
+        execution.is_rerunnable = original.rerun == ALLOWED
+        status = RUNNING if execution.is_rerunnable else BLOCKED
+        _update(state, original, status, execution, changes)
+
+
+def count_lasting_effects(
+    state: ClusterState, execution: Execution, count: int, changes: Changes
+) -> None:
+    """Add to the effects that rule out a rerun. Those of a child count for its parent."""
+    whole = child_executions.parent_or_self(state, execution)
+    if whole.is_rerunnable:
+        changes.touch(whole)
+        whole.lasting_effects += count
+
+
+def first_status(execution: Execution) -> str:
+    """Return `EndedExecution.rerun` for an execution that has just finished."""
+    if not execution.is_rerunnable or execution.origin:
+        return ""
+    if execution.state is ExecutionState.COMPLETED:
+        return ""
+    return ALLOWED if _left_no_trace(execution) else BLOCKED
+
+
+def on_finished(
+    state: ClusterState, execution: Execution, changes: Changes
+) -> EndedExecution | None:
+    """Record a successor's result with its origin. Return the origin's record if it changed."""
+    original = state.ended.get(ExecutionId(execution.origin))
+    if original is None or original.rerun in ("", COMPLETED) or part_ids.parent_of(execution.id):
+        return None
+    if execution.state is ExecutionState.COMPLETED:
+        # A redrive processes one document, which may be only a part of the event.
+        is_part = execution.begins_at or execution.idempotency_key.startswith(REDRIVE_KEY_PREFIX)
+        status = BLOCKED if is_part else COMPLETED
+    else:
+        is_tracked = original.rerun == RUNNING and original.successor == execution.id
+        status = ALLOWED if is_tracked and _left_no_trace(execution) else BLOCKED
+    return _update(state, original, status, execution, changes)
+
+
+def _left_no_trace(execution: Execution) -> bool:
+    # After a restore, effects may have happened of which the cluster has no record.
+    is_restored = execution.progress is not None and bool(execution.progress.assume)
+    return not execution.lasting_effects and not is_restored
+
+
+def _update(
+    state: ClusterState,
+    original: EndedExecution,
+    status: str,
+    successor: Execution,
+    changes: Changes,
+) -> EndedExecution:
+    changes.dirty.mark("ended", original.id)
+    updated = state.ended[original.id] = original._replace(rerun=status, successor=successor.id)
+    return updated

@@ -1,0 +1,47 @@
+"""A watcher reruns the failed part of a file that arrives again, and reports reader warnings."""
+
+from contextlib import suppress
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from molecule.component.formats import reading
+from molecule.triggers.watch import file_trigger
+from tests.components.trigger_fakes import Cluster, Context, Idle
+from tests.components.triggers.test_file_watch import a_trigger, live, names
+
+
+@pytest.mark.parametrize("per", ["document", "event"])
+@pytest.mark.parametrize("dies_at", [-1, *range(6)])
+async def test_only_the_failed_execution_runs_again_and_only_once(
+    tmp_path: Path, per: str, dies_at: int
+) -> None:
+    file = tmp_path / "flights-1.csv"
+    file.write_text("a\nx\ny\n")
+    cluster = Cluster()
+    await live(tmp_path, cluster, a_trigger(per=per))
+    first = next(iter(cluster.executions))
+    cluster.failed, cluster.finished = {first}, True
+    await live(tmp_path, cluster, a_trigger(per=per))
+    (tmp_path / "failed" / "flights-1.csv").rename(file)
+    await live(tmp_path, cluster, a_trigger(per=per), dies_at=dies_at)
+    await live(tmp_path, cluster, a_trigger(per=per))
+    assert (names(tmp_path), cluster.reruns, cluster.bad) == (["done/flights-1.csv"], [first], [])
+
+
+@pytest.mark.parametrize(("per", "reader"), [("document", "read"), ("event", "read_all")])
+async def test_warnings_of_the_reader_are_reported_with_the_file_name(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, per: str, reader: str
+) -> None:
+    def doubting(chunks, options):
+        yield from reading.read(chunks, options)
+        options.report.warn("set layout.delimiter")
+
+    monkeypatch.setattr(file_trigger, reader, doubting)
+    (tmp_path / "flights-1.csv").write_text("a\nx\n")
+    client = SimpleNamespace(root=tmp_path, file_bytes_max=1000, record_bytes_max=1000)
+    context = Context(Cluster(finished=True), client)
+    with suppress(Idle):
+        await a_trigger(per=per).run(context)
+    assert context.warnings == ["flights-1.csv: set layout.delimiter"]

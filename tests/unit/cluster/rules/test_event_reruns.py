@@ -1,0 +1,96 @@
+"""A failed trigger event runs again when it is delivered again, but a `once` effect never does."""
+
+import pytest
+
+from molecule.model.effect import COMPENSATION_PREFIX
+from molecule.wire.v1 import commands_pb2 as wire
+from tests.unit.cluster.builders import Replica
+
+HOUR_MS = 3_600_000
+
+
+def deliver(replica: Replica, name: str, *, opened_ms_ago: int = 0) -> tuple[str, str]:
+    """Submit the one file, and return the execution that answers for it and its state."""
+    replica.at_ms += 10
+    before_ms = replica.at_ms - opened_ms_ago
+    facts = replica.submit(name, idempotency_key="file", rerun_failed_before_ms=before_ms).facts
+    return facts["execution"], facts["state"]
+
+
+def finish(replica: Replica, name: str, state: str, *, once: str = "", **fields) -> None:
+    token = replica.assign(name).value
+    if once:
+        replica.intend(name, token, "pay")
+        confirmation = {"effect_key": "pay", "how": once}
+        replica.say(
+            confirm_effects=wire.ConfirmEffects(
+                execution=name, token=token, confirmations=[confirmation]
+            )
+        )
+    replica.end(name, token, state, **fields)
+
+
+def failed_file(**options) -> Replica:
+    replica = Replica()
+    deliver(replica, "e1")
+    finish(replica, "e1", "FAILED", **options)
+    return replica
+
+
+@pytest.mark.parametrize("once", ["", "failed_definitely"])
+def test_a_failed_event_is_rerun_with_its_effect_keys_until_it_completes(once: str) -> None:
+    replica = failed_file(once=once)
+    for name, state in (("e2", "FAILED"), ("e3", "COMPLETED")):
+        assert deliver(replica, name) == (name, "PENDING")
+        assert deliver(replica, "resent") == (name, "PENDING")
+        assert replica.execution(name).origin == "e1"
+        finish(replica, name, state)
+    assert deliver(replica, "e4") == ("e3", "COMPLETED")
+
+
+def test_a_completed_event_is_not_rerun() -> None:
+    replica = Replica()
+    deliver(replica, "e1")
+    finish(replica, "e1", "COMPLETED")
+    assert deliver(replica, "e2") == ("e1", "COMPLETED")
+
+
+@pytest.mark.parametrize(
+    "options", [{"once": "sent"}, {"steps": [wire.StepRecord(detail=f"{COMPENSATION_PREFIX}pay")]}]
+)
+def test_a_once_effect_or_compensation_of_any_run_rules_out_a_rerun(options) -> None:
+    assert deliver(failed_file(**options), "e2") == ("e1", "FAILED")
+    replica = failed_file()
+    deliver(replica, "e2")
+    finish(replica, "e2", "FAILED", **options)
+    assert deliver(replica, "e3") == ("e1", "FAILED")
+
+
+def test_a_failure_of_the_current_delivery_is_not_rerun() -> None:
+    assert deliver(failed_file(), "resent", opened_ms_ago=20) == ("e1", "FAILED")
+
+
+@pytest.mark.parametrize(
+    ("begins_at", "outcome"), [("", ("manual", "COMPLETED")), ("pay", ("e1", "FAILED"))]
+)
+def test_work_of_a_retry_or_redrive_is_not_repeated(begins_at: str, outcome) -> None:
+    replica = failed_file()
+    replica.submit("manual", origin="e1", begins_at=begins_at)
+    finish(replica, "manual", "COMPLETED")
+    assert deliver(replica, "e2") == outcome
+
+
+def test_the_key_is_remembered_for_a_window_after_a_long_rerun() -> None:
+    replica = failed_file()
+    deliver(replica, "e2")
+    replica.at_ms += 2 * HOUR_MS
+    finish(replica, "e2", "COMPLETED")
+    replica.at_ms += HOUR_MS - 1_000
+    assert deliver(replica, "e3") == ("e2", "COMPLETED")
+
+
+def test_nothing_is_rerun_until_the_upgrade_is_finalized() -> None:
+    replica = Replica(rules=6)
+    deliver(replica, "e1")
+    finish(replica, "e1", "FAILED")
+    assert deliver(replica, "e2") == ("e1", "FAILED")
