@@ -17,8 +17,6 @@ from datetime import datetime
 from functools import cached_property
 from typing import Any, Final
 
-import structlog
-
 from molecule.component.config import Config
 from molecule.component.formats import records
 from molecule.component.formats.decompression import decompress
@@ -39,8 +37,6 @@ from molecule.model.document import Document
 from molecule.model.encoding.trace_context import HEADER
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId
-
-_log = structlog.get_logger()
 
 FIELDS: Final = {
     "format": Field.choice("Format of the message body.", records.FORMATS, default="json"),
@@ -213,9 +209,9 @@ class TimeSlicer:
 
 
 def log_warnings(context: TriggerContext, report: records.ReadReport, source: str) -> None:
-    """Log each of a reader's warnings about the input `source` that has not been logged yet."""
+    """Log the reader's new warnings about `source`, and show them in the trigger's status."""
     for warning in report.take_warnings():
-        _log.warning("input_may_be_misread", process=context.process, source=source, reason=warning)
+        context.report_warning(f"{source}: {warning}")
 
 
 def to_dead_letters(

@@ -253,7 +253,6 @@ class FileTrigger(ABC):
                     await self._submit_records(context, reading, parsed, thread)
             else:
                 await self._submit_whole(context, reading, read_all(content.chunks(), declared))
-            log_warnings(context, declared.report, file.display_name)
         except FileChanged:
             if await asyncio.to_thread(content.has_same_content):
                 return False
@@ -276,8 +275,7 @@ class FileTrigger(ABC):
         except (records.UnreadableInput, OSError) as error:
             reading.add_dead_letter(reading.through, file.display_name, str(error), None)
             await context.submit((), reading.record(closed=True))
-        for warning in declared.report.warnings:
-            context.report_warning(f"{file.display_name}: {warning}")
+        log_warnings(context, declared.report, file.display_name)
         if reading.failed_before:
             scanner.failed_before.add(file.digest)
             reading.add_dead_letter(

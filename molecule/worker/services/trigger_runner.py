@@ -288,7 +288,7 @@ class TriggerRunner(TriggerContext):
 
     def report_warning(self, message: str) -> None:
         """Log a doubt about an accepted event, and show it with the trigger's status."""
-        _log.warning("trigger_warning", warning=message)
+        _log.warning("input_may_be_misread", reason=message)
         self.health.record_warning(message, now_ms=self.now_ms())
 
     def report_fired(self, late_ms: int) -> None:
