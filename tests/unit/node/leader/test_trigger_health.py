@@ -43,6 +43,8 @@ def test_a_failing_trigger_is_shown_with_its_last_error() -> None:
         "trigger_last_success_at_ms": 5,
         "trigger_last_error": "no such folder",
         "trigger_last_error_at_ms": 9,
+        "trigger_last_warning": "",
+        "trigger_last_warning_at_ms": 0,
         "trigger_lag": None,
     }
 
