@@ -184,8 +184,10 @@ def _delayed_requests(run: Run) -> list[DelayedRequest]:
             frame.node.path,
             frame.node.connection or "",
             frame.tries,
-            frame.failed.code if frame.failed else "",
-            frame.failed.message[: run.limits.timeline_text_length_max] if frame.failed else "",
+            frame.failed.code if frame.failed and frame.tries else "",
+            frame.failed.message[: run.limits.timeline_text_length_max]
+            if frame.failed and frame.tries
+            else "",
             frame.due_ms if frame.held_by is WaitReason.RETRY else 0,
         )
         for frame in islice(frames, delayed_requests.LISTED_MAX)
