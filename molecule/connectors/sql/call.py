@@ -104,7 +104,7 @@ class SqlCall:
                 )
                 return Reply(shape_output(rows or [], self._rows), "already done")
             result = await client.dialect.call(connection, self._routine, request.body)
-            rows = await read_rows(result, rows_max=client.rows_max)
+            rows = await read_rows(result, client.dialect, rows_max=client.rows_max)
             if rows is None:
                 # Not a `limit` error, which would leave a `once` effect in doubt. This call is
                 # rolled back.

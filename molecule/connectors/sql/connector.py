@@ -7,7 +7,7 @@ before the commit request is definite.
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Callable, Collection, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlsplit
@@ -18,7 +18,9 @@ from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connectors.sql.dialects.base import (
     TLS_MODES,
+    WRITING_OPTION,
     Address,
+    ColumnType,
     Dialect,
     ServerSettings,
     check_columns,
@@ -37,6 +39,7 @@ from molecule.model.naming.ids import EffectKey
 from molecule.model.settings.optional_extras import install_hint
 
 if TYPE_CHECKING:
+    from sqlalchemy.engine import ExceptionContext
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
 
 _SQLITE: Final = re.compile(r"sqlite:///(?P<path>[^?]+)")
@@ -51,6 +54,8 @@ _SERVER_DIALECTS: Final[Mapping[str, type[Postgresql | Mysql | Oracle | SqlServe
 _EXPERIMENTAL: Final = (
     "; experimental: based on the vendor's documentation and never tested on a real server"
 )
+_READ_ONLY: Final = "; the server is read-only, so every write will fail"
+_OWN_TABLE: Final = re.compile(r"\bmolecule_(?:effects|answers|locks)\b")
 _WRITER: Final = re.compile(r"[A-Za-z0-9._-]{1,63}")
 _POOL_MAX: Final = 100
 _TEST_TIMEOUT_S: Final = 10
@@ -133,7 +138,6 @@ class Sql:
         self.rows_max = settings.integer("rows_max")
         self._target = urlsplit(settings.text("url")).netloc.rpartition("@")[2] or "the database"
         self._engine: AsyncEngine | None = None
-        self._columns: dict[str, Mapping[str, str]] = {}
 
     async def open(self) -> None:
         """Create the connection pool. The first call connects."""
@@ -148,6 +152,20 @@ class Sql:
                 error_class=ErrorClass.PERMANENT,
                 error_code="missing_library",
             ) from None
+        from sqlalchemy import event
+
+        event.listen(self._engine.sync_engine, "handle_error", self._reconnect_if_read_only)
+
+    def _reconnect_if_read_only(self, context: "ExceptionContext") -> None:
+        """Discard all pooled connections if a write has reached a read-only server.
+
+        After a failover the address leads to the new primary, but open connections stay on the
+        former one.
+        """
+        connection = context.connection
+        is_write = connection is not None and connection.get_execution_options().get(WRITING_OPTION)
+        if is_write and self.dialect.is_read_only_error(context.original_exception):
+            context.is_disconnect = True
 
     async def close(self) -> None:
         """Close all pooled connections."""
@@ -156,7 +174,7 @@ class Sql:
             self._engine = None
 
     async def test(self) -> str:
-        """Run `SELECT 1`, without creating a missing SQLite file."""
+        """Run `SELECT 1` and report a read-only server, without creating a missing SQLite file."""
         from sqlalchemy import literal_column, select
 
         if isinstance(self.dialect, Sqlite):
@@ -167,12 +185,14 @@ class Sql:
                 CallContext(EffectKey("test"), _TEST_TIMEOUT_S, until, lambda: None)
             ) as connection:
                 await connection.execute(select(literal_column("1")))
+                query = self.dialect.read_only_query
+                is_read_only = query and (await connection.exec_driver_sql(query)).scalar() == "yes"
         except StepError as failure:
             if failure.error_class is ErrorClass.PERMANENT:
                 raise
             raise unreachable(failure, self._target) from None
         is_tested = not isinstance(self.dialect, Oracle | SqlServer)
-        return "SELECT 1 succeeded" + ("" if is_tested else _EXPERIMENTAL)
+        return "SELECT 1 succeeded" + (_READ_ONLY if is_read_only else "") + ("" if is_tested else _EXPERIMENTAL)
 
     @asynccontextmanager
     async def write_transaction(self, call: CallContext) -> AsyncIterator["AsyncConnection"]:
@@ -184,12 +204,21 @@ class Sql:
                 self.dialect.write_lock(),
                 self._connection() as connection,
             ):
+                await connection.execution_options(**{WRITING_OPTION: True})
                 await self.dialect.begin_writing(connection, _remaining_s(call))
                 call.before_send()
                 yield connection
                 committing = True
                 await _commit(connection)
         except Exception as failure:
+            if not _is_molecule_error(failure) and self.dialect.is_read_only_error(failure):
+                message = self.dialect.classify_error(failure, committing=committing).message
+                raise transient_error(
+                    f"the database is read-only, as during a failover: {message}; if this "
+                    "persists, point the connection's url at the primary",
+                    "unavailable",
+                    sent=committing,
+                ) from failure
             raise self._classify_error(failure, committing=committing) from failure
 
     @asynccontextmanager
@@ -210,29 +239,24 @@ class Sql:
         """Claim an effect key in the current transaction; return False if already claimed."""
         return await self.dialect.claim_effect_key(connection, key)
 
-    async def columns(
-        self, connection: "AsyncConnection", table: str, wanted: Collection[str]
-    ) -> Mapping[str, str]:
-        """Return the declared type of each column of a table.
+    async def columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, ColumnType]:
+        """Return the type of each column of a table.
 
-        The types are cached, and read again if a column in `wanted` is not in the cache.
+        The types are read in every transaction, because a value converted for a column's former
+        type could be stored wrongly.
         """
-        cached = self._columns.get(table, {})
-        if not set(wanted) <= cached.keys():
-            cached = await self.dialect.read_columns(connection, table)
-            if not cached:
-                raise StepError(f"table {table} does not exist", error_class=ErrorClass.PERMANENT)
-            self._columns[table] = cached
-        return cached
+        columns = await self.dialect.read_columns(connection, table)
+        if not columns:
+            raise StepError(f"table {table} does not exist", error_class=ErrorClass.PERMANENT)
+        return columns
 
-    async def convert_row(
-        self, connection: "AsyncConnection", table: str, values: Mapping[str, Any]
+    def convert_row(
+        self, columns: Mapping[str, ColumnType], values: Mapping[str, Any]
     ) -> dict[str, Any]:
-        """Convert `values` to the types of the table's columns.
+        """Convert `values` to the types of their columns.
 
         Raises a data error that names the offending field.
         """
-        columns = await self.columns(connection, table, values)
         check_columns(values, columns)
         return {
             name: self.dialect.value(name, value, columns[name]) for name, value in values.items()
@@ -270,7 +294,8 @@ class Sql:
         if isinstance(failure, TimeoutError):
             return transient_error("timed out", "timed_out", sent=committing)
         if isinstance(failure, exc.SQLAlchemyError):
-            return self.dialect.classify_error(failure, committing=committing)
+            error = self.dialect.classify_error(failure, committing=committing)
+            return _explain_own_table(error, getattr(failure, "statement", None) or "")
         if isinstance(failure, OSError):
             return transient_error(
                 f"{type(failure).__name__}: {failure}", "unreachable", sent=committing
@@ -312,6 +337,21 @@ def _create_dialect(settings: Config, credential: Callable[[str], str]) -> Diale
     raise InvalidConfig(
         "url: must be sqlite:///PATH or SCHEME://USER@HOST:PORT/DATABASE, where SCHEME "
         "is postgresql, mariadb, mysql, oracle or sqlserver"
+    )
+
+
+def _explain_own_table(error: StepError, statement: str) -> StepError:
+    """Add the fix to the error if the database refused to create or use a bookkeeping table."""
+    table = _OWN_TABLE.search(statement)
+    if table is None or error.error_code != "statement":
+        return error
+    definition = f" with `{statement}`" if statement.startswith("CREATE TABLE") else ""
+    return StepError(
+        f"{error.message}. Molecule needs the table {table[0]} to write each row once: allow the "
+        f"connection's user to create tables, or have an administrator create it{definition} "
+        "and grant SELECT and INSERT on it",
+        error_class=error.error_class,
+        error_code=error.error_code,
     )
 
 

@@ -15,7 +15,7 @@ from molecule.model.effect import Effect
     Spec(
         summary="Delete the rows that match each document.",
         fields={
-            "table": Field.text("Table to delete from."),
+            "table": Field.text("Table to delete from, as `name` or `schema.name`."),
             "match": Field.texts(
                 "Columns that identify the rows to delete. The document, or `values` if set, "
                 "must supply a non-null value for each column."
@@ -67,7 +67,7 @@ class SqlDelete:
                 connection, call.effect_key
             ):
                 return Reply(({"rows": 0, "repeated": True},), "already done")
-            columns = await client.convert_row(connection, table, request.body)
+            columns = client.convert_row(await client.columns(connection, table), request.body)
             target = table_clause(table, columns)
             where = [target.c[name] == value for name, value in columns.items()]
             result = await connection.execute(target.delete().where(*where))

@@ -66,14 +66,12 @@ class SqlExecute:
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Return the number of changed rows, or 0 if the effect key was already claimed."""
-        from sqlalchemy import text
-
-        client.dialect.check_statement(self._statement.text)
+        client.dialect.check_statement(self._statement.source)
         async with client.write_transaction(call) as connection:
             if self._exactly_once and not await client.claim_effect_key(
                 connection, call.effect_key
             ):
                 return Reply(({"rows": 0, "repeated": True},), "already done")
-            result = await connection.execute(text(self._statement.text), request.body)
+            result = await client.dialect.run_statement(connection, self._statement, request.body)
             rows = max(result.rowcount, 0)
         return Reply(({"rows": rows, "repeated": False},), f"{rows} rows")

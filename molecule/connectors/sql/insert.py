@@ -10,7 +10,7 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import stored_results
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects.base import check_columns, check_identifier, to_document_value
+from molecule.connectors.sql.dialects.base import check_columns, check_identifier, check_table_name
 from molecule.connectors.sql.rows import EXACTLY_ONCE, as_row, table_clause
 from molecule.expression.expression import NOTHING
 from molecule.model.document import Document
@@ -30,7 +30,7 @@ building the statement blocks the event loop.
     Spec(
         summary="Insert each document as a row, or a list of rows in one transaction.",
         fields={
-            "table": Field.text("Table to insert into."),
+            "table": Field.text("Table to insert into, as `name` or `schema.name`."),
             "values": Field.mapping(
                 "Map of columns to expressions, or one expression that returns a row or "
                 "a list of rows. Defaults to the document.",
@@ -77,7 +77,7 @@ class SqlInsert:
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:
-        self._table = check_identifier(config.text("table"), "table")
+        self._table = check_table_name(config.text("table"))
         self._returning = tuple(
             check_identifier(name, "returning") for name in config.texts("returning")
         )
@@ -111,7 +111,9 @@ class SqlInsert:
                 connection, call.effect_key
             ):
                 return await self._reply_for_repeat(client, connection, call)
-            rows = [await client.convert_row(connection, self._table, row) for row in input_rows]
+            declared = await client.columns(connection, self._table)
+            check_columns(self._returning, declared)
+            rows = [client.convert_row(declared, row) for row in input_rows]
             if not self._returning:
                 for names, batch in _batches(rows):
                     target = table_clause(self._table, names)
@@ -140,14 +142,12 @@ class SqlInsert:
         self, client: Sql, connection: "AsyncConnection", rows: Sequence[Mapping[str, Any]]
     ) -> list[dict[str, Any]]:
         """Insert one row per statement, because multi-row results have no guaranteed order."""
-        columns = await client.columns(connection, self._table, self._returning)
-        check_columns(self._returning, columns)
         results = []
         for row in rows:
             target = table_clause(self._table, {*row, *self._returning})
             wanted = [target.c[name] for name in self._returning]
             filled = await client.dialect.insert_row(connection, target, row, wanted)
-            results.append({name: to_document_value(filled[name]) for name in self._returning})
+            results.append({name: client.dialect.document_value(filled[name]) for name in self._returning})
         return results
 
 

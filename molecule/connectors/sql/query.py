@@ -61,11 +61,9 @@ class SqlQuery:
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Return the rows as mappings; fail if there are more than `rows_max`."""
-        from sqlalchemy import text
-
         async with client.read_only(call) as connection:
-            result = await connection.execute(text(self._statement.text), request.body)
-            rows = await read_rows(result, rows_max=client.rows_max)
+            result = await client.dialect.run_statement(connection, self._statement, request.body)
+            rows = await read_rows(result, client.dialect, rows_max=client.rows_max)
         if rows is None:
             raise StepError(
                 f"the result has more than {client.rows_max} rows (rows_max)",

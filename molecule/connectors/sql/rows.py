@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.component.spec import Field
-from molecule.connectors.sql.dialects.base import check_identifier, is_identifier, to_document_value
+from molecule.connectors.sql.dialects.base import Dialect, check_identifier, check_table_name, is_identifier, split_table_name
 from molecule.expression.expression import NOTHING, data_error
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
@@ -36,7 +36,7 @@ class MatchedRow:
     """Determines the rows that a document refers to, from `table`, `match` and `values`."""
 
     def __init__(self, config: Config) -> None:
-        self.table = check_identifier(config.text("table"), "table")
+        self.table = check_table_name(config.text("table"))
         self.match = tuple(
             check_identifier(match_values, "match") for match_values in config.texts("match")
         )
@@ -73,9 +73,9 @@ class MatchedRow:
         self._check_match(row)
         return {name: row[name] for name in self.match}
 
-    def describe(self, row: Mapping[str, Any]) -> str:
+    def describe(self, row: Mapping[str, Any], table: str | None = None) -> str:
         """Return the table name and the row's `match` values as a readable string."""
-        return " ".join((self.table, *(f"{name}={row[name]}" for name in self.match)))
+        return " ".join((table or self.table, *(f"{name}={row[name]}" for name in self.match)))
 
     def _evaluate(self, document: Document, context: StepContext) -> Any:
         if self._rows_expression is not None:
@@ -103,13 +103,15 @@ def table_clause(name: str, columns: Collection[str]) -> "TableClause":
     """Return a SQLAlchemy table clause with quoted names."""
     from sqlalchemy import column, quoted_name, table
 
+    schema, name = split_table_name(name)
     return table(
         quoted_name(name, quote=True),
         *(column(quoted_name(each, quote=True)) for each in columns),
+        schema=None if schema is None else quoted_name(schema, quote=True),
     )
 
 
-async def read_rows(result: "CursorResult[Any]", *, rows_max: int) -> list[dict[str, Any]] | None:
+async def read_rows(result: "CursorResult[Any]", dialect: Dialect, *, rows_max: int) -> list[dict[str, Any]] | None:
     """Return the result's rows as documents, or None if there are more than `rows_max`.
 
     Converting many rows takes seconds, so this yields between batches to let the worker renew its
@@ -121,7 +123,7 @@ async def read_rows(result: "CursorResult[Any]", *, rows_max: int) -> list[dict[
         rows = result.fetchmany(_BATCH_ROWS)
         if len(converted) + len(rows) > rows_max:
             return None
-        converted += [dict(zip(names, map(to_document_value, row), strict=True)) for row in rows]
+        converted += [dict(zip(names, map(dialect.document_value, row), strict=True)) for row in rows]
         if len(rows) < _BATCH_ROWS:
             break
         await asyncio.sleep(0)

@@ -1,18 +1,19 @@
 """Parse the fixed, parameterized statement of `sql.query` and `sql.execute`."""
 
 import re
+from collections.abc import Callable
 from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
-from molecule.connectors.sql.dialects.base import check_storable
 from molecule.expression.expression import Expressions, data_error
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 
 _QUOTED: Final = re.compile(r"'(?:[^']|'')*'|\"(?:[^\"]|\"\")*\"|--[^\n]*|/\*.*?\*/", re.DOTALL)
 _SUMMARY_LENGTH: Final = 120
-_PLACEHOLDER: Final = re.compile(r"(?<![:\w]):([A-Za-z_]\w*)")
+_PLACEHOLDER: Final = re.compile(rf"{_QUOTED.pattern}|(?<![:\w]):([A-Za-z_]\w*)", re.DOTALL)
+"""Also matches literals and comments, so that their colons are skipped."""
 
 
 class Statement:
@@ -22,21 +23,33 @@ class Statement:
         source = config.text("statement")
         self.summary = " ".join(source.split())[:_SUMMARY_LENGTH]
         """The statement on one line, truncated for display."""
-        self.text = _QUOTED.sub(lambda quoted: quoted[0].replace(":", r"\:"), source)
-        """The statement with colons in literals and comments escaped, so that SQLAlchemy does not
-        treat them as parameters.
-        """
+        self.source = source
+        matches = [match for match in _PLACEHOLDER.finditer(source) if match[1]]
+        starts = [*(match.start() for match in matches), len(source)]
+        self.head = source[: starts[0]]
+        """The SQL before the first placeholder."""
+        self.placeholders = [
+            (match[1], source[match.end() : end])
+            for match, end in zip(matches, starts[1:], strict=True)
+        ]
+        """The name of each placeholder, and the SQL between it and the next."""
         self._parameters: Expressions = config.expressions("parameters")
-        bare = _QUOTED.sub(" ", source)
-        placeholders, parameter_names = set(_PLACEHOLDER.findall(bare)), set(self._parameters.items)
+        placeholders = {name for name, _ in self.placeholders}
+        parameter_names = set(self._parameters.items)
         if placeholders - parameter_names:
             raise InvalidConfig(f"parameters: :{min(placeholders - parameter_names)} has no value")
         if parameter_names - placeholders:
             raise InvalidConfig(
                 f"parameters: {min(parameter_names - placeholders)} is not used in the statement"
             )
-        if ";" in bare.rstrip().rstrip(";"):
+        if ";" in _QUOTED.sub(" ", source).rstrip().rstrip(";"):
             raise InvalidConfig("statement: must be a single statement")
+
+    def render(self, placeholder: Callable[[str], str] = ":{}".format) -> str:
+        """Return the SQL for `sqlalchemy.text`, with `placeholder(name)` for each placeholder."""
+        return _escape(self.head) + "".join(
+            placeholder(name) + _escape(following) for name, following in self.placeholders
+        )
 
     def values(self, document: Document, context: StepContext) -> dict[str, Any]:
         """Evaluate the parameters. A missing value is a data error, but null is allowed."""
@@ -47,4 +60,9 @@ class Statement:
                     f"parameters.{name}: the expression returned no value",
                     field=f"parameters.{name}",
                 )
-        return {name: check_storable(name, value) for name, value in evaluated.items()}
+        return evaluated
+
+
+def _escape(sql: str) -> str:
+    """Escape the colons in literals and comments, which SQLAlchemy would take for parameters."""
+    return _QUOTED.sub(lambda quoted: quoted[0].replace(":", r"\:"), sql)

@@ -1,7 +1,7 @@
 """The `sql.upsert` operation, which updates existing rows and inserts missing ones."""
 
 import zlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.config import Config
@@ -10,7 +10,7 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects import postgresql_bulk_upsert
-from molecule.connectors.sql.dialects.base import check_columns
+from molecule.connectors.sql.dialects.base import ColumnType, check_columns, split_table_name
 from molecule.connectors.sql.dialects.postgresql import Postgresql
 from molecule.connectors.sql.rows import MatchedRow, table_clause
 from molecule.model.document import Document
@@ -30,7 +30,7 @@ transaction takes.
     Spec(
         summary="Update or insert a row, or a list of rows, for each document.",
         fields={
-            "table": Field.text("Table to write to."),
+            "table": Field.text("Table to write to, as `name` or `schema.name`."),
             "match": Field.texts("Columns that identify a row. No unique constraint is required."),
             "values": Field.mapping(
                 "Map of columns to expressions, or one expression that returns a row or "
@@ -89,7 +89,7 @@ class SqlUpsert:
         is_list = isinstance(request.body, list)
         rows: list[dict[str, Any]] = request.body if is_list else [request.body]
         async with client.write_transaction(call) as connection:
-            declared = await client.columns(connection, self._row.table, _column_names(rows))
+            declared = await client.columns(connection, self._row.table)
             for row in rows:
                 check_columns(row, declared)
             if self._exactly_once and not await client.claim_effect_key(
@@ -105,7 +105,7 @@ class SqlUpsert:
                 return Reply(detail=f"{len(rows)} rows")
             for name in locks:
                 await client.dialect.lock_row(connection, name)
-            changed = [await self._write(client, connection, row) for row in rows]
+            changed = [await self._write(client, connection, declared, row) for row in rows]
         return Reply(
             detail=f"{len(rows)} rows"
             if is_list
@@ -113,22 +113,26 @@ class SqlUpsert:
         )
 
     def _lock_name(self, row: Mapping[str, Any]) -> str:
-        slot = zlib.crc32(self._row.describe(row).encode()) % _LOCK_SLOTS
-        return f"upsert {self._row.table} {slot}"
+        # Leave out the schema, so that writers exclude each other however they name the table.
+        _, table = split_table_name(self._row.table)
+        slot = zlib.crc32(self._row.describe(row, table).encode()) % _LOCK_SLOTS
+        return f"upsert {table} {slot}"
 
     async def _write(
-        self, client: Sql, connection: "AsyncConnection", row: Mapping[str, Any]
+        self, client: Sql, connection: "AsyncConnection", declared: Mapping[str, ColumnType], row: Mapping[str, Any]
     ) -> int:
         """Update the matching rows and return their number, or insert the row and return 0."""
-        columns = await client.convert_row(connection, self._row.table, row)
+        from sqlalchemy import func, select
+
+        columns = client.convert_row(declared, row)
         match, target = self._row.match, table_clause(self._row.table, row)
         where = [target.c[name] == columns[name] for name in match]
         rest = {name: value for name, value in columns.items() if name not in match}
         changed = await connection.execute(target.update().where(*where).values(rest or columns))
-        if changed.rowcount == 0:
+        count = changed.rowcount
+        if count < 0:  # The server reported no count, as SQL Server does after SET NOCOUNT ON.
+            matching = select(func.count()).select_from(target).where(*where)
+            count = (await connection.execute(matching)).scalar_one()
+        if count == 0:
             await connection.execute(target.insert().values(columns))
-        return changed.rowcount
-
-
-def _column_names(rows: Sequence[Mapping[str, Any]]) -> set[str]:
-    return {name for row in rows for name in row}
+        return count

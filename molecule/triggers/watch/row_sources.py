@@ -20,6 +20,8 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from molecule.component.contract import CallContext
 from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.dialects.base import ColumnType
+from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
 from molecule.connectors.sql.rows import read_rows, table_clause
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.payload import encode_value
@@ -33,6 +35,7 @@ if TYPE_CHECKING:
 _RESPONSE_TIMEOUT_S: Final = 60
 _COUNTED_MAX: Final = 10_000
 """Limit for counting the backlog. It is enough to show that the backlog is large."""
+_EXACT_WATERMARK: Final = "molecule_watermark"
 _SAMPLES: Final = 50
 """Maximum number of times that the newest row's position is recorded per safety margin
 (`margin_ms`).
@@ -46,6 +49,8 @@ class Row:
     value: dict[str, Any]
     key: Any
     name: bytes
+    position: list[Any] | None = None
+    """The exact watermark and the key, if the table is read by watermark."""
 
 
 class RowSource(Protocol):
@@ -120,7 +125,7 @@ class WatermarkSource:
             if until is None or not waiting:
                 return (), waiting
             due = [*new, *view.up_to(self._order, until)]
-            values = await view.rows(due, self._order, self._rows_max)
+            values = await view.rows(due, self._order, self._rows_max, exact=self._order[0])
         return [self._row(value) for value in values], waiting
 
     def position_after(self, taken: Sequence[Row]) -> Any:
@@ -132,7 +137,7 @@ class WatermarkSource:
         self._after = self._last_position(taken)
 
     def _last_position(self, taken: Sequence[Row]) -> list[Any] | None:
-        return [taken[-1].value[name] for name in self._order] if taken else self._after
+        return taken[-1].position if taken else self._after
 
     def _new_row_conditions(self, view: "_TableView") -> "list[ColumnElement[bool]]":
         if self._after is None:
@@ -141,12 +146,13 @@ class WatermarkSource:
 
     async def _last(self, view: "_TableView") -> list[Any] | None:
         """Return the position of the newest row."""
-        values = await view.rows(self._new_row_conditions(view), self._order, 1, backwards=True)
-        return [values[0][name] for name in self._order] if values else None
+        values = await view.rows(self._new_row_conditions(view), self._order, 1, backwards=True, exact=self._order[0])
+        return self._row(values[0]).position if values else None
 
     def _row(self, value: dict[str, Any]) -> Row:
-        position = [value[name] for name in self._order]
-        return Row(value, position[1], encode_value(position))
+        watermark, key = (value[name] for name in self._order)
+        exact = value.pop(_EXACT_WATERMARK, watermark)
+        return Row(value, key, encode_value(_identity([watermark, key])), [exact, key])
 
 
 class ChangeTableSource:
@@ -214,7 +220,7 @@ class ChangeTableSource:
 
         client, keys = self._client, [row.key for row in taken]
         async with client.write_transaction(_call()) as connection:
-            declared = await client.columns(connection, self._table, (self._key,))
+            declared = await client.columns(connection, self._table)
             table = table_clause(self._table, declared)
             values = [client.dialect.value(self._key, key, declared[self._key]) for key in keys]
             these = table.c[self._key].in_(values)
@@ -226,7 +232,20 @@ class ChangeTableSource:
 
     def _row(self, value: dict[str, Any]) -> Row:
         # Include the content, because the table may be truncated and its numbering restarted.
-        return Row(value, value[self._key], encode_value(value))
+        return Row(value, value[self._key], encode_value(_identity(value)))
+
+
+def _identity(value: Any) -> Any:
+    """Return a value in the form that identifies rows, in which large integers are strings.
+
+    Invariant: the form is the same in every release, or an upgrade would submit rows again.
+    """
+    if isinstance(value, dict):
+        return {name: _identity(item) for name, item in value.items()}
+    if isinstance(value, list):
+        return [_identity(item) for item in value]
+    is_large = isinstance(value, int) and abs(value) > SAFE_INTEGER_MAX
+    return str(value) if is_large or isinstance(value, str) else value
 
 
 def _fingerprint(row: Row) -> str:
@@ -264,7 +283,7 @@ class _TableView:
     client: Sql
     connection: "AsyncConnection"
     table: "TableClause"
-    declared: dict[str, str]
+    declared: dict[str, ColumnType]
 
     def after(self, order: tuple[str, str], position: Sequence[Any]) -> "list[ColumnElement[bool]]":
         """Return conditions for the rows after `position`, in a form that can use an index.
@@ -295,16 +314,25 @@ class _TableView:
         at_most: int,
         *,
         backwards: bool = False,
+        exact: str | None = None,
     ) -> list[dict[str, Any]]:
-        """Return the first matching rows in the given order."""
+        """Return the first matching rows in the given order.
+
+        If the driver rounds the column `exact`, each row also has its exact value under
+        `_EXACT_WATERMARK`. A rounded position would precede its own row, which would then be read
+        forever.
+        """
+        dialect, query = self.client.dialect, self.table.select()
+        if exact is not None:
+            text = dialect.watermark_text(self.table.c[exact], self.declared[exact])
+            query = query if text is None else query.add_columns(text.label(_EXACT_WATERMARK))
         by = [self.table.c[name] for name in order]
         result = await self.connection.execute(
-            self.table.select()
-            .where(*where)
+            query.where(*where)
             .order_by(*(column.desc() for column in by) if backwards else by)
             .limit(at_most)
         )
-        return await read_rows(result, rows_max=at_most) or []
+        return await read_rows(result, dialect, rows_max=at_most) or []
 
     async def count(self, where: "Sequence[ColumnElement[bool]]") -> int:
         """Count the matching rows, up to a limit."""

@@ -20,7 +20,7 @@ from molecule.component.triggering import (
     TriggerSubmission,
 )
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects.base import check_identifier
+from molecule.connectors.sql.dialects.base import check_identifier, check_table_name
 from molecule.model.document import Document
 from molecule.model.encoding.payload import decode_value, encode_value
 from molecule.model.errors import InvalidConfig, StepError
@@ -48,7 +48,7 @@ _ROWS_MAX: Final = 1_000
             "change table (an outbox)."
         ),
         fields={
-            "table": Field.text("Table or view to watch."),
+            "table": Field.text("Table or view to watch, as `name` or `schema.name`."),
             "key": Field.text(
                 "Column that uniquely identifies a row. Without `watermark`, this is the "
                 "sequence number that defines the order of the rows."
@@ -111,7 +111,7 @@ class SqlWatch:
     """Polls a database table on one node."""
 
     def __init__(self, config: Config) -> None:
-        self._table = check_identifier(config.text("table"), "table")
+        self._table = check_table_name(config.text("table"))
         self._key = check_identifier(config.text("key"), "key")
         self._watermark = _column(config, "watermark")
         self._mark = _column(config, "mark")

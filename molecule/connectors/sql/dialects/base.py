@@ -5,9 +5,6 @@ The `sql` connector selects the dialect by URL scheme.
 Invariant: an error is classified as definite only if the database certainly committed nothing.
 """
 
-import datetime as dt
-import decimal
-import math
 import re
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
@@ -24,7 +21,11 @@ if TYPE_CHECKING:
     from sqlalchemy import ColumnElement, CursorResult, TableClause
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
 
+    from molecule.connectors.sql.statement import Statement
+
 EFFECTS_TABLE: Final = "molecule_effects"
+WRITING_OPTION: Final = "molecule_write"
+"""The execution option that marks the connection of a write transaction."""
 TLS_MODES: Final = ("prefer", "verify", "require", "off")
 _PORTS: Final = {
     "postgres": 5432,
@@ -35,7 +36,9 @@ _PORTS: Final = {
     "sqlserver": 1433,
 }
 _IDENTIFIER: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_]{0,62}")
-_SAFE_INTEGER_MAX: Final = 2**53 - 1
+
+ColumnType = Any
+"""A column's type as `Dialect.read_columns` describes it. Only that dialect interprets it."""
 
 
 class Dialect(Protocol):
@@ -47,6 +50,8 @@ class Dialect(Protocol):
     """The column type for effect keys, which must be usable as a primary key."""
     text_type: str
     """The column type for strings of any length."""
+    read_only_query: str | None
+    """A query that returns `yes` if the server rejects all writes, as a replica does."""
 
     def create_engine(self) -> "AsyncEngine":
         """Create the connection pool without connecting."""
@@ -76,8 +81,8 @@ class Dialect(Protocol):
         """
         ...
 
-    async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
-        """Return the declared type of each column, or nothing if the table does not exist."""
+    async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, ColumnType]:
+        """Return the type of each column of `table` or `schema.table`, if the table exists."""
         ...
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
@@ -107,17 +112,37 @@ class Dialect(Protocol):
         """Raise `StepError` for a statement that a rollback would not undo."""
         ...
 
+    async def run_statement(
+        self, connection: "AsyncConnection", statement: "Statement", values: Mapping[str, Any]
+    ) -> "CursorResult[Any]":
+        """Run a statement from a process definition, converting its parameters."""
+        ...
+
     async def call(
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
     ) -> "CursorResult[Any]":
         """Call a stored function or procedure and return its rows."""
         ...
 
-    def value(self, name: str, value: Any, declared: str) -> "Any | ColumnElement[Any]":
+    def value(self, name: str, value: Any, declared: ColumnType) -> "Any | ColumnElement[Any]":
         """Convert a value for a column of the declared type.
 
         Raises a data error that names the field.
         """
+        ...
+
+    def document_value(self, value: Any) -> Any:
+        """Convert a value that the driver returned to its JSON form."""
+        ...
+
+    def watermark_text(
+        self, column: "ColumnElement[Any]", declared: ColumnType
+    ) -> "ColumnElement[Any] | None":
+        """Return an expression for a column's exact value, if the driver would round it."""
+        ...
+
+    def is_read_only_error(self, error: BaseException) -> bool:
+        """Return whether a write failed because the server or transaction is read-only."""
         ...
 
     def classify_error(self, error: Exception, *, committing: bool) -> StepError:
@@ -185,6 +210,21 @@ def check_identifier(name: str, field: str) -> str:
     return name
 
 
+def check_table_name(name: str) -> str:
+    """Return `name` if it is a valid `table` or `schema.table`; else raise `InvalidConfig`."""
+    if not all(map(is_identifier, name.split(".", 1))):
+        raise InvalidConfig(
+            f"table: {name!r} is not a valid table or column name; write `table` or `schema.table`"
+        )
+    return name
+
+
+def split_table_name(name: str) -> tuple[str | None, str]:
+    """Return the schema, if the name has one, and the table."""
+    schema, _, table = name.rpartition(".")
+    return schema or None, table
+
+
 def is_identifier(name: str) -> bool:
     """Return whether `name` is a valid table or column name."""
     return _IDENTIFIER.fullmatch(name) is not None
@@ -200,31 +240,16 @@ def check_storable(name: str, value: Any) -> Any:
     return value
 
 
-def check_columns(row: Collection[str], columns: Mapping[str, str]) -> None:
+def check_columns(row: Collection[str], columns: Collection[str]) -> None:
     """Raise a data error for the first field that is not a column of the table."""
     for name in row:
         if name not in columns:
             raise data_error(f"{name}: the table has no such column", field=name)
 
 
-def to_document_value(value: Any) -> Any:
-    """Convert a column value to a document value without losing precision."""
-    if isinstance(value, bool | str | bytes) or value is None:
-        return value
-    if isinstance(value, float):
-        # JSON cannot represent NaN or infinity and would store null instead.
-        return value if math.isfinite(value) else str(decimal.Decimal(value))
-    if isinstance(value, int):
-        return value if abs(value) <= _SAFE_INTEGER_MAX else str(value)
-    if isinstance(value, decimal.Decimal):
-        return format(value, "f")  # Avoids exponents such as 0E-8.
-    if isinstance(value, dt.datetime | dt.date | dt.time):
-        return value.isoformat()
-    if isinstance(value, list | tuple):
-        return [to_document_value(item) for item in value]
-    if isinstance(value, dict):
-        return {str(name): to_document_value(item) for name, item in value.items()}
-    return str(value)
+def is_writing(connection: "AsyncConnection") -> bool:
+    """Return whether the connection is in a write transaction."""
+    return bool(connection.sync_connection and connection.sync_connection.get_execution_options().get(WRITING_OPTION))
 
 
 def transient_error(message: str, code: str, *, sent: bool) -> StepError:

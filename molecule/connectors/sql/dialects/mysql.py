@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.connectors.sql.dialects import mysql_errors, mysql_routines
+from molecule.connectors.sql.dialects import mysql_errors, mysql_routines, mysql_statements
 from molecule.connectors.sql.dialects.base import (
     EFFECTS_TABLE,
     ServerSettings,
@@ -22,6 +22,10 @@ from molecule.connectors.sql.dialects.base import (
 from molecule.connectors.sql.dialects.mysql_driver import connect
 from molecule.connectors.sql.dialects.mysql_values import column_value
 from molecule.connectors.support import tls
+from molecule.connectors.sql.statement import Statement
+from molecule.connectors.sql.dialects.base import is_writing, split_table_name
+from molecule.connectors.sql.dialects.value_conversion import statement_values
+from molecule.connectors.sql.dialects.document_values import to_document_value
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
@@ -50,6 +54,10 @@ class Mysql:
     key_type = "VARBINARY(1000)"
     """Binary, because string columns compare case-insensitively."""
     text_type = "LONGTEXT"
+    read_only_query: str | None = (
+        "SELECT 'yes' FROM dual WHERE CAST(@@global.read_only AS CHAR) NOT IN ('0', 'OFF') "
+        "OR @@global.innodb_read_only"
+    )
 
     def __init__(self, server: ServerSettings) -> None:
         self._server = server
@@ -177,7 +185,7 @@ class Mysql:
         from sqlalchemy import exc
 
         try:
-            rows = await connection.exec_driver_sql(f"SHOW COLUMNS FROM `{table}`")
+            rows = await connection.exec_driver_sql(f"SHOW COLUMNS FROM {_quoted(*split_table_name(table))}")
         except exc.DBAPIError as failure:
             if mysql_errors.error_number(failure) != mysql_errors.NO_TABLE:
                 raise
@@ -207,29 +215,9 @@ class Mysql:
         self, connection: "AsyncConnection", target: "TableClause", row: Any, wanted: Any
     ) -> Mapping[str, Any]:
         """Insert a row. MariaDB uses RETURNING; MySQL selects the row by its primary key."""
-        from sqlalchemy import column as sql_column
-        from sqlalchemy import quoted_name, select
-
         if _is_mariadb(connection):
             return await insert_returning(connection, target, row, wanted)
-        insert_result = await connection.execute(target.insert().values(row))
-        keys = await connection.exec_driver_sql(
-            f"SHOW COLUMNS FROM `{target.name}` WHERE `Key` = 'PRI'"
-        )
-        where = []
-        for column in keys.mappings():
-            name = str(column["Field"])
-            if name not in row and "auto_increment" not in str(column["Extra"]):
-                raise StepError(
-                    "returning: MySQL looks up the new row by its primary key; provide a "
-                    f"value for {name}",
-                    error_class=ErrorClass.PERMANENT,
-                    error_code="statement",
-                )
-            key: ColumnElement[Any] = sql_column(quoted_name(name, quote=True))
-            where.append(key == row.get(name, insert_result.lastrowid))
-        selected = await connection.execute(select(*wanted).where(*where))
-        return dict(selected.mappings().one())
+        return await _insert_and_select(connection, target, row, wanted)
 
     def check_statement(self, statement: str) -> None:
         """Reject statements such as DDL, which implicitly commit the whole transaction."""
@@ -242,6 +230,13 @@ class Mysql:
                 error_code="statement",
             )
 
+    async def run_statement(
+        self, connection: "AsyncConnection", statement: Statement, values: Mapping[str, Any]
+    ) -> "CursorResult[Any]":
+        """Run a statement, and fail if the server misreads a parameter."""
+        converted = statement_values(values, exact_fractions=is_writing(connection))
+        return await mysql_statements.run_statement(connection, statement, converted)
+
     async def call(
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
     ) -> "CursorResult[Any]":
@@ -252,9 +247,52 @@ class Mysql:
         """Convert a value for a column of the declared type."""
         return column_value(name, value, declared)
 
+    def document_value(self, value: Any) -> Any:
+        """Convert a value that the driver returned to its JSON form."""
+        return to_document_value(value)
+
+    def watermark_text(self, column: "ColumnElement[Any]", declared: Any) -> None:
+        """Return nothing, because the driver reads every timestamp exactly."""
+
+    def is_read_only_error(self, error: BaseException) -> bool:
+        """Return whether a write failed because the server is read-only."""
+        return mysql_errors.is_read_only(error)
+
     def classify_error(self, error_: Exception, *, committing: bool) -> StepError:
         """Classify a database error by its error number."""
         return mysql_errors.classify_error(error_, committing=committing)
+
+
+async def _insert_and_select(
+    connection: "AsyncConnection", target: "TableClause", row: Any, wanted: Any
+) -> Mapping[str, Any]:
+    """Insert a row, then select it by its primary key or else its AUTO_INCREMENT column."""
+    from sqlalchemy import column, quoted_name, select
+
+    described = await connection.exec_driver_sql(
+        f"SHOW COLUMNS FROM {_quoted(target.schema, target.name)}"
+    )
+    columns = described.mappings().all()
+    generated = [str(each["Field"]) for each in columns if "auto_increment" in str(each["Extra"])]
+    keys = [str(each["Field"]) for each in columns if each["Key"] == "PRI"] or generated
+    missing = [name for name in keys if name not in row and name not in generated]
+    if missing or not keys:
+        fix = f"provide a value for {missing[0]}" if missing else f"add one to {target.name}"
+        raise StepError(
+            f"returning: MySQL looks up the new row by its primary key; {fix}",
+            error_class=ErrorClass.PERMANENT,
+            error_code="statement",
+        )
+    inserted = await connection.execute(target.insert().values(row))
+    # The server also generates a number if the row has null or 0.
+    values = {**row, **{name: row.get(name) or inserted.lastrowid for name in generated}}
+    where = [column(quoted_name(name, quote=True)) == values[name] for name in keys]
+    selected = await connection.execute(select(*wanted).where(*where))
+    return dict(selected.mappings().one())
+
+
+def _quoted(schema: str | None, table: str) -> str:
+    return f"`{table}`" if schema is None else f"`{schema}`.`{table}`"
 
 
 def _is_mariadb(connection: "AsyncConnection") -> bool:

@@ -7,7 +7,7 @@ the middle can fake. This module prevents that, and decodes values as documents 
 from datetime import UTC, datetime
 from typing import Any
 
-import orjson
+from molecule.model.encoding import lossless_json
 
 
 async def connect(*, needs_tls: bool, **options: Any) -> Any:
@@ -17,6 +17,13 @@ async def connect(*, needs_tls: bool, **options: Any) -> Any:
 
     class TlsCheckingConnection(aiomysql.Connection):  # type: ignore[misc]  # Untyped library.
         """Checks the server's TLS capability before it sends credentials."""
+
+        warnings: Any = ()
+        """The warnings of the last statement that had any."""
+
+        async def show_warnings(self) -> None:
+            """Keep the warnings. The driver would print them, and they quote users' data."""
+            self.warnings = await super().show_warnings()
 
         async def open(self) -> "TlsCheckingConnection":
             await self._connect()
@@ -57,5 +64,5 @@ def _decoders() -> dict[int, Any]:
         FIELD_TYPE.TIMESTAMP: decode_timestamp,
         FIELD_TYPE.TIME: str,
         FIELD_TYPE.BIT: int.from_bytes,
-        FIELD_TYPE.JSON: orjson.loads,
+        FIELD_TYPE.JSON: lossless_json.loads,
     }

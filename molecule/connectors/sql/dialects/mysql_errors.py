@@ -24,13 +24,15 @@ _INTEGRITY: Final = frozenset(
     {DUPLICATE, 1022, 1048, 1169, 1216, 1217, 1364, 1451, 1452, 1557, 1586, 1761, 1762, 3819, 4025}
 )
 _VALUE: Final = frozenset(
-    {1153, 1264, 1265, 1292, 1365, 1366, 1367, 1406, 1411, 1425, 1426, 1441, 1690, 3140, 3156}
+    {1153, 1264, 1265, 1292, 1365, 1366, 1367, 1406, 1411, 1425, 1426, 1441, 1525, 1690, 3140, 3156}
 )
 _DISCONNECTED: Final = frozenset({1053, 1077, 1152, 1158, 1159, 1160, 1161, 1180, 1317, 1927, 4031})
 """The server is shutting down, or it killed this connection or statement."""
 _CLIENT_ERRORS: Final = range(2000, 3000)
 """Errors raised by the driver itself, such as a refused or lost connection."""
 _NO_TLS: Final = 2026
+_READ_ONLY: Final = frozenset({1792, 1836, 1874})
+_PREVENTED_BY_OPTION: Final = 1290
 
 
 def error_number(failure: BaseException) -> int | None:
@@ -40,11 +42,23 @@ def error_number(failure: BaseException) -> int | None:
     return code if isinstance(code, int) else None
 
 
+def error_message(failure: BaseException) -> str:
+    """Return the server's or the driver's message on one line."""
+    orig = getattr(failure, "orig", None) or failure
+    return " ".join(str(orig.args[-1] if orig.args else orig).split()) or type(orig).__name__
+
+
+def is_read_only(failure: BaseException) -> bool:
+    """Return whether a write failed because the server is read-only."""
+    code = error_number(failure)
+    if code == _PREVENTED_BY_OPTION:
+        return "read-only" in error_message(failure).replace("_", "-")
+    return code in _READ_ONLY
+
+
 def classify_error(failure: Exception, *, committing: bool) -> StepError:
     """Classify a database error as a `StepError`."""
-    orig = getattr(failure, "orig", None) or failure
-    code = error_number(failure)
-    message = " ".join(str(orig.args[-1] if orig.args else orig).split()) or type(orig).__name__
+    code, message = error_number(failure), error_message(failure)
     if code in _ROLLED_BACK:
         return transient_error(message, "conflict", sent=False)
     if code in _LOCKED:

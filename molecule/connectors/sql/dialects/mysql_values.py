@@ -7,10 +7,8 @@ whose name starts with a letter. Each value is therefore converted to its column
 import datetime as dt
 from typing import Any, Final
 
-import orjson
-
 from molecule.connectors.sql.dialects.base import check_storable
-from molecule.connectors.sql.dialects.value_conversion import to_number
+from molecule.connectors.sql.dialects.value_conversion import json_text, modifiers, to_number
 
 _INTEGER_TYPES: Final = frozenset(
     {"tinyint", "smallint", "mediumint", "int", "bigint", "year", "bit"}
@@ -23,8 +21,10 @@ _TIMESTAMP_TYPES: Final = frozenset({"datetime", "timestamp"})
 def column_value(name: str, value: Any, declared: str) -> Any:
     """Convert a value for the lower-case column type `declared`, or raise a data error."""
     kind = declared.partition("(")[0].partition(" ")[0]
-    if kind == "json" and isinstance(value, dict | list):
-        return orjson.dumps(value).decode()
+    # MariaDB's JSON type is an alias of LONGTEXT.
+    is_structured = kind == "longtext" and isinstance(value, dict | list)
+    if is_structured or (kind == "json" and value is not None):
+        return json_text(name, value)
     value = check_storable(name, value)
     if value is None or isinstance(value, bytes):
         return value
@@ -35,16 +35,20 @@ def column_value(name: str, value: Any, declared: str) -> Any:
     if isinstance(value, bool):
         return "true" if value else "false"
     if kind in _TIMESTAMP_TYPES and isinstance(value, str):
-        return _to_utc(value)
+        return to_utc(value, modifiers(declared)[0] or 0)
     return str(value)
 
 
-def _to_utc(value: str) -> str:
-    """Convert a timestamp to UTC, the session's zone. The server rejects invalid ones."""
+def to_utc(value: str, digits: int = 6) -> str:
+    """Convert a timestamp to UTC, the session's zone. The server rejects invalid ones.
+
+    The fraction is cut to the column's `digits`, or a `match` value would never find its row.
+    """
     try:
         timestamp = dt.datetime.fromisoformat(value)
-    except ValueError:
+        if timestamp.tzinfo is not None:
+            timestamp = timestamp.astimezone(dt.UTC).replace(tzinfo=None)
+    except (ValueError, OverflowError):
         return value
-    if timestamp.tzinfo is not None:
-        timestamp = timestamp.astimezone(dt.UTC).replace(tzinfo=None)
-    return timestamp.isoformat(sep=" ")
+    excess = timestamp.microsecond % 10 ** (6 - digits)
+    return timestamp.replace(microsecond=timestamp.microsecond - excess).isoformat(sep=" ")

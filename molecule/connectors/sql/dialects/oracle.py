@@ -11,22 +11,25 @@ from collections.abc import Mapping
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.connectors.sql.dialects import keyword_checks, oracle_errors, oracle_routines
+from molecule.connectors.sql.dialects import keyword_checks, oracle_errors, oracle_routines, oracle_values
 from molecule.connectors.sql.dialects.base import EFFECTS_TABLE, ServerSettings
-from molecule.connectors.sql.dialects.oracle_values import column_value
+from molecule.connectors.sql.dialects.oracle_values import TIMESTAMP_FORMAT, column_value
 from molecule.connectors.support import tls
+from molecule.connectors.sql.statement import Statement
+from molecule.connectors.sql.dialects.base import is_writing, split_table_name
+from molecule.connectors.sql.dialects.value_conversion import statement_values
+from molecule.connectors.sql.dialects.document_values import to_document_value
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
 if TYPE_CHECKING:
-    from sqlalchemy import CursorResult, TableClause
+    from sqlalchemy import ColumnElement, CursorResult, TableClause
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
 
-_TIMESTAMP_FORMAT: Final = 'YYYY-MM-DD"T"HH24:MI:SS'
 _SESSION: Final = (
     f"ALTER SESSION SET TIME_ZONE = 'UTC' NLS_NUMERIC_CHARACTERS = '.,' "
-    f"NLS_DATE_FORMAT = '{_TIMESTAMP_FORMAT}' NLS_TIMESTAMP_FORMAT = '{_TIMESTAMP_FORMAT}.FF' "
-    f"NLS_TIMESTAMP_TZ_FORMAT = '{_TIMESTAMP_FORMAT}.FFTZH:TZM'"
+    f"NLS_DATE_FORMAT = '{TIMESTAMP_FORMAT}' NLS_TIMESTAMP_FORMAT = '{TIMESTAMP_FORMAT}.FF' "
+    f"NLS_TIMESTAMP_TZ_FORMAT = '{TIMESTAMP_FORMAT}.FFTZH:TZM'"
 )
 _NO_COMMIT: Final = "ALTER SESSION DISABLE COMMIT IN PROCEDURE"
 """Makes a COMMIT inside a procedure fail, because it could not be rolled back."""
@@ -36,7 +39,8 @@ _LOCKS_TABLE: Final = "molecule_locks"
 _LOCK_SLOTS_QUERY: Final = f"SELECT LEVEL - 1 AS place FROM dual CONNECT BY LEVEL <= {_LOCK_SLOTS}"  # noqa: S608 - a constant
 _COLUMNS: Final = """
     SELECT column_name AS name, data_type AS kind, data_scale AS scale FROM all_tab_columns
-    WHERE table_name = :table_name AND owner = SYS_CONTEXT('USERENV', 'CURRENT_SCHEMA')
+    WHERE table_name = :table_name
+        AND owner = COALESCE(:schema_name, SYS_CONTEXT('USERENV', 'CURRENT_SCHEMA'))
     ORDER BY column_id
 """
 
@@ -47,6 +51,9 @@ class Oracle:
     extra = "oracle"
     key_type = "VARCHAR2(1000 CHAR)"
     text_type = "CLOB"
+    read_only_query: str | None = (
+        "SELECT 'yes' FROM dual WHERE SYS_CONTEXT('USERENV', 'DATABASE_ROLE') = 'PHYSICAL STANDBY'"
+    )
 
     def __init__(self, server: ServerSettings) -> None:
         if server.tls == "prefer":
@@ -162,11 +169,11 @@ class Oracle:
         """Return the type of each column in lower case, with whole numbers as `integer`."""
         from sqlalchemy import text
 
-        rows = await connection.execute(text(_COLUMNS), {"table_name": to_catalog_name(table)})
+        schema, table = split_table_name(table)
+        names = {"table_name": to_catalog_name(table), "schema_name": schema and to_catalog_name(schema)}
+        rows = await connection.execute(text(_COLUMNS), names)
         return {
-            from_catalog_name(str(row["name"])): "integer"
-            if row["kind"] == "NUMBER" and row["scale"] == 0
-            else str(row["kind"]).lower()
+            from_catalog_name(str(row["name"])): _declared_type(str(row["kind"]), row["scale"])
             for row in rows.mappings()
         }
 
@@ -211,6 +218,15 @@ class Oracle:
                 error_code="statement",
             )
 
+    async def run_statement(
+        self, connection: "AsyncConnection", statement: Statement, values: Mapping[str, Any]
+    ) -> "CursorResult[Any]":
+        """Run a statement. The server converts strings by the session's formats."""
+        from sqlalchemy import text
+
+        converted = statement_values(values, exact_fractions=is_writing(connection))
+        return await connection.execute(text(statement.render()), converted)
+
     async def call(
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
     ) -> "CursorResult[Any]":
@@ -221,9 +237,29 @@ class Oracle:
         """Convert a value for a column of the declared type."""
         return column_value(name, value, declared)
 
+    def document_value(self, value: Any) -> Any:
+        """Convert a value that the driver returned to its JSON form."""
+        return oracle_values.document_value(value)
+
+    def watermark_text(
+        self, column: "ColumnElement[Any]", declared: str
+    ) -> "ColumnElement[Any] | None":
+        """Return a timestamp as a string, because the driver cuts it to microseconds."""
+        return oracle_values.watermark_text(column, declared)
+
+    def is_read_only_error(self, error: BaseException) -> bool:
+        """Return whether a write failed because the server is read-only."""
+        return oracle_errors.error_number(error) == oracle_errors.READ_ONLY
+
     def classify_error(self, error_: Exception, *, committing: bool) -> StepError:
         """Classify a database error by its error number."""
         return oracle_errors.classify_error(error_, committing=committing)
+
+
+def _declared_type(kind: str, scale: int | None) -> str:
+    if kind != "NUMBER" or scale is None:
+        return kind.lower()
+    return "integer" if scale == 0 else f"number(38,{scale})"
 
 
 def to_catalog_name(name: str) -> str:

@@ -11,6 +11,7 @@ from molecule.model.errors import StepError
 
 DUPLICATE: Final = 1
 NAME_TAKEN: Final = 955
+READ_ONLY: Final = 16000
 
 _ROLLED_BACK: Final = frozenset({60, 8177})
 """A deadlock or a serialization failure."""

@@ -1,5 +1,6 @@
 """Call standalone stored functions and procedures in Oracle. Packages are not supported."""
 
+import datetime as dt
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
@@ -75,19 +76,24 @@ async def call(
         return result
     filled: Any = result
     arguments = {
-        name if parameter == _RESULT else parameter: filled.out_parameters[parameter]
+        name if parameter == _RESULT else parameter: _rebindable(filled.out_parameters[parameter])
         for parameter in out_parameters
     }
     columns = ", ".join(f":{parameter} AS {parameter}" for parameter in arguments)
     return await connection.execute(text(f"SELECT {columns} FROM dual"), arguments)  # noqa: S608 - names come from the catalog
 
 
+def _rebindable(value: Any) -> Any:
+    """Return a timestamp as a string, because the driver would bind it in whole seconds."""
+    return value.isoformat() if isinstance(value, dt.datetime) else value
+
+
 def _out_type(declared: str) -> Any:
     """Return the SQLAlchemy type in which an OUT parameter is returned."""
-    from sqlalchemy import DateTime, Numeric, String
+    from sqlalchemy import TIMESTAMP, Numeric, String
 
     if declared in ("NUMBER", "FLOAT", "BINARY_INTEGER", "PL/SQL PLS INTEGER"):
         return Numeric()
     if declared.startswith(("DATE", "TIMESTAMP")):
-        return DateTime(timezone="ZONE" in declared)
+        return TIMESTAMP(timezone="ZONE" in declared)
     return String(32767)

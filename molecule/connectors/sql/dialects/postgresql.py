@@ -8,10 +8,14 @@ frozen or lost node are released automatically.
 import ssl
 from collections.abc import Mapping
 from contextlib import nullcontext
+from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
-import orjson
-
+from molecule.connectors.sql.dialects import postgresql_parameters, postgresql_results
+from molecule.connectors.sql.dialects.postgresql_types import PostgresqlType, TypeCatalog
+from molecule.connectors.sql.dialects.postgresql_values import as_text
+from molecule.connectors.sql.statement import Statement
+from molecule.model.encoding import lossless_json
 from molecule.connectors.sql.dialects.base import (
     EFFECTS_TABLE,
     ServerSettings,
@@ -30,23 +34,16 @@ if TYPE_CHECKING:
 _ASYNCPG_TLS: Final = {"prefer": "prefer", "require": "require", "off": "disable"}
 _IDLE_TIMEOUT_MS: Final = 10_000
 """How long a transaction may be idle before the server aborts it."""
-# Report string types without a length, because a cast to `varchar(3)` truncates silently.
 _COLUMNS: Final = """
-    SELECT attname, CASE format_type(atttypid, NULL)
-        WHEN 'character varying' THEN 'varchar' WHEN 'character' THEN 'bpchar'
-        ELSE format_type(atttypid, atttypmod) END AS declared
-    FROM pg_attribute
+    SELECT attname, atttypid, atttypmod FROM pg_attribute
     WHERE attrelid = to_regclass(:name) AND attnum > 0 AND NOT attisdropped
+    ORDER BY attnum
 """
-_ROUTINE: Final = """
-    SELECT CAST(prokind AS text) AS kind, argument.name, CAST(argument.mode AS text) AS mode,
-        format_type(argument.type, NULL) AS declared
-    FROM pg_proc
-    LEFT JOIN LATERAL unnest(
-        proargnames, proargmodes, coalesce(proallargtypes, CAST(proargtypes AS oid[]))
-    ) AS argument(name, mode, type) ON true
-    WHERE pg_proc.oid = to_regproc(:name)
-"""
+_UNNAMED_STATEMENTS: Final = {
+    "statement_cache_size": 0,
+    "prepared_statement_cache_size": 0,
+    "prepared_statement_name_func": lambda: "",
+}
 _LIMITS: Final = """
     SELECT set_config('statement_timeout', :left, true), set_config('lock_timeout', :lock, true),
         set_config('idle_in_transaction_session_timeout', :idle, true)
@@ -59,6 +56,8 @@ _BROKEN_CLASSES: Final = ("58", "XX")
 """Internal server failures, which may be reported after the commit was already written."""
 _DATA_CLASSES: Final = ("22", "23")
 _CREDENTIAL_CLASS: Final = "28"
+_READ_ONLY_STATE: Final = "25006"
+_UNDECODABLE: Final = ("cannot decode type", "unhandled standard data type", "no decoder for")
 
 
 class Postgresql:
@@ -67,18 +66,24 @@ class Postgresql:
     extra = "postgres"
     key_type = "text"
     text_type = "text"
+    read_only_query: str | None = (
+        "SELECT 'yes' WHERE pg_is_in_recovery() "
+        "OR current_setting('default_transaction_read_only') = 'on'"
+    )
 
     def __init__(self, server: ServerSettings) -> None:
         self._server = server
         self._has_effects_table = False
+        self._is_behind_pooler = False
+        self._types = TypeCatalog()
 
     def create_engine(self) -> "AsyncEngine":
         """Create the connection pool without connecting."""
-        from sqlalchemy import URL
+        from sqlalchemy import URL, event
         from sqlalchemy.ext.asyncio import create_async_engine
 
         address = self._server.address
-        return create_async_engine(
+        engine = create_async_engine(
             URL.create(
                 "postgresql+asyncpg",
                 username=address.user,
@@ -90,11 +95,31 @@ class Postgresql:
             pool_size=self._server.pool,
             max_overflow=0,
             pool_use_lifo=True,
+            json_deserializer=lossless_json.loads,
             connect_args={
                 "ssl": self._ssl(),
                 "server_settings": {"application_name": self._server.writer, "DateStyle": "ISO"},
             },
         )
+        event.listen(engine.sync_engine, "do_connect", self._connect)
+        return engine
+
+    def _connect(self, dialect: Any, _record: Any, arguments: Any, options: Any) -> Any:
+        """Open a connection that keeps prepared statements, unless it leads to a pooler.
+
+        A pooler such as PgBouncer may run each transaction in a different server session, where a
+        statement's name is unknown or belongs to another client's statement.
+        """
+        if not self._is_behind_pooler:
+            connection = dialect.connect(*arguments, **options)
+            if connection.run_async(_is_server_session):
+                connection.run_async(postgresql_results.install_decoders)
+                return connection
+            self._is_behind_pooler = True
+            connection.close()
+        connection = dialect.connect(*arguments, **options, **_UNNAMED_STATEMENTS)
+        connection.run_async(postgresql_results.install_decoders)
+        return connection
 
     def _ssl(self) -> ssl.SSLContext | str:
         if self._server.tls != "verify":
@@ -163,12 +188,16 @@ class Postgresql:
             return
         self._has_effects_table = True
 
-    async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
-        """Return the declared type of each column, finding the table by the search path."""
+    async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, PostgresqlType]:
+        """Return the declared type of each column, using the search path if there is no schema."""
         from sqlalchemy import text
 
-        rows = await connection.execute(text(_COLUMNS), {"name": f'"{table}"'})
-        return {str(row["attname"]): str(row["declared"]) for row in rows.mappings()}
+        name = postgresql_parameters.quoted_name(table)
+        rows = await connection.execute(text(_COLUMNS), {"name": name})
+        return {
+            column: await self._types.describe(connection, oid, modifier)
+            for column, oid, modifier in rows.all()
+        }
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
         """Take an advisory lock for the row, which need not exist."""
@@ -195,36 +224,31 @@ class Postgresql:
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
     ) -> "CursorResult[Any]":
         """Call a routine with named arguments. Omitted parameters use their defaults."""
-        from sqlalchemy import text
+        return await postgresql_parameters.call(connection, self._types, routine, values)
 
-        name = ".".join(f'"{part}"' for part in routine.split("."))
-        catalog_rows = (await connection.execute(text(_ROUTINE), {"name": name})).mappings().all()
-        if not catalog_rows:
-            message = f"function or procedure {routine} does not exist or is overloaded"
-            raise StepError(message, error_class=ErrorClass.PERMANENT, error_code="statement")
-        parameters = {
-            str(row["name"]): row for row in catalog_rows if row["mode"] not in ("o", "t")
-        }
-        arguments, texts = [], {}
-        for parameter, value in values.items():
-            if parameter not in parameters:
-                raise data_error(f"{parameter}: {routine} has no such parameter", field=parameter)
-            declared = str(parameters[parameter]["declared"])
-            texts[parameter] = as_text(parameter, value, declared)
-            escaped = declared.replace(":", r"\:")
-            arguments.append(f'"{parameter}" => CAST(CAST(:{parameter} AS text) AS {escaped})')
-        is_procedure = catalog_rows[0]["kind"] == "p"
-        if is_procedure:
-            arguments += [f'"{row["name"]}" => NULL' for row in catalog_rows if row["mode"] == "o"]
-        statement = f"{'CALL' if is_procedure else 'SELECT * FROM'} {name}({', '.join(arguments)})"
-        return await connection.execute(text(statement), texts)
+    async def run_statement(
+        self, connection: "AsyncConnection", statement: Statement, values: Mapping[str, Any]
+    ) -> "CursorResult[Any]":
+        """Run a statement, converting each parameter to the type that the server expects."""
+        return await postgresql_parameters.run_statement(connection, self._types, statement, values)
 
-    def value(self, name: str, value: Any, declared: str) -> "Any | ColumnElement[Any]":
+    def value(self, name: str, value: Any, declared: PostgresqlType) -> "Any | ColumnElement[Any]":
         """Return an expression that casts the value's string form to the column's type."""
         from sqlalchemy import cast, literal
         from sqlalchemy.types import Text
 
-        return cast(literal(as_text(name, value, declared), Text()), _catalog_type(declared))
+        return cast(literal(as_text(name, value, declared), Text()), _named_type()(declared.cast_target))
+
+    def document_value(self, value: Any) -> Any:
+        """Convert a value that the driver returned to its JSON form."""
+        return postgresql_results.document_value(value)
+
+    def watermark_text(self, column: "ColumnElement[Any]", declared: Any) -> None:
+        """Return nothing, because the driver reads every timestamp exactly."""
+
+    def is_read_only_error(self, error: BaseException) -> bool:
+        """Return whether a write failed because the server is read-only."""
+        return getattr(getattr(error, "orig", error), "sqlstate", None) == _READ_ONLY_STATE
 
     def classify_error(self, error_: Exception, *, committing: bool) -> StepError:
         """Classify an error by its SQLSTATE. Without one, the connection itself has failed."""
@@ -251,46 +275,38 @@ class Postgresql:
             return transient_error(message, "unavailable", sent=True)
         if state:
             return StepError(message, error_class=ErrorClass.PERMANENT, error_code="statement")
+        if any(phrase in message for phrase in _UNDECODABLE):
+            message += "; cast that column to text in the statement or in a view"
+            return StepError(message, error_class=ErrorClass.PERMANENT, error_code="statement")
         if _is_encoding_error(error_):
             return StepError(message, error_class=ErrorClass.DATA, error_code="value")
         return transient_error(message or type(orig).__name__, "unreachable", sent=committing)
 
 
-def as_text(name: str, value: Any, declared: str) -> str | None:
-    """Return the string form of a value for a column type, or raise a data error."""
-    match value:
-        case None:
-            return None
-        case bool():
-            return "true" if value else "false"
-        case str():
-            return value
-        case int() | float():
-            return str(value)
-        case bytes():
-            return f"\\x{value.hex()}"
-        case dict() | list() if declared in ("json", "jsonb"):
-            return orjson.dumps(value).decode()
-        case _:
-            kind = "a list" if isinstance(value, list) else "an object"
-            raise data_error(
-                f"{name}: {kind} cannot be stored in a column of type {declared}", field=name
-            )
+async def _is_server_session(connection: Any) -> bool:
+    """Return whether the process ID from the login is the server's. Poolers invent their own."""
+    process_id = int(connection.get_server_pid())
+    status = await connection.execute(f"SELECT 1 WHERE pg_backend_pid() = {process_id}")
+    return bool(status == "SELECT 1")
 
 
-def _catalog_type(declared: str) -> Any:
-    """Return a SQLAlchemy type that renders as the catalog's type name."""
+@cache
+def _named_type() -> Any:
+    """Return a SQLAlchemy type class whose instances render as the name that they are given."""
     from sqlalchemy.types import UserDefinedType
 
     class Named(UserDefinedType[Any]):
         """Renders the type name verbatim. It comes from the catalog, never from a user."""
 
-        cache_ok = False
+        cache_ok = True
+
+        def __init__(self, name: str) -> None:
+            self.name = name
 
         def get_col_spec(self, **_options: Any) -> str:
-            return declared
+            return self.name
 
-    return Named()
+    return Named
 
 
 def _is_encoding_error(error_: Exception) -> bool:

@@ -12,14 +12,15 @@ from typing import TYPE_CHECKING, Any, Final
 
 import orjson
 
-from molecule.connectors.sql.dialects.postgresql import as_text
+from molecule.connectors.sql.dialects.postgresql_parameters import quoted_name
+from molecule.connectors.sql.dialects.postgresql_types import PostgresqlType
+from molecule.connectors.sql.dialects.postgresql_values import as_text
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
 
 _ROWS_MAX: Final = 1_000
 """The maximum number of rows per statement, because encoding the rows blocks the event loop."""
-_JSON: Final = ("json", "jsonb")
 _LOCK: Final = """
     SELECT pg_advisory_xact_lock(hashtextextended(name, 0))
     FROM unnest(CAST(:names AS text[])) AS name
@@ -55,7 +56,7 @@ async def upsert_rows(
     table: str,
     match: Sequence[str],
     rows: Sequence[Mapping[str, Any]],
-    declared: Mapping[str, str],
+    declared: Mapping[str, PostgresqlType],
 ) -> None:
     """Upsert rows whose columns are all in `declared`.
 
@@ -79,7 +80,7 @@ def _build_statement(table: str, match: Sequence[str], names: Sequence[str]) -> 
         return " AND ".join(f'"{other}"."{name}" = "the given"."{name}"' for name in match)
 
     return _MERGE.format(
-        table=f'"{table}"',
+        table=quoted_name(table),
         match=", ".join(f'"{name}"' for name in match),
         columns=", ".join(f'"{name}"' for name in names),
         changes=", ".join(f'"{name}" = "the given"."{name}"' for name in rest),
@@ -89,11 +90,11 @@ def _build_statement(table: str, match: Sequence[str], names: Sequence[str]) -> 
     )
 
 
-def _as_json(row: Mapping[str, Any], declared: Mapping[str, str]) -> dict[str, Any]:
+def _as_json(row: Mapping[str, Any], declared: Mapping[str, PostgresqlType]) -> dict[str, Any]:
     """Convert each value to a string, as for a single row, but embed JSON columns as is."""
     converted: dict[str, Any] = {}
     for name, value in row.items():
         text = as_text(name, value, declared[name])
-        is_json = text is not None and declared[name] in _JSON
+        is_json = text is not None and declared[name].is_json
         converted[name] = orjson.Fragment(text) if is_json and text else text
     return converted

@@ -15,11 +15,15 @@ from molecule.connectors.sql.dialects.base import (
 )
 from molecule.connectors.support.node_files import NODE
 from molecule.expression.expression import data_error
+from molecule.connectors.sql.statement import Statement
+from molecule.connectors.sql.dialects.base import WRITING_OPTION, split_table_name
+from molecule.connectors.sql.dialects.value_conversion import INT64, excerpt, json_text, statement_values
+from molecule.connectors.sql.dialects.document_values import to_document_value
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
 if TYPE_CHECKING:
-    from sqlalchemy import CursorResult, TableClause
+    from sqlalchemy import ColumnElement, CursorResult, TableClause
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
 
 _MAGIC: Final = b"SQLite format 3\0"
@@ -33,6 +37,7 @@ _ATTACH_REJECTED: Final = (
     "belong to the node"
 )
 _NUMERIC_TYPE_PARTS: Final = ("INT", "REAL", "FLOA", "DOUB", "NUM", "DEC")
+_OTHER_AFFINITY_PARTS: Final = ("CHAR", "CLOB", "TEXT", "BLOB", "REAL", "FLOA", "DOUB", "ANY")
 
 
 class Sqlite:
@@ -41,6 +46,7 @@ class Sqlite:
     extra = "sqlite"
     key_type = "TEXT"
     text_type = "TEXT"
+    read_only_query: str | None = None
 
     def __init__(self, path: str, *, pool: int, busy_ms: int) -> None:
         self._path = path
@@ -91,13 +97,11 @@ class Sqlite:
     async def begin_writing(self, connection: "AsyncConnection", remaining_s: float) -> None:
         """Start a transaction that holds the database's write lock."""
         await _set_timeout(connection, remaining_s)
-        await connection.execution_options(molecule_write=True)
         await connection.begin()
 
     async def begin_reading(self, connection: "AsyncConnection", remaining_s: float) -> None:
         """Make the connection reject writes."""
         await _set_timeout(connection, remaining_s)
-        await connection.execution_options(molecule_write=False)
         await connection.exec_driver_sql("PRAGMA query_only = ON")
 
     async def end_reading(self, connection: "AsyncConnection") -> None:
@@ -119,8 +123,9 @@ class Sqlite:
 
     async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, str]:
         """Return the declared type of each column, in upper case."""
+        schema, table = split_table_name(table)
         rows = await connection.exec_driver_sql(
-            "SELECT name, type FROM pragma_table_info(?)", (table,)
+            "SELECT name, type FROM pragma_table_info(?, ?)", (table, schema)
         )
         return {str(row["name"]): str(row["type"]).upper() for row in rows.mappings()}
 
@@ -135,7 +140,7 @@ class Sqlite:
             "SELECT 1 FROM sqlite_master, pragma_table_info(sqlite_master.name) AS col "
             "WHERE sqlite_master.name = ? AND col.name = ? AND col.pk = 1 "
             "AND upper(col.type) = 'INTEGER' AND upper(sql) NOT LIKE '%AUTOINCREMENT%'",
-            (table, column),
+            (split_table_name(table)[1], column),
         )
         if result.first() is not None:
             raise StepError(
@@ -155,6 +160,18 @@ class Sqlite:
     def check_statement(self, statement: str) -> None:
         """Accept any statement, because DDL is transactional too."""
 
+    async def run_statement(
+        self, connection: "AsyncConnection", statement: Statement, values: Mapping[str, Any]
+    ) -> "CursorResult[Any]":
+        """Run a statement. A number that SQLite cannot hold is sent as its digits."""
+        from sqlalchemy import text
+
+        converted = {
+            name: str(value) if isinstance(value, decimal.Decimal) else value
+            for name, value in statement_values(values, exact_fractions=False).items()
+        }
+        return await connection.execute(text(statement.render()), converted)
+
     async def call(
         self,
         connection: "AsyncConnection",  # noqa: ARG002 - there is nothing to call
@@ -171,17 +188,37 @@ class Sqlite:
     def value(self, name: str, value: Any, declared: str) -> Any:
         """Return the value if it fits the column's type; otherwise raise a data error.
 
-        SQLite itself would accept a string such as `NA` in an INTEGER column.
+        SQLite itself would accept a string such as `NA` in an INTEGER column, and would round a
+        long decimal to a float.
         """
+        if "JSON" in declared and isinstance(value, dict | list):
+            return json_text(name, value)
         value = check_storable(name, value)
+        if isinstance(value, int) and value not in INT64:
+            value = str(value)
         is_number = any(word in declared for word in _NUMERIC_TYPE_PARTS)
+        if is_number and value in ("Infinity", "-Infinity"):
+            return float(value)
         if is_number and isinstance(value, str | bytes) and not _is_number(value):
-            excerpt = value[:40] if isinstance(value, str) else "bytes"
+            start = excerpt(value) if isinstance(value, str) else "bytes"
             raise data_error(
-                f"{name}: {excerpt!r} is not a number, but the column type is {declared}",
+                f"{name}: {start!r} is not a number, but the column type is {declared}",
                 field=name,
             )
-        return value
+        if isinstance(value, str) and _holds_exact_numbers(declared) and _is_number(value):
+            return _exact_number(name, value, declared)
+        return str(value) if isinstance(value, str) else value
+
+    def document_value(self, value: Any) -> Any:
+        """Convert a value that the driver returned to its JSON form."""
+        return to_document_value(value)
+
+    def watermark_text(self, column: "ColumnElement[Any]", declared: Any) -> None:
+        """Return nothing, because the driver reads every timestamp exactly."""
+
+    def is_read_only_error(self, error: BaseException) -> bool:  # noqa: ARG002 - the protocol
+        """Return False, because a file has no failover to wait for."""
+        return False
 
     def classify_error(self, error_: Exception, *, committing: bool) -> StepError:
         """Classify an error by its message, because SQLite's codes are too coarse."""
@@ -215,6 +252,28 @@ async def _set_timeout(connection: "AsyncConnection", remaining_s: float) -> Non
     await driver.set_progress_handler(lambda: time.monotonic() > until_s, _PROGRESS_STEPS)
 
 
+def _holds_exact_numbers(declared: str) -> bool:
+    """Return whether a column has INTEGER or NUMERIC affinity, which converts numeric strings."""
+    return "INT" in declared or (
+        bool(declared) and not any(part in declared for part in _OTHER_AFFINITY_PARTS)
+    )
+
+
+def _exact_number(name: str, value: str, declared: str) -> int | str:
+    """Return a numeric string in a form that SQLite stores exactly, or raise a data error."""
+    number = decimal.Decimal(value.strip())
+    if INT64.start <= number < INT64.stop and number == int(number):
+        # SQLite would convert "9007199254740993.0" through a float.
+        return int(number) if "." in value else str(value)
+    if decimal.Decimal(repr(float(number))) != number:
+        raise data_error(
+            f"{name}: SQLite would round {excerpt(value)} in a column of type {declared}; "
+            "use a TEXT column to keep all digits",
+            field=name,
+        )
+    return str(value)
+
+
 def _is_number(value: str | bytes) -> bool:
     try:
         return isinstance(value, str) and decimal.Decimal(value.strip()).is_finite()
@@ -229,5 +288,5 @@ def _no_driver_transactions(connection: Any, _record: Any) -> None:
 def _begin(connection: Any) -> None:
     from molecule.connectors.sql.dialects._sqlite_connection import BEGIN_WRITING
 
-    write = connection.get_execution_options().get("molecule_write", False)
+    write = connection.get_execution_options().get(WRITING_OPTION, False)
     connection.exec_driver_sql(BEGIN_WRITING if write else "BEGIN")

@@ -11,7 +11,7 @@ from contextlib import nullcontext
 from math import ceil
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.connectors.sql.dialects import keyword_checks, sqlserver_errors, sqlserver_routines
+from molecule.connectors.sql.dialects import keyword_checks, sqlserver_errors, sqlserver_routines, sqlserver_values
 from molecule.connectors.sql.dialects.base import (
     EFFECTS_TABLE,
     ServerSettings,
@@ -19,11 +19,15 @@ from molecule.connectors.sql.dialects.base import (
     transient_error,
 )
 from molecule.connectors.sql.dialects.sqlserver_values import column_value
+from molecule.connectors.sql.statement import Statement
+from molecule.connectors.sql.dialects.base import is_writing, split_table_name
+from molecule.connectors.sql.dialects.value_conversion import statement_values
+from molecule.connectors.sql.dialects.document_values import to_document_value
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
 if TYPE_CHECKING:
-    from sqlalchemy import CursorResult, TableClause
+    from sqlalchemy import ColumnElement, CursorResult, TableClause
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
 
 _CONNECT_S: Final = 10
@@ -49,15 +53,15 @@ _LOCK: Final = """
     SET NOCOUNT ON; DECLARE @got int, @schemas int; SELECT @schemas = COUNT(*) FROM sys.schemas;
     EXEC @got = sp_getapplock @Resource = :resource, @LockMode = 'Exclusive',
         @LockOwner = 'Transaction', @LockTimeout = :wait_ms;
-    SELECT @got AS got
+    SET NOCOUNT OFF; SELECT @got AS got
 """
 """The SQL that takes an application lock. It reads a table first, to start the transaction that
 will own the lock.
 """
-_COLUMNS: Final = """
-    SELECT c.name AS name, TYPE_NAME(c.system_type_id) AS kind FROM sys.columns c
+_COLUMNS: Final = f"""
+    SELECT c.name AS name, {sqlserver_values.DECLARED_TYPE.format("c")} AS kind FROM sys.columns c
     WHERE c.object_id = OBJECT_ID(:table_name) ORDER BY c.column_id
-"""
+"""  # noqa: S608 - a constant
 
 
 class SqlServer:
@@ -66,6 +70,9 @@ class SqlServer:
     extra = "sqlserver"
     key_type = "NVARCHAR(800) COLLATE Latin1_General_100_BIN2"
     text_type = "NVARCHAR(MAX)"
+    read_only_query: str | None = (
+        "SELECT 'yes' WHERE DATABASEPROPERTYEX(DB_NAME(), 'Updateability') = 'READ_ONLY'"
+    )
 
     def __init__(self, server: ServerSettings) -> None:
         if server.ca is not None:
@@ -142,7 +149,8 @@ class SqlServer:
         raw: Any = (await connection.get_raw_connection()).driver_connection
         raw.timeout = max(1, ceil(remaining_s))
         lock_ms = max(1, min(self._server.lock_ms, int(remaining_s * 1000)))
-        await connection.exec_driver_sql(f"SET LOCK_TIMEOUT {lock_ms}")
+        # Writes rely on row counts, which the server's defaults or an earlier call can turn off.
+        await connection.exec_driver_sql(f"SET LOCK_TIMEOUT {lock_ms}; SET NOCOUNT OFF")
         await connection.execution_options(**{keyword_checks.READ_ONLY_OPTION: reading})
 
     async def claim_effect_key(self, connection: "AsyncConnection", key: str) -> bool:
@@ -151,7 +159,11 @@ class SqlServer:
 
         if not self._has_tables:
             await self._create_tables(connection)
-        return (await connection.execute(text(_CLAIM), {"effect_key": key})).rowcount == 1
+        count = (await connection.execute(text(_CLAIM), {"effect_key": key})).rowcount
+        if count < 0:
+            message = "the server did not report whether the effect key is new (NOCOUNT is on)"
+            raise transient_error(message, "unavailable", sent=False)
+        return count == 1
 
     async def _create_tables(self, connection: "AsyncConnection") -> None:
         """Create missing bookkeeping tables in the current transaction.
@@ -178,7 +190,7 @@ class SqlServer:
         """Return the declared type of each column, in lower case."""
         from sqlalchemy import text
 
-        rows = await connection.execute(text(_COLUMNS), {"table_name": f"[{table}]"})
+        rows = await connection.execute(text(_COLUMNS), {"table_name": sqlserver_routines.quoted(table)})
         return {str(row["name"]): str(row["kind"]).lower() for row in rows.mappings()}
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:
@@ -213,6 +225,15 @@ class SqlServer:
                 error_code="statement",
             )
 
+    async def run_statement(
+        self, connection: "AsyncConnection", statement: Statement, values: Mapping[str, Any]
+    ) -> "CursorResult[Any]":
+        """Run a statement. The server converts strings to the types that they meet."""
+        from sqlalchemy import text
+
+        converted = statement_values(values, exact_fractions=is_writing(connection))
+        return await connection.execute(text(statement.render()), converted)
+
     async def call(
         self, connection: "AsyncConnection", routine: str, values: Mapping[str, Any]
     ) -> "CursorResult[Any]":
@@ -222,6 +243,20 @@ class SqlServer:
     def value(self, name: str, value: Any, declared: str) -> Any:
         """Convert a value for a column of the declared type."""
         return column_value(name, value, declared)
+
+    def document_value(self, value: Any) -> Any:
+        """Convert a value that the driver returned to its JSON form."""
+        return to_document_value(value)
+
+    def watermark_text(
+        self, column: "ColumnElement[Any]", declared: str
+    ) -> "ColumnElement[Any] | None":
+        """Return a timestamp as a string, because the driver cuts it to microseconds."""
+        return sqlserver_values.watermark_text(column, declared)
+
+    def is_read_only_error(self, error: BaseException) -> bool:
+        """Return whether a write failed because the server is read-only."""
+        return sqlserver_errors.is_read_only(error)
 
     def classify_error(self, error_: Exception, *, committing: bool) -> StepError:
         """Classify a database error by the driver's error name and message."""

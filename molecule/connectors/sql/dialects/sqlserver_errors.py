@@ -42,16 +42,26 @@ _DISCONNECTED: Final = frozenset(
 _TIMED_OUT: Final = frozenset({"Timeout expired", "Operation canceled"})
 _LIBRARY: Final = "Failed to load the driver"
 _CERTIFICATE: Final = ("certificate", "SSL Provider", "SSL Security error")
-_LOGIN: Final = ("Login failed", "Cannot open database", "password of the account")
+_LOGIN: Final = ("Login failed", "password of the account")
+_READ_ONLY: Final = "because the database is read-only"
+_AZURE_TRANSIENT: Final = (
+    "Cannot open database",  # 4060, which a database also reports while it fails over.
+    "Login to read-secondary failed",  # 4221
+    "server is currently too busy",  # 10929
+    "service has encountered an error processing your request",  # 40197
+    "service is currently busy",  # 40501
+    "not currently available",  # 40613
+    "Not enough resources to process request",  # 49918
+    "operations in progress for subscription",  # 49919 and 49920
+)
 _LOCKED: Final = ("Lock request time out",)
 _CONFLICT: Final = ("was deadlocked", "Snapshot isolation transaction aborted")
 _UNAVAILABLE: Final = (
     "is full",
     "Could not allocate",
     "insufficient system memory",
-    "not currently available",
     "is being recovered",
-    "because the database is read-only",
+    _READ_ONLY,
     "is in transition",
     "resource limit",
     "has been reached",
@@ -82,6 +92,9 @@ def classify_error(failure: Exception, *, committing: bool) -> StepError:
         return transient_error(message, "conflict", sent=False)
     if _contains_any(_LOCKED, message) or name in _TIMED_OUT:
         return transient_error(message, "locked", sent=committing)
+    # Check these before the login errors, because some arrive as failed logins.
+    if _contains_any(_AZURE_TRANSIENT, message):
+        return transient_error(message, "unavailable", sent=committing)
     if name == "Invalid authorization specification" or _contains_any(_LOGIN, message):
         return _permanent(message, "credential")
     # A TLS failure after connecting is a lost connection, so a commit may have succeeded.
@@ -98,6 +111,11 @@ def classify_error(failure: Exception, *, committing: bool) -> StepError:
     if name in _DISCONNECTED or not name:
         return transient_error(message, "unreachable", sent=committing)
     return _permanent(message, "statement")
+
+
+def is_read_only(failure: BaseException) -> bool:
+    """Return whether a write failed because the database is read-only."""
+    return _READ_ONLY in str(getattr(getattr(failure, "orig", failure), "ddbc_error", ""))
 
 
 def _contains_any(phrases: tuple[str, ...], message: str) -> bool:

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.connectors.sql.dialects.sqlserver_values import column_value
+from molecule.connectors.sql.dialects.sqlserver_values import DECLARED_TYPE, argument_value
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
@@ -12,14 +12,14 @@ if TYPE_CHECKING:
     from sqlalchemy import CursorResult
     from sqlalchemy.ext.asyncio import AsyncConnection
 
-_ROUTINE: Final = """
+_ROUTINE: Final = f"""
     SELECT RTRIM(o.type) AS kind, p.name AS name, p.is_output AS is_output,
-        TYPE_NAME(p.system_type_id) AS declared
+        {DECLARED_TYPE.format("p")} AS declared
     FROM sys.objects o
     LEFT JOIN sys.parameters p ON p.object_id = o.object_id AND p.parameter_id > 0
     WHERE o.object_id = OBJECT_ID(:routine_name) AND RTRIM(o.type) IN ('P', 'FN', 'IF', 'TF')
     ORDER BY p.parameter_id
-"""
+"""  # noqa: S608 - a constant
 _WIDEST_TYPES: Final = {
     "nvarchar": "nvarchar(max)",
     "varchar": "varchar(max)",
@@ -27,8 +27,6 @@ _WIDEST_TYPES: Final = {
     "nchar": "nvarchar(4000)",
     "char": "varchar(8000)",
     "binary": "varbinary(8000)",
-    "decimal": "decimal(38, 10)",
-    "numeric": "numeric(38, 10)",
 }
 
 
@@ -38,7 +36,7 @@ async def call(
     """Call a routine and return its first result set, or its OUTPUT parameters if any."""
     from sqlalchemy import text
 
-    quoted_name = ".".join(f"[{part}]" for part in routine.split("."))
+    quoted_name = quoted(routine)
     catalog_result = await connection.execute(text(_ROUTINE), {"routine_name": quoted_name})
     catalog_rows = catalog_result.mappings().all()
     if not catalog_rows:
@@ -51,7 +49,7 @@ async def call(
     for parameter, value in values.items():
         if parameter not in parameters:
             raise data_error(f"{parameter}: {routine} has no such parameter", field=parameter)
-        arguments[parameter] = column_value(
+        arguments[parameter] = argument_value(
             parameter, value, str(parameters[parameter]["declared"]).lower()
         )
     if catalog_rows[0]["kind"] == "P":
@@ -76,6 +74,17 @@ async def call(
     )
 
 
+def quoted(name: str) -> str:
+    """Quote a validated `name` or `schema.name`."""
+    return ".".join(f"[{part}]" for part in name.split("."))
+
+
+def _variable_type(declared: str) -> str:
+    """Return the type of a variable that holds an OUTPUT parameter without loss."""
+    kind = declared.partition("(")[0]
+    return declared if kind in ("decimal", "numeric") else _WIDEST_TYPES.get(kind, kind)
+
+
 def _procedure_batch(
     quoted_name: str, parameters: Mapping[str, Mapping[Any, Any]], arguments: Mapping[str, Any]
 ) -> str:
@@ -86,7 +95,7 @@ def _procedure_batch(
     for parameter in out_names:
         declared = str(parameters[parameter]["declared"]).lower()
         start = f" = :{parameter}" if parameter in arguments else ""
-        lines.append(f"DECLARE @{parameter} {_WIDEST_TYPES.get(declared, declared)}{start};")
+        lines.append(f"DECLARE @{parameter} {_variable_type(declared)}{start};")
     assignments = [f"@{parameter} = @{parameter} OUTPUT" for parameter in out_names]
     assignments += [
         f"@{parameter} = :{parameter}" for parameter in arguments if parameter not in out_names

@@ -1,10 +1,26 @@
-"""Convert values to the column types of SQL Server."""
+"""Convert values to the column and parameter types of SQL Server."""
 
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
-from molecule.connectors.sql.dialects.value_conversion import ColumnTypes
-from molecule.connectors.sql.dialects.value_conversion import column_value as _column_value
+from molecule.connectors.sql.dialects import value_conversion
+from molecule.connectors.sql.dialects.value_conversion import ColumnTypes, mismatch, modifiers
 
+if TYPE_CHECKING:
+    from sqlalchemy import ColumnElement
+
+DECLARED_TYPE: Final = """
+    CONCAT(TYPE_NAME({0}.system_type_id), CASE
+        WHEN TYPE_NAME({0}.system_type_id) IN ('decimal', 'numeric', 'money', 'smallmoney')
+            THEN CONCAT('(', {0}.precision, ',', {0}.scale, ')')
+        WHEN TYPE_NAME({0}.system_type_id) LIKE '%datetime%' THEN CONCAT('(', {0}.scale, ')')
+        WHEN {0}.max_length < 0 THEN ''
+        WHEN TYPE_NAME({0}.system_type_id) IN ('nchar', 'nvarchar')
+            THEN CONCAT('(', {0}.max_length / 2, ')')
+        WHEN TYPE_NAME({0}.system_type_id) IN ('char', 'varchar', 'binary', 'varbinary')
+            THEN CONCAT('(', {0}.max_length, ')')
+    END)
+"""
+"""The SQL for the type, with its length or scale, of a row of `sys.columns` or `sys.parameters`."""
 _COLUMN_TYPES: Final = ColumnTypes(
     integers=frozenset({"tinyint", "smallint", "int", "bigint", "bit"}),
     decimals=frozenset({"decimal", "numeric", "money", "smallmoney"}),
@@ -14,8 +30,30 @@ _COLUMN_TYPES: Final = ColumnTypes(
     dates=frozenset({"date"}),
     json_types=frozenset({"json"}),
 )
+_SIZED_TYPES: Final = ("char", "varchar", "nchar", "nvarchar", "binary", "varbinary")
 
 
 def column_value(name: str, value: Any, declared: str) -> Any:
     """Convert a value for the lower-case column type `declared`, or raise a data error."""
-    return _column_value(name, value, declared, _COLUMN_TYPES)
+    return value_conversion.column_value(name, value, declared, _COLUMN_TYPES)
+
+
+def argument_value(name: str, value: Any, declared: str) -> Any:
+    """Convert a routine's argument and check its length, which the server truncates silently."""
+    converted = column_value(name, value, declared)
+    limit = modifiers(declared)[0]
+    if converted is not None and limit is not None and declared.startswith(_SIZED_TYPES):
+        is_utf16 = declared.startswith("n") and isinstance(converted, str)
+        length = len(converted.encode("utf-16-le", "replace")) // 2 if is_utf16 else len(converted)
+        if length > limit:
+            raise mismatch(name, f"the value is too long ({length})", declared)
+    return converted
+
+
+def watermark_text(column: "ColumnElement[Any]", declared: str) -> "ColumnElement[Any] | None":
+    """Return an expression for all seven fractional digits of a timestamp, in ISO 8601."""
+    from sqlalchemy import func, literal_column
+
+    if not declared.startswith(("datetime2", "datetimeoffset")):
+        return None
+    return func.convert(literal_column("varchar(40)"), column, literal_column("126"))

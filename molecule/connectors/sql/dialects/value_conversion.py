@@ -1,10 +1,12 @@
 """Convert values to column types, for databases that would round or misread them.
 
-Each value gets its column's type here, so the database performs no implicit conversion.
+Each value gets its column's type here, so the database performs no lossy conversion.
 """
 
 import datetime as dt
 import decimal
+import re
+from collections.abc import Mapping
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass
 from typing import Any, Final
@@ -13,8 +15,16 @@ import orjson
 
 from molecule.connectors.sql.dialects.base import check_storable
 from molecule.expression.expression import data_error
+from molecule.model.encoding import lossless_json
+from molecule.model.encoding.exact_number import ExactNumber
 
+INT64: Final = range(-(2**63), 2**63)
 _NONE: Final[AbstractSet[str]] = frozenset()
+_MODIFIERS: Final = re.compile(r"\((-?\d+)(?:, ?(-?\d+))?\)")
+_FRACTION: Final = re.compile(r":\d\d[.,](\d+)")
+_EXPONENT_MAX: Final = 2_000
+"""No column has more digits. The limit keeps `1e999999999` from being expanded."""
+_EXCERPT_LENGTH: Final = 40
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,7 +40,6 @@ class ColumnTypes:
     dates: AbstractSet[str] = _NONE
     booleans: AbstractSet[str] = _NONE
     json_types: AbstractSet[str] = _NONE
-    """JSON types."""
 
     def numbers(self) -> AbstractSet[str]:
         """Return all numeric types."""
@@ -42,9 +51,9 @@ def column_value(name: str, value: Any, declared: str, kinds: ColumnTypes) -> An
 
     Raises a data error that names the field.
     """
-    kind = declared.partition("(")[0].strip()
-    if kind in kinds.json_types and isinstance(value, dict | list):
-        return orjson.dumps(value).decode()
+    kind = _MODIFIERS.sub("", declared)
+    if kind in kinds.json_types and value is not None:
+        return json_text(name, value)
     value = check_storable(name, value)
     if value is None or isinstance(value, bytes):
         return value
@@ -56,12 +65,59 @@ def column_value(name: str, value: Any, declared: str, kinds: ColumnTypes) -> An
         )
     if isinstance(value, bool):
         return "true" if value else "false"
-    if kind in kinds.timestamps or kind in kinds.zoned_timestamps or kind in kinds.dates:
-        timestamp = _parse_timestamp(name, value, declared)
-        if kind in kinds.dates:
-            return timestamp.date()
-        return timestamp if kind in kinds.zoned_timestamps else timestamp.replace(tzinfo=None)
+    if kind in kinds.dates:
+        return _parse_timestamp(name, value, declared).date()
+    if kind in kinds.timestamps or kind in kinds.zoned_timestamps:
+        text = _timestamp_text(name, value, declared)
+        return f"{text}+00:00" if kind in kinds.zoned_timestamps else text
     return str(value)
+
+
+def statement_values(values: Mapping[str, Any], *, exact_fractions: bool) -> dict[str, Any]:
+    """Convert the parameters of a statement, for a database that does not report their types.
+
+    With `exact_fractions`, 0.1 is sent as a decimal, because `amount + 0.1` with a float would
+    round the amount. Queries do without it, because it would turn computed numbers into strings.
+    """
+    converted = {}
+    for name, value in values.items():
+        if isinstance(value, dict | list):
+            raise data_error(
+                f"{name}: only PostgreSQL accepts a list or an object as a parameter; pass "
+                "JSON text with $string(...) and use the database's JSON functions",
+                field=name,
+            )
+        is_exact = (
+            isinstance(value, ExactNumber)
+            or (isinstance(value, int) and value not in INT64)
+            or (exact_fractions and isinstance(value, float) and "e" not in repr(value))
+        )
+        converted[name] = to_decimal(name, value, "decimal") if is_exact else value
+    return converted
+
+
+def json_text(name: str, value: Any) -> str:
+    """Return the text for a JSON column. A string that holds JSON is that text already."""
+    if type(value) is str:
+        try:
+            orjson.loads(value)
+        except orjson.JSONDecodeError:
+            pass
+        else:
+            return value
+    try:
+        return lossless_json.dumps(value).decode()
+    except TypeError:
+        message = f"{name}: bytes cannot be stored as JSON; convert them to a string first"
+        raise data_error(message, field=name) from None
+
+
+def modifiers(declared: str) -> tuple[int | None, int | None]:
+    """Return the numbers in a type's brackets: a length or precision, and a scale."""
+    match = _MODIFIERS.search(declared)
+    if match is None:
+        return None, None
+    return int(match[1]), None if match[2] is None else int(match[2])
 
 
 def to_number(
@@ -70,36 +126,83 @@ def to_number(
     """Convert a value for a numeric column; raise a data error if it does not fit."""
     if isinstance(value, bool):
         return int(value)
+    scale = 0 if whole else modifiers(declared)[1]
+    number = (
+        to_decimal(name, value, declared)
+        if scale is None
+        else fit_scale(name, value, declared, scale)
+    )
+    return int(number) if whole else number if exact else float(number)
+
+
+def to_decimal(name: str, value: Any, declared: str) -> decimal.Decimal:
+    """Parse a finite number exactly, or raise a data error."""
     try:
-        parsed = decimal.Decimal(value.strip() if isinstance(value, str) else str(value))
+        number = decimal.Decimal(str(value).strip())
     except decimal.InvalidOperation:
-        parsed = decimal.Decimal("NaN")
-    if not parsed.is_finite():
-        excerpt = str(value)[:40]
-        raise data_error(
-            f"{name}: {excerpt!r} is not a number, but the column type is {declared}", field=name
-        )
-    if not whole:
-        return parsed if exact else float(parsed)
-    if parsed != parsed.to_integral_value():
-        raise data_error(
-            f"{name}: {value} is not an integer, but the column type is {declared}", field=name
-        )
-    return int(parsed)
+        number = decimal.Decimal("NaN")
+    if not number.is_finite():
+        raise mismatch(name, f"{excerpt(value)!r} is not a number", declared)
+    if abs(number.adjusted()) > _EXPONENT_MAX:
+        raise mismatch(name, f"{excerpt(value)} is out of range", declared)
+    return number
+
+
+def fit_scale(name: str, value: Any, declared: str, scale: int) -> decimal.Decimal:
+    """Parse a number that has at most `scale` decimal places, or raise a data error.
+
+    A float's digits after the fifteenth are the error of binary arithmetic, as in 0.1 + 0.2. They
+    are dropped if the number does not fit otherwise.
+    """
+    number = to_decimal(name, value, declared)
+    if _has_scale(number, scale):
+        return number
+    if isinstance(value, float):
+        number = decimal.Decimal(f"{value:.15g}")
+        if number.adjusted() + scale < 14 and _has_scale(number, scale):  # noqa: PLR2004
+            return number
+    if scale == 0:
+        raise mismatch(name, f"{excerpt(value)} is not an integer", declared)
+    raise data_error(
+        f"{name}: {excerpt(value)} would be rounded, because the column type is {declared}; "
+        f"round it with $round({name}, {scale}) or widen the column",
+        field=name,
+    )
+
+
+def mismatch(name: str, problem: str, declared: str) -> Exception:
+    """Return the data error for a value that does not fit its type."""
+    return data_error(f"{name}: {problem}, but the column type is {declared}", field=name)
+
+
+def excerpt(value: Any) -> str:
+    """Return the start of a value, for a message."""
+    return str(value)[:_EXCERPT_LENGTH]
+
+
+def _has_scale(number: decimal.Decimal, scale: int) -> bool:
+    _, digits, exponent = number.as_tuple()
+    excess = -int(exponent) - scale
+    return excess <= 0 or not any(digits[-excess:])
+
+
+def _timestamp_text(name: str, value: Any, declared: str) -> str:
+    """Return a timestamp in UTC, with as many fractional digits as the column has.
+
+    The result is a string, because Python's timestamps end at microseconds and Oracle's driver
+    sends them in whole seconds.
+    """
+    seconds = _parse_timestamp(name, value, declared).replace(tzinfo=None, microsecond=0)
+    match = _FRACTION.search(str(value))
+    digits = modifiers(declared)[0]
+    fraction = match[1][: 9 if digits is None else digits] if match else ""
+    return f"{seconds.isoformat()}.{fraction or 0}"
 
 
 def _parse_timestamp(name: str, value: Any, declared: str) -> dt.datetime:
     """Parse an ISO timestamp or date and return it in UTC."""
     try:
         timestamp = dt.datetime.fromisoformat(str(value).strip())
-    except ValueError:
-        message = (
-            f"{name}: {str(value)[:40]!r} is not a timestamp or date, but the column type is "
-            f"{declared}"
-        )
-        raise data_error(message, field=name) from None
-    return (
-        timestamp.replace(tzinfo=dt.UTC)
-        if timestamp.tzinfo is None
-        else timestamp.astimezone(dt.UTC)
-    )
+        return timestamp.replace(tzinfo=timestamp.tzinfo or dt.UTC).astimezone(dt.UTC)
+    except (ValueError, OverflowError):
+        raise mismatch(name, f"{excerpt(value)!r} is not a timestamp or date", declared) from None
