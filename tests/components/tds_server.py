@@ -13,7 +13,6 @@ from tests.connectors.certificates import CertificateFiles
 
 _RESPONSE, _PRELOGIN, _LAST = 4, 18, 1
 _ENCRYPTION_ON = b"\x01"
-_TEXT = "Login failed for user 'u'."
 
 
 @dataclass
@@ -21,6 +20,8 @@ class Received:
     """The server's port and the login packets that it received."""
 
     port: int
+    error: tuple[int, str] = (18456, "Login failed for user 'u'.")
+    """The number and message with which the next login is rejected."""
     logins: list[bytes] = field(default_factory=list)
 
 
@@ -76,7 +77,8 @@ def _handle(client: socket.socket, files: CertificateFiles, received: Received) 
         except ssl.SSLWantReadError:
             incoming.write(client.recv(65536) or _end())
     received.logins.append(login)
-    token = struct.pack("<iBBH", 18456, 1, 14, len(_TEXT)) + _TEXT.encode("utf-16le") + bytes(6)
+    number, text = received.error
+    token = struct.pack("<iBBH", number, 1, 14, len(text)) + text.encode("utf-16le") + bytes(6)
     error = b"\xaa" + struct.pack("<H", len(token)) + token
     tls.write(_packet(_RESPONSE, error + b"\xfd" + struct.pack("<HHQ", 2, 0, 0)))
     client.sendall(outgoing.read())

@@ -92,7 +92,7 @@ async def test_values_arrive_as_documents_hold_them_and_come_back_so(
         "{type: sql.query, connection: w, statement: \"SELECT * FROM late WHERE note LIKE '%✈'\"}"
     )
     (found,) = (await performed(client, query, {})).values
-    assert found == {**row, "minutes": 12, "ok": 1}
+    assert found == {**row, "minutes": 12, "ok": 1, "big": 9007199254740993}
     await performed(client, UPSERT, {**row, "at": "2013-01-01T12:00:00+02:00"}, key="e2")
     assert await rows(server, "SELECT hour(at) FROM late") == [(10,)]
 

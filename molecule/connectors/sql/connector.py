@@ -192,7 +192,11 @@ class Sql:
                 raise
             raise unreachable(failure, self._target) from None
         is_tested = not isinstance(self.dialect, Oracle | SqlServer)
-        return "SELECT 1 succeeded" + (_READ_ONLY if is_read_only else "") + ("" if is_tested else _EXPERIMENTAL)
+        return (
+            "SELECT 1 succeeded"
+            + (_READ_ONLY if is_read_only else "")
+            + ("" if is_tested else _EXPERIMENTAL)
+        )
 
     @asynccontextmanager
     async def write_transaction(self, call: CallContext) -> AsyncIterator["AsyncConnection"]:

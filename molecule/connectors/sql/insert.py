@@ -147,7 +147,9 @@ class SqlInsert:
             target = table_clause(self._table, {*row, *self._returning})
             wanted = [target.c[name] for name in self._returning]
             filled = await client.dialect.insert_row(connection, target, row, wanted)
-            results.append({name: client.dialect.document_value(filled[name]) for name in self._returning})
+            results.append(
+                {name: client.dialect.document_value(filled[name]) for name in self._returning}
+            )
         return results
 
 

@@ -7,7 +7,13 @@ from typing import TYPE_CHECKING, Any, Final
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.component.spec import Field
-from molecule.connectors.sql.dialects.base import Dialect, check_identifier, check_table_name, is_identifier, split_table_name
+from molecule.connectors.sql.dialects.base import (
+    Dialect,
+    check_identifier,
+    check_table_name,
+    is_identifier,
+    split_table_name,
+)
 from molecule.expression.expression import NOTHING, data_error
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
@@ -111,7 +117,9 @@ def table_clause(name: str, columns: Collection[str]) -> "TableClause":
     )
 
 
-async def read_rows(result: "CursorResult[Any]", dialect: Dialect, *, rows_max: int) -> list[dict[str, Any]] | None:
+async def read_rows(
+    result: "CursorResult[Any]", dialect: Dialect, *, rows_max: int
+) -> list[dict[str, Any]] | None:
     """Return the result's rows as documents, or None if there are more than `rows_max`.
 
     Converting many rows takes seconds, so this yields between batches to let the worker renew its
@@ -123,7 +131,9 @@ async def read_rows(result: "CursorResult[Any]", dialect: Dialect, *, rows_max: 
         rows = result.fetchmany(_BATCH_ROWS)
         if len(converted) + len(rows) > rows_max:
             return None
-        converted += [dict(zip(names, map(dialect.document_value, row), strict=True)) for row in rows]
+        converted += [
+            dict(zip(names, map(dialect.document_value, row), strict=True)) for row in rows
+        ]
         if len(rows) < _BATCH_ROWS:
             break
         await asyncio.sleep(0)

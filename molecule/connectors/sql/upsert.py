@@ -119,7 +119,11 @@ class SqlUpsert:
         return f"upsert {table} {slot}"
 
     async def _write(
-        self, client: Sql, connection: "AsyncConnection", declared: Mapping[str, ColumnType], row: Mapping[str, Any]
+        self,
+        client: Sql,
+        connection: "AsyncConnection",
+        declared: Mapping[str, ColumnType],
+        row: Mapping[str, Any],
     ) -> int:
         """Update the matching rows and return their number, or insert the row and return 0."""
         from sqlalchemy import func, select

@@ -21,9 +21,9 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 from molecule.component.contract import CallContext
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import ColumnType
-from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
 from molecule.connectors.sql.rows import read_rows, table_clause
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
 from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
@@ -146,7 +146,9 @@ class WatermarkSource:
 
     async def _last(self, view: "_TableView") -> list[Any] | None:
         """Return the position of the newest row."""
-        values = await view.rows(self._new_row_conditions(view), self._order, 1, backwards=True, exact=self._order[0])
+        values = await view.rows(
+            self._new_row_conditions(view), self._order, 1, backwards=True, exact=self._order[0]
+        )
         return self._row(values[0]).position if values else None
 
     def _row(self, value: dict[str, Any]) -> Row:

@@ -244,7 +244,7 @@ async def test_a_query_gives_rows_as_documents(client: Sql, path: Path) -> None:
         statement: "SELECT flight, minutes, note FROM late WHERE flight >= :least ORDER BY flight"
         parameters: {least: least}
     """
-    first = {"flight": "A", "minutes": "9007199254740993", "note": b"\x00\xff"}
+    first = {"flight": "A", "minutes": 9007199254740993, "note": b"\x00\xff"}
     second = {"flight": "B", "minutes": None, "note": "x"}
     assert (await perform(client, query, {"least": "A"})).values == (first, second)
     whole = query.rstrip() + "\n        rows: all"

@@ -13,7 +13,7 @@ from molecule.connectors.sql.dialects import (
     sqlserver_errors,
     sqlserver_values,
 )
-from molecule.connectors.sql.dialects.base import to_document_value
+from molecule.connectors.sql.dialects.document_values import to_document_value
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
@@ -96,10 +96,9 @@ def check(sort: Any, found: Exception, wanted: tuple[ErrorClass, str]) -> None:
 def test_values_have_the_type_of_their_column() -> None:
     ours, theirs = oracle_values.column_value, sqlserver_values.column_value
     instant = "2026-03-01T10:00:00+02:00"
-    utc = dt.datetime(2026, 3, 1, 8, tzinfo=dt.UTC)
     assert ours("a", "1.5", "number") == decimal.Decimal("1.5")
-    assert ours("a", instant, "timestamp(6)") == utc.replace(tzinfo=None)
-    assert ours("a", instant, "timestamp(6) with time zone") == utc
+    assert ours("a", instant, "timestamp(6)") == "2026-03-01T08:00:00.0"
+    assert ours("a", instant, "timestamp(6) with time zone") == "2026-03-01T08:00:00.0+00:00"
     assert ours("a", 12, "varchar2") == "12"
     assert ours("a", {"b": 1}, "json") == '{"b":1}'
     assert theirs("a", True, "bit") == 1

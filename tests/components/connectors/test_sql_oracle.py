@@ -65,7 +65,7 @@ async def test_a_row_is_written_behind_its_key_and_its_lock(
     assert database.sent[first + 4] == "commit"
     written = {name.strip('"'): value for name, value in database.values[-1].items()}
     assert written["minutes"] == 12
-    assert written["at"].isoformat() == "2026-03-01T08:00:00"
+    assert written["at"] == "2026-03-01T08:00:00.0"
     await client.close()
 
 

@@ -119,7 +119,7 @@ async def test_values_arrive_as_documents_hold_them_and_come_back_so(
     query = '{type: sql.query, connection: w, statement: "SELECT * FROM late"}'
     (found,) = (await perform(client, query, {})).values
     assert found.pop("at").startswith("2013-01-01T")
-    expected = {**row, "minutes": 12, "big": "9007199254740993"}
+    expected = {**row, "minutes": 12}
     expected.pop("at")
     assert found == expected
 

@@ -233,8 +233,11 @@ async def test_very_many_rows_leave_the_loop_of_the_worker_its_turns(client: Sql
 
         result = await connection.execute(text(counted))
         turning = asyncio.create_task(turn())
-        rows = await read_rows(result, rows_max=5000)
+        rows = await read_rows(result, client.dialect, rows_max=5000)
         turning.cancel()
         assert rows == [{"x": number} for number in range(1, 5001)]
         assert turns >= 5
-        assert await read_rows(await connection.execute(text(counted)), rows_max=4999) is None
+        assert (
+            await read_rows(await connection.execute(text(counted)), client.dialect, rows_max=4999)
+            is None
+        )

@@ -191,6 +191,15 @@ async def test_the_driver_itself_meets_tls_and_a_refused_login(
         monkeypatch.setenv("SSL_CERT_FILE", str(files.ca))
         assert await refused("verify") == "credential"
         assert len(heard.logins) == 2, "each was heard before it was refused"
+        for error in (
+            (4060, 'Cannot open database "d" requested by the login. The login failed.'),
+            (40197, "The service has encountered an error processing your request."),
+            (40501, "The service is currently busy. Retry the request after 10 seconds."),
+            (40613, "Database 'd' on server 's' is not currently available."),
+            (49918, "Cannot process request. Not enough resources to process request."),
+        ):
+            heard.error = error
+            assert await refused("require") == "unavailable", error
 
 
 def test_an_authority_of_its_own_is_refused_openly() -> None:

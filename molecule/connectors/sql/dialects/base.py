@@ -81,7 +81,9 @@ class Dialect(Protocol):
         """
         ...
 
-    async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, ColumnType]:
+    async def read_columns(
+        self, connection: "AsyncConnection", table: str
+    ) -> Mapping[str, ColumnType]:
         """Return the type of each column of `table` or `schema.table`, if the table exists."""
         ...
 
@@ -249,7 +251,10 @@ def check_columns(row: Collection[str], columns: Collection[str]) -> None:
 
 def is_writing(connection: "AsyncConnection") -> bool:
     """Return whether the connection is in a write transaction."""
-    return bool(connection.sync_connection and connection.sync_connection.get_execution_options().get(WRITING_OPTION))
+    return bool(
+        connection.sync_connection
+        and connection.sync_connection.get_execution_options().get(WRITING_OPTION)
+    )
 
 
 def transient_error(message: str, code: str, *, sent: bool) -> StepError:

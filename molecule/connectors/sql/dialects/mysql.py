@@ -17,15 +17,16 @@ from molecule.connectors.sql.dialects.base import (
     EFFECTS_TABLE,
     ServerSettings,
     insert_returning,
+    is_writing,
+    split_table_name,
     transient_error,
 )
+from molecule.connectors.sql.dialects.document_values import to_document_value
 from molecule.connectors.sql.dialects.mysql_driver import connect
 from molecule.connectors.sql.dialects.mysql_values import column_value
-from molecule.connectors.support import tls
-from molecule.connectors.sql.statement import Statement
-from molecule.connectors.sql.dialects.base import is_writing, split_table_name
 from molecule.connectors.sql.dialects.value_conversion import statement_values
-from molecule.connectors.sql.dialects.document_values import to_document_value
+from molecule.connectors.sql.statement import Statement
+from molecule.connectors.support import tls
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
@@ -185,7 +186,9 @@ class Mysql:
         from sqlalchemy import exc
 
         try:
-            rows = await connection.exec_driver_sql(f"SHOW COLUMNS FROM {_quoted(*split_table_name(table))}")
+            rows = await connection.exec_driver_sql(
+                f"SHOW COLUMNS FROM {_quoted(*split_table_name(table))}"
+            )
         except exc.DBAPIError as failure:
             if mysql_errors.error_number(failure) != mysql_errors.NO_TABLE:
                 raise

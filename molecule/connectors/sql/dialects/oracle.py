@@ -11,14 +11,22 @@ from collections.abc import Mapping
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.connectors.sql.dialects import keyword_checks, oracle_errors, oracle_routines, oracle_values
-from molecule.connectors.sql.dialects.base import EFFECTS_TABLE, ServerSettings
+from molecule.connectors.sql.dialects import (
+    keyword_checks,
+    oracle_errors,
+    oracle_routines,
+    oracle_values,
+)
+from molecule.connectors.sql.dialects.base import (
+    EFFECTS_TABLE,
+    ServerSettings,
+    is_writing,
+    split_table_name,
+)
 from molecule.connectors.sql.dialects.oracle_values import TIMESTAMP_FORMAT, column_value
-from molecule.connectors.support import tls
-from molecule.connectors.sql.statement import Statement
-from molecule.connectors.sql.dialects.base import is_writing, split_table_name
 from molecule.connectors.sql.dialects.value_conversion import statement_values
-from molecule.connectors.sql.dialects.document_values import to_document_value
+from molecule.connectors.sql.statement import Statement
+from molecule.connectors.support import tls
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
@@ -170,7 +178,10 @@ class Oracle:
         from sqlalchemy import text
 
         schema, table = split_table_name(table)
-        names = {"table_name": to_catalog_name(table), "schema_name": schema and to_catalog_name(schema)}
+        names = {
+            "table_name": to_catalog_name(table),
+            "schema_name": schema and to_catalog_name(schema),
+        }
         rows = await connection.execute(text(_COLUMNS), names)
         return {
             from_catalog_name(str(row["name"])): _declared_type(str(row["kind"]), row["scale"])

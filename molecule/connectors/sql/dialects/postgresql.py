@@ -12,19 +12,18 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.sql.dialects import postgresql_parameters, postgresql_results
-from molecule.connectors.sql.dialects.postgresql_types import PostgresqlType, TypeCatalog
-from molecule.connectors.sql.dialects.postgresql_values import as_text
-from molecule.connectors.sql.statement import Statement
-from molecule.model.encoding import lossless_json
 from molecule.connectors.sql.dialects.base import (
     EFFECTS_TABLE,
     ServerSettings,
     insert_returning,
     transient_error,
 )
+from molecule.connectors.sql.dialects.postgresql_types import PostgresqlType, TypeCatalog
+from molecule.connectors.sql.dialects.postgresql_values import as_text
+from molecule.connectors.sql.statement import Statement
 from molecule.connectors.support import tls
-from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import StepError
 
 if TYPE_CHECKING:
@@ -188,7 +187,9 @@ class Postgresql:
             return
         self._has_effects_table = True
 
-    async def read_columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, PostgresqlType]:
+    async def read_columns(
+        self, connection: "AsyncConnection", table: str
+    ) -> Mapping[str, PostgresqlType]:
         """Return the declared type of each column, using the search path if there is no schema."""
         from sqlalchemy import text
 
@@ -237,7 +238,9 @@ class Postgresql:
         from sqlalchemy import cast, literal
         from sqlalchemy.types import Text
 
-        return cast(literal(as_text(name, value, declared), Text()), _named_type()(declared.cast_target))
+        return cast(
+            literal(as_text(name, value, declared), Text()), _named_type()(declared.cast_target)
+        )
 
     def document_value(self, value: Any) -> Any:
         """Convert a value that the driver returned to its JSON form."""

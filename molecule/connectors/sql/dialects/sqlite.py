@@ -9,16 +9,22 @@ from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.sql.dialects.base import (
     EFFECTS_TABLE,
+    WRITING_OPTION,
     check_storable,
     insert_returning,
+    split_table_name,
     transient_error,
 )
+from molecule.connectors.sql.dialects.document_values import to_document_value
+from molecule.connectors.sql.dialects.value_conversion import (
+    INT64,
+    excerpt,
+    json_text,
+    statement_values,
+)
+from molecule.connectors.sql.statement import Statement
 from molecule.connectors.support.node_files import NODE
 from molecule.expression.expression import data_error
-from molecule.connectors.sql.statement import Statement
-from molecule.connectors.sql.dialects.base import WRITING_OPTION, split_table_name
-from molecule.connectors.sql.dialects.value_conversion import INT64, excerpt, json_text, statement_values
-from molecule.connectors.sql.dialects.document_values import to_document_value
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 

@@ -11,18 +11,23 @@ from contextlib import nullcontext
 from math import ceil
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.connectors.sql.dialects import keyword_checks, sqlserver_errors, sqlserver_routines, sqlserver_values
+from molecule.connectors.sql.dialects import (
+    keyword_checks,
+    sqlserver_errors,
+    sqlserver_routines,
+    sqlserver_values,
+)
 from molecule.connectors.sql.dialects.base import (
     EFFECTS_TABLE,
     ServerSettings,
     insert_returning,
+    is_writing,
     transient_error,
 )
-from molecule.connectors.sql.dialects.sqlserver_values import column_value
-from molecule.connectors.sql.statement import Statement
-from molecule.connectors.sql.dialects.base import is_writing, split_table_name
-from molecule.connectors.sql.dialects.value_conversion import statement_values
 from molecule.connectors.sql.dialects.document_values import to_document_value
+from molecule.connectors.sql.dialects.sqlserver_values import column_value
+from molecule.connectors.sql.dialects.value_conversion import statement_values
+from molecule.connectors.sql.statement import Statement
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
@@ -190,7 +195,9 @@ class SqlServer:
         """Return the declared type of each column, in lower case."""
         from sqlalchemy import text
 
-        rows = await connection.execute(text(_COLUMNS), {"table_name": sqlserver_routines.quoted(table)})
+        rows = await connection.execute(
+            text(_COLUMNS), {"table_name": sqlserver_routines.quoted(table)}
+        )
         return {str(row["name"]): str(row["kind"]).lower() for row in rows.mappings()}
 
     async def lock_row(self, connection: "AsyncConnection", row: str) -> None:

@@ -159,7 +159,7 @@ def fit_scale(name: str, value: Any, declared: str, scale: int) -> decimal.Decim
         return number
     if isinstance(value, float):
         number = decimal.Decimal(f"{value:.15g}")
-        if number.adjusted() + scale < 14 and _has_scale(number, scale):  # noqa: PLR2004
+        if number.adjusted() + scale < 14 and _has_scale(number, scale):
             return number
     if scale == 0:
         raise mismatch(name, f"{excerpt(value)} is not an integer", declared)
