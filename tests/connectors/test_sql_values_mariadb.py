@@ -81,7 +81,8 @@ async def test_every_type_has_its_json_form_and_can_be_written_back(client, run)
     (row,) = await query(client, "SELECT * FROM t")
     assert repr(list(row.values())[1:]) == repr([form[2] for form in FORMS])
     await step(client, "insert", {**row, "id": 1}, table="t")
-    await step(client, "upsert", {**row, "id": 2}, table="t", match="id")
+    mapped = {name: name for name in row}
+    await step(client, "upsert", {**row, "id": 2}, table="t", match="id", values=mapped)
     (stored,) = await run("SELECT * FROM t")
     assert [each[1:] for each in stored] == [stored[0][1:]] * 3
 

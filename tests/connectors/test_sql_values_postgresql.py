@@ -138,7 +138,7 @@ async def test_every_type_has_its_json_form_and_can_be_written_back(client, serv
         ("id = :p", "2"),
         ("id = :p", 2.0),
         ("big = :p", 2**63 - 1),
-        ("exact = :p", ExactNumber(LONG)),
+        ("n = :p", ExactNumber(LONG)),
         ("at > :p", "2026-03-01T12:00:00+02:00"),
         ("at > :p::timestamptz AND ':p' = ':' || 'p'", "2026-03-01T00:00:00.000Z"),
         ("at > CAST(:p AS date)", "2026-03-01"),
@@ -151,9 +151,10 @@ async def test_every_type_has_its_json_form_and_can_be_written_back(client, serv
 )
 async def test_a_parameter_is_converted_by_its_type(client, server, condition, value):
     await server.run(
-        "CREATE TABLE t (id int, price price, big bigint, exact numeric, at timestamptz, tags text[])",
+        "CREATE TABLE t (id int, price price, big int8, n numeric, at timestamptz, tags text[])",
         "INSERT INTO t (id, at) VALUES (1, '2026-02-01Z'), (5, NULL)",
-        f"INSERT INTO t VALUES (2, 19.99, {2**63 - 1}, {LONG}, '2026-03-01 11:00Z', '{{\"b, c\"}}')",
+        f"INSERT INTO t VALUES (2, 19.99, {2**63 - 1}, {LONG}, '2026-03-01 11:00Z', "
+        f"'{{\"b, c\"}}')",
     )
     assert await query(client, f"SELECT id FROM t WHERE {condition}", p=value) == [{"id": 2}]
 

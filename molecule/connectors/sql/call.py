@@ -9,6 +9,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import stored_results
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import check_identifier
+from molecule.connectors.sql.encoded_bytes import mark_bytes
 from molecule.connectors.sql.rows import EXACTLY_ONCE, ROWS, read_rows, shape_output
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
@@ -91,7 +92,7 @@ class SqlCall:
                     f"parameters.{name}: the expression returned no value",
                     field=f"parameters.{name}",
                 )
-        return Request(f"call {self._routine}", values)
+        return Request(f"call {self._routine}", mark_bytes(values, document.value))
 
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
         """Call the routine and return its rows."""

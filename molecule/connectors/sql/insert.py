@@ -11,6 +11,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import stored_results
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import check_columns, check_identifier, check_table_name
+from molecule.connectors.sql.encoded_bytes import mark_bytes
 from molecule.connectors.sql.rows import EXACTLY_ONCE, as_row, table_clause
 from molecule.expression.expression import NOTHING
 from molecule.model.document import Document
@@ -94,9 +95,9 @@ class SqlInsert:
         """Build the request from the row or list of rows."""
         value = document.value
         if self._rows_expression is not None:
-            value = self._rows_expression.value(document, context.names)
+            value = mark_bytes(self._rows_expression.value(document, context.names), value)
         elif self._values is not None:
-            value = self._values.values(document, context.names)
+            value = mark_bytes(self._values.values(document, context.names), value)
         if isinstance(value, list):
             rows = [as_row(row) for row in value]
             return Request(f"insert {self._table}: {len(rows)} rows", rows)

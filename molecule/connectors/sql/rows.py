@@ -14,6 +14,7 @@ from molecule.connectors.sql.dialects.base import (
     is_identifier,
     split_table_name,
 )
+from molecule.connectors.sql.encoded_bytes import mark_bytes
 from molecule.expression.expression import NOTHING, data_error
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
@@ -86,8 +87,10 @@ class MatchedRow:
     def _evaluate(self, document: Document, context: StepContext) -> Any:
         if self._rows_expression is not None:
             value = self._rows_expression.value(document, context.names)
-            return None if value is NOTHING else value
-        return self._values.values(document, context.names) if self._values else document.value
+            return None if value is NOTHING else mark_bytes(value, document.value)
+        if self._values:
+            return mark_bytes(self._values.values(document, context.names), document.value)
+        return document.value
 
     def _check_match(self, row: Mapping[str, Any]) -> None:
         for name in self.match:

@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
+from molecule.connectors.sql.encoded_bytes import mark_bytes
 from molecule.expression.expression import Expressions, data_error
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
@@ -60,7 +61,7 @@ class Statement:
                     f"parameters.{name}: the expression returned no value",
                     field=f"parameters.{name}",
                 )
-        return evaluated
+        return dict(mark_bytes(evaluated, document.value))
 
 
 def _escape(sql: str) -> str:

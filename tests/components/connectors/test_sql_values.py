@@ -39,7 +39,7 @@ async def test_sqlite_values_can_be_written_back(sqlite):
     assert await step(sqlite, "insert", row | exact, table="main.t", returning="id") == [{"id": 1}]
     (found,) = await query(sqlite, "SELECT * FROM t WHERE note = :note", note=ExactNumber(LONG))
     assert found == row | {"note": LONG, "facts": f"[{LONG}]"}
-    await step(sqlite, "upsert", found | {"id": 2}, table="main.t", match="id")
+    await step(sqlite, "upsert", found | {"id": 2}, table="main.t", match="id", values="$")
     await step(sqlite, "delete", {"id": 1}, table="main.t", match="id")
     assert await query(sqlite, "SELECT * FROM t") == [found | {"id": 2}]
     await execute(sqlite, "UPDATE t SET note = :note", note=2**64 - 1)

@@ -18,12 +18,10 @@ async def connect(*, needs_tls: bool, **options: Any) -> Any:
     class TlsCheckingConnection(aiomysql.Connection):  # type: ignore[misc]  # Untyped library.
         """Checks the server's TLS capability before it sends credentials."""
 
-        warnings: Any = ()
-        """The warnings of the last statement that had any."""
-
-        async def show_warnings(self) -> None:
-            """Keep the warnings. The driver would print them, and they quote users' data."""
-            self.warnings = await super().show_warnings()
+        @property
+        def has_warnings(self) -> bool:
+            """Return whether the last statement caused warnings."""
+            return bool(self._result and self._result.warning_count)
 
         async def open(self) -> "TlsCheckingConnection":
             await self._connect()

@@ -42,7 +42,6 @@ async def run_statement(
     if zoned:
         await connection.exec_driver_sql(_SAVEPOINT)
     while True:
-        driver.warnings = ()
         try:
             result = await connection.execute(text(statement.render()), values)
         except exc.DBAPIError as failure:
@@ -51,8 +50,10 @@ async def run_statement(
             if not (is_wrong_value and zoned & misread.keys()):
                 raise
         else:
-            warnings = [message for _, code, message in driver.warnings if code in _WRONG_VALUE]
-            misread = _misread(values, warnings)
+            if not driver.has_warnings:
+                return result
+            shown = await connection.exec_driver_sql("SHOW WARNINGS")
+            misread = _misread(values, [row[2] for row in shown if row[1] in _WRONG_VALUE])
             if not misread:
                 return result
         if not zoned & misread.keys():

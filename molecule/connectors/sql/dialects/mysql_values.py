@@ -5,16 +5,19 @@ whose name starts with a letter. Each value is therefore converted to its column
 """
 
 import datetime as dt
+import re
 from typing import Any, Final
 
 from molecule.connectors.sql.dialects.base import check_storable
 from molecule.connectors.sql.dialects.value_conversion import json_text, modifiers, to_number
+from molecule.connectors.sql.encoded_bytes import restore_bytes
 
 _INTEGER_TYPES: Final = frozenset(
     {"tinyint", "smallint", "mediumint", "int", "bigint", "year", "bit"}
 )
 _DECIMAL_TYPES: Final = frozenset({"decimal", "numeric"})
 _FLOAT_TYPES: Final = frozenset({"float", "double"})
+_BINARY_TYPE: Final = re.compile("blob|binary|geom|point|linestring|polygon|vector")
 _TIMESTAMP_TYPES: Final = frozenset({"datetime", "timestamp"})
 
 
@@ -25,7 +28,7 @@ def column_value(name: str, value: Any, declared: str) -> Any:
     is_structured = kind == "longtext" and isinstance(value, dict | list)
     if is_structured or (kind == "json" and value is not None):
         return json_text(name, value)
-    value = check_storable(name, value)
+    value = check_storable(name, restore_bytes(value) if _BINARY_TYPE.search(kind) else value)
     if value is None or isinstance(value, bytes):
         return value
     if kind in _INTEGER_TYPES or kind in _DECIMAL_TYPES or kind in _FLOAT_TYPES:

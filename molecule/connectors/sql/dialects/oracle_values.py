@@ -22,6 +22,7 @@ _COLUMN_TYPES: Final = ColumnTypes(
     # The session's zone is UTC.
     timestamps=frozenset({"date", "timestamp", "timestamp with local time zone"}),
     zoned_timestamps=frozenset({"timestamp with time zone"}),
+    binaries=frozenset({"raw", "long raw", "blob"}),
     booleans=frozenset({"boolean"}),
     json_types=frozenset({"json", "vector"}),
 )

@@ -4,7 +4,9 @@ from typing import Any, Final
 
 from molecule.connectors.sql.dialects.postgresql_types import PostgresqlType
 from molecule.connectors.sql.dialects.value_conversion import fit_scale, json_text, to_decimal
+from molecule.connectors.sql.encoded_bytes import restore_bytes
 from molecule.expression.expression import data_error
+from molecule.model.encoding.exact_number import ExactNumber
 
 _INTEGER_TYPES: Final = frozenset({"int2", "int4", "int8"})
 _NOT_FINITE: Final = frozenset({"nan", "infinity", "inf"})
@@ -18,6 +20,8 @@ def as_text(name: str, value: Any, type_: PostgresqlType) -> str | None:
         return None
     if type_.is_json:
         return json_text(name, value)
+    if type_.name in ("bytea", "char"):
+        value = restore_bytes(value)
     match value:
         case bool():
             return "true" if value else "false"
@@ -49,7 +53,7 @@ def _scalar_text(name: str, value: str | float, type_: PostgresqlType) -> str:
     text = str(value)
     if type_.scale is not None and text.strip().lstrip("+-").lower() not in _NOT_FINITE:
         return str(fit_scale(name, value, type_.label, type_.scale))
-    if type_.name in _INTEGER_TYPES and type(value) not in (str, int):
+    if type_.name in _INTEGER_TYPES and isinstance(value, float | ExactNumber):
         return format(fit_scale(name, value, type_.label, 0).to_integral_value(), "f")
     if type_.name == "pg_lsn" and isinstance(value, int):
         return f"{value >> 32:X}/{value & 0xFFFFFFFF:X}"

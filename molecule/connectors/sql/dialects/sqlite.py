@@ -22,6 +22,7 @@ from molecule.connectors.sql.dialects.value_conversion import (
     json_text,
     statement_values,
 )
+from molecule.connectors.sql.encoded_bytes import restore_bytes
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.support.node_files import NODE
 from molecule.expression.expression import data_error
@@ -199,7 +200,7 @@ class Sqlite:
         """
         if "JSON" in declared and isinstance(value, dict | list):
             return json_text(name, value)
-        value = check_storable(name, value)
+        value = check_storable(name, restore_bytes(value) if "BLOB" in declared else value)
         if isinstance(value, int) and value not in INT64:
             value = str(value)
         is_number = any(word in declared for word in _NUMERIC_TYPE_PARTS)

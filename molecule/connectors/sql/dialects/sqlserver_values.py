@@ -27,6 +27,7 @@ _COLUMN_TYPES: Final = ColumnTypes(
     floats=frozenset({"float", "real"}),
     timestamps=frozenset({"datetime", "datetime2", "smalldatetime"}),
     zoned_timestamps=frozenset({"datetimeoffset"}),
+    binaries=frozenset({"binary", "varbinary", "image", "timestamp"}),
     dates=frozenset({"date"}),
     json_types=frozenset({"json"}),
 )

@@ -14,6 +14,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.connectors.sql.dialects.base import check_storable
+from molecule.connectors.sql.encoded_bytes import restore_bytes
 from molecule.expression.expression import data_error
 from molecule.model.encoding import lossless_json
 from molecule.model.encoding.exact_number import ExactNumber
@@ -37,6 +38,7 @@ class ColumnTypes:
     timestamps: AbstractSet[str]
     """Timestamp types without a time zone, which receive UTC."""
     zoned_timestamps: AbstractSet[str]
+    binaries: AbstractSet[str]
     dates: AbstractSet[str] = _NONE
     booleans: AbstractSet[str] = _NONE
     json_types: AbstractSet[str] = _NONE
@@ -54,7 +56,7 @@ def column_value(name: str, value: Any, declared: str, kinds: ColumnTypes) -> An
     kind = _MODIFIERS.sub("", declared)
     if kind in kinds.json_types and value is not None:
         return json_text(name, value)
-    value = check_storable(name, value)
+    value = check_storable(name, restore_bytes(value) if kind in kinds.binaries else value)
     if value is None or isinstance(value, bytes):
         return value
     if kind in kinds.booleans and isinstance(value, bool):
@@ -92,7 +94,8 @@ def statement_values(values: Mapping[str, Any], *, exact_fractions: bool) -> dic
             or (isinstance(value, int) and value not in INT64)
             or (exact_fractions and isinstance(value, float) and "e" not in repr(value))
         )
-        converted[name] = to_decimal(name, value, "decimal") if is_exact else value
+        plain = str(value) if isinstance(value, str) else value  # Drivers reject subclasses.
+        converted[name] = to_decimal(name, value, "decimal") if is_exact else plain
     return converted
 
 
