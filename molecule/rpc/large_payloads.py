@@ -6,8 +6,11 @@ back, and a Raft keep-alive needs several iterations to get through.
 """
 
 import asyncio
-from typing import Final
+from collections.abc import Iterable
+from typing import Any, Final
 from weakref import WeakKeyDictionary
+
+from google.protobuf.message import Message
 
 LARGE_BYTES: Final = 1024 * 1024
 _PAUSE_S_PER_BYTE: Final = 1e-9
@@ -29,3 +32,12 @@ async def wait_turn(size_bytes: int) -> None:
         await asyncio.sleep(size_bytes * _PAUSE_S_PER_BYTE)
     finally:
         loop.call_soon(turn.release)
+
+
+def copy_into(field: Any, messages: Iterable[Message]) -> None:
+    """Append messages to a repeated field.
+
+    Passing them to a constructor would serialize and parse them, which takes three times as long.
+    """
+    for message in messages:
+        field.add().CopyFrom(message)

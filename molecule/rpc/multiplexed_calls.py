@@ -172,7 +172,9 @@ async def serve(
             reply = await answer(
                 call.request, call.within_ms / 1000 if call.within_ms else math.inf
             )
-            outgoing.put(message_types.answer(number=call.number, reply=reply))
+            response = message_types.answer(number=call.number)
+            response.reply.CopyFrom(reply)  # faster than a constructor argument for large replies
+            outgoing.put(response)
         except (Exception, BrokenInvariant) as error:  # noqa: BLE001  # error boundary
             public_error = interceptor.error_for_caller(name, peer, error, on_broken)
             outgoing.put(

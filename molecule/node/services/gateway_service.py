@@ -124,7 +124,9 @@ class GatewayService(door_pb2_grpc.DoorServicer):
             _limit_result_size(outcome.results, self._results_bytes_max)
             return outcome
         answers, index = outcome
-        results = [_submit_result(answer) for answer in answers]
+        # The results are filled in place, which saves copying their documents.
+        reply = d.SubmitReply(results=[_submit_result(answer) for answer in answers])
+        results = list(reply.results)
         try:
             if request.wait_ms:
                 # This replica may not have applied the submissions yet. If it stays behind, the
@@ -143,7 +145,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
                 "the submission was accepted, but its result cannot be read right now: "
                 f"{error.message}"
             ) from error
-        return d.SubmitReply(results=results)
+        return reply
 
     async def _submit_with_catch_up(
         self, request: d.SubmitRequest, volatile_ms: int
@@ -216,11 +218,12 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         if any(not self._is_known(execution) for execution in request.executions):
             # It was either just accepted through another node, or never existed.
             await self._barrier.catch_up()
-        results = [d.SubmitResult(execution=execution) for execution in request.executions]
+        reply = d.AwaitReply()
+        results = [reply.results.add(execution=execution) for execution in request.executions]
         left_s = context.time_remaining()
         wait_ms = request.wait_ms if left_s is None else _clamp_wait(request.wait_ms, left_s)
         await self._completions.wait(results, wait_ms, accepted=False)
-        return d.AwaitReply(results=results)
+        return reply
 
     async def Read(self, request: d.ReadRequest, _context: Any) -> d.ReadReply:  # noqa: N802
         """Return a resource as JSON."""

@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator, Sequence
 from typing import Any
 
 from molecule.config import Limits
-from molecule.rpc import submission_stream
+from molecule.rpc import large_payloads, submission_stream
 from molecule.rpc.submission_stream import Answer
 from molecule.wire.v1 import submissions_pb2 as s
 from molecule.wire.v1 import submissions_pb2_grpc
@@ -24,6 +24,8 @@ class SubmissionsService(submissions_pb2_grpc.SubmissionsServicer):
         """Serve one gateway's stream of submissions."""
 
         async def write(answers: Sequence[s.SubmitAnswer]) -> None:
-            await context.write(s.SubmitAnswerBatch(answers=answers))
+            batch = s.SubmitAnswerBatch()
+            large_payloads.copy_into(batch.answers, answers)
+            await context.write(batch)
 
         await submission_stream.serve(request_iterator, write, self._answer, limits=self._limits)

@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator, Sequence
 from typing import Any
 
 from molecule.node.workers.streams import WorkerStreams
+from molecule.rpc import large_payloads
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1 import worker_pb2_grpc
 
@@ -21,7 +22,9 @@ class WorkerHost(worker_pb2_grpc.WorkerHostServicer):
         """Serve one worker's stream, from its hello message until it closes."""
 
         async def write(messages: Sequence[w.ToWorker]) -> None:
-            await context.write(w.ToWorkerBatch(messages=messages))
+            batch = w.ToWorkerBatch()
+            large_payloads.copy_into(batch.messages, messages)
+            await context.write(batch)
 
         incoming = (message async for batch in request_iterator for message in batch.messages)
         await self._links.serve(incoming, write)

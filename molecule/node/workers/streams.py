@@ -419,4 +419,6 @@ class WorkerStreams:
                 code=failure.code, message=failure.message, definite=failure.definite
             )
         answer.number = number
-        stream.send(w.ToWorker(answer=answer))
+        message = w.ToWorker()
+        message.answer.CopyFrom(answer)  # faster than a constructor argument for large documents
+        stream.send(message)

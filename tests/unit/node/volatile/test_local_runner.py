@@ -135,6 +135,19 @@ async def test_without_a_lease_nothing_runs_anywhere_and_the_caller_is_told() ->
     assert (node.worker.ran, node.others.asked) == ([], [])
 
 
+async def test_only_a_voter_with_the_extra_is_tried() -> None:
+    node = Node()
+    node.replica.deploy("events", durability="volatile", requires=["kafka"])
+    for name, installed in (("n1", ["xml"]), ("n2", ["xml"]), ("n3", ["kafka"])):
+        node.replica.register(name, life="2", slots=4, installed=installed)
+    await node.ask("events")
+    assert (node.worker.ran, [name for name, _ in node.others.asked]) == ([], ["n3"])
+
+    node.replica.register("n3", life="3", slots=4, installed=["xml"])
+    (result,) = await node.ask("events")
+    assert "needs the `kafka` extra" in result.refused_message
+
+
 async def test_who_does_not_wait_is_refused() -> None:
     with pytest.raises(InvalidInput, match="must wait"):
         await Node().ask(wait_ms=0)
