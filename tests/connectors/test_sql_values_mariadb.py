@@ -114,6 +114,8 @@ async def test_a_timestamp_parameter_keeps_its_zone(client, run):
     assert await execute(client, "DELETE FROM t WHERE at < :since", since=since) == 0
     async with refused("'NA'"):
         await execute(client, "DELETE FROM t WHERE id = :id", id="NA")
+    search = "SELECT * FROM t WHERE id + 1 = :text OR note <> :text"
+    assert await query(client, search, text="NA") == [row]
     async with refused("only PostgreSQL accepts a list"):
         await query(client, "SELECT * FROM t WHERE id IN (:ids)", ids=[0])
     assert await query(client, "SELECT * FROM t") == [row]

@@ -236,7 +236,7 @@ class Mysql:
     async def run_statement(
         self, connection: "AsyncConnection", statement: Statement, values: Mapping[str, Any]
     ) -> "CursorResult[Any]":
-        """Run a statement, and fail if the server misreads a parameter."""
+        """Run a statement. A write fails if the server misreads a parameter."""
         converted = statement_values(values, exact_fractions=is_writing(connection))
         return await mysql_statements.run_statement(connection, statement, converted)
 

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.sql.dialects import mysql_errors
+from molecule.connectors.sql.dialects.base import is_writing
 from molecule.connectors.sql.dialects.mysql_values import to_utc
 from molecule.connectors.sql.statement import Statement
 from molecule.expression.expression import data_error
@@ -54,7 +55,8 @@ async def run_statement(
                 return result
             shown = await connection.exec_driver_sql("SHOW WARNINGS")
             misread = _misread(values, [row[2] for row in shown if row[1] in _WRONG_VALUE])
-            if not misread:
+            # A search such as `id = :text OR name = :text` is right despite its warning.
+            if not (misread if is_writing(connection) else zoned & misread.keys()):
                 return result
         if not zoned & misread.keys():
             name = min(misread)

@@ -86,7 +86,7 @@ def statement_values(values: Mapping[str, Any], *, exact_fractions: bool) -> dic
         if isinstance(value, dict | list):
             raise data_error(
                 f"{name}: only PostgreSQL accepts a list or an object as a parameter; pass "
-                "JSON text with $string(...) and use the database's JSON functions",
+                "JSON text with $serialize(...) and use the database's JSON functions",
                 field=name,
             )
         is_exact = (
