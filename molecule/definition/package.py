@@ -213,6 +213,7 @@ class _Builder:
             if table is not None:
                 self.tables[stem] = table
             self.named_tables[stem] = file
+            self.warnings.extend(collected.warnings_in_order())
             self.findings.extend(collected.in_order())
         self.named_functions = dict(self._by_name("functions", ".jsonata"))
         self.functions, errors = read_functions(

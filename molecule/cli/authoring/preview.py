@@ -274,7 +274,7 @@ def _print_table(result: Preview, records: _RecordSpool, file: Path, members: st
         "Settings for a process:",
         f"  format: {result.format}",
     ]
-    if result.charset != "utf-8":
+    if result.charset != "utf-8" and result.charset in CHARSETS:
         lines.append(f"  charset: {result.charset}")
     if result.compression != "none":
         lines.append(f"  compression: {result.compression}")

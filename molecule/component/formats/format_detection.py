@@ -65,4 +65,6 @@ def detect_format(name: str, beginning: bytes) -> str:
     )
     if (by_name, by_content) == ("json", "json_lines"):
         return by_content
+    if by_name == "json_lines" and text.partition(b"\n")[0].strip() in {b"[", b"{"}:
+        return "json"
     return by_name or by_content

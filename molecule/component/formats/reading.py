@@ -53,6 +53,12 @@ _LIST_BYTES: Final = 80
 _ITEM_BYTES: Final = 40
 """The estimated memory overhead of a document and of its parts, excluding their text."""
 _CONTAINERS: Final = (dict, list)
+_JSON_MISTAKES: Final[Mapping[tuple[str, ...], str]] = {
+    ("NaN", "Infinity", "-Infinity"): "JSON has no NaN or Infinity, so write null instead",
+    ("//", "/*", "#"): "JSON has no comments",
+    ("```",): "remove the Markdown code fence",
+    ("'",): "JSON strings need double quotes",
+}
 
 
 class MemoryLimit:
@@ -195,6 +201,11 @@ def _json_lines(raw_lines: Iterator[NumberedLine], bytes_max: int) -> Iterator[R
         text = content.strip().removesuffix(b"\x1a")
         if not text:
             continue
+        if line == 1 and text in {b"[", b"{"}:
+            raise UnreadableInput(
+                "the file holds JSON that spans several lines, not one value per line; set "
+                "`format: json`"
+            )
         try:
             if len(content) > bytes_max:
                 yield BadRecord(
@@ -206,8 +217,19 @@ def _json_lines(raw_lines: Iterator[NumberedLine], bytes_max: int) -> Iterator[R
             else:
                 yield Record(number, line, parse_json(text), len(content))
         except ValueError as error:
-            yield BadRecord(number, line, f"invalid JSON: {error}", content[:EXCERPT_BYTES])
+            yield BadRecord(number, line, _json_problem(error), content[:EXCERPT_BYTES])
         number += 1
+
+
+def _json_problem(error: ValueError) -> str:
+    """Return the parser's message, and the cause if the input has a common mistake."""
+    at = getattr(error, "pos", 0)
+    found = getattr(error, "doc", "")[at : at + len("-Infinity")]
+    causes = (cause for starts, cause in _JSON_MISTAKES.items() if found.startswith(starts))
+    cause = next(causes, "")
+    if not cause and "after document" in str(error):
+        cause = "if the file has one value per line, set `format: json_lines`"
+    return f"invalid JSON: {error}; {cause}" if cause else f"invalid JSON: {error}"
 
 
 def _text_lines(raw_lines: Iterator[NumberedLine], options: ReadOptions) -> Iterator[ReadResult]:
@@ -243,7 +265,8 @@ def _single_record(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[Re
             0, line, invalid_charset(options.charset, f"at byte {error.start}"), excerpt
         )
     except ValueError as error:
-        yield BadRecord(0, 1, f"invalid JSON: {error}", bytes(content[:EXCERPT_BYTES]))
+        line = getattr(error, "lineno", 1)
+        yield BadRecord(0, line, _json_problem(error), bytes(content[:EXCERPT_BYTES]))
 
 
 def _value(content: bytes, options: ReadOptions) -> Any:

@@ -217,9 +217,10 @@ def _is_table(candidate: Candidate) -> bool:
     """Return whether the delimiter divides the header, and most rows unless it is the comma."""
     if candidate.width <= 1:
         return False
-    divided = sum(len(row[2]) > 1 for row in candidate.data)
+    rows = _without_comments(candidate.data)
+    divided = sum(len(row[2]) > 1 for row in rows)
     is_comma = candidate.dialect.delimiter == ","
-    return is_comma or not candidate.data or divided * 2 > len(candidate.data)
+    return is_comma or not rows or divided * 2 > len(rows)
 
 
 def _warn_about_one_column(others: Sequence[Candidate], options: ReadOptions) -> None:
@@ -238,7 +239,12 @@ def _warn_about_one_column(others: Sequence[Candidate], options: ReadOptions) ->
             )
 
 
+def _without_comments(rows: Sequence[Row]) -> list[Row]:
+    return [row for row in rows if len(row[2]) > 1 or not row[1].startswith(COMMENT_PREFIXES)]
+
+
 def _fit(rows: Sequence[Row], width: int) -> float:
+    rows = _without_comments(rows)
     fitting = sum(_width(row) <= width <= len(row[2]) for row in rows)
     return fitting / len(rows) if rows else 1.0
 

@@ -100,6 +100,23 @@ def test_a_header_can_start_like_a_comment():
     }
 
 
+def test_a_markdown_fence_is_not_part_of_the_table():
+    assert parse("```tsv\na\tb\nx\ty\n```\n").records == [{"a": "x", "b": "y"}]
+
+
+@pytest.mark.parametrize(
+    ("content", "line", "cause"),
+    [("[1,\nNaN]", "2", "no NaN"), ("// a\n1", "1", "no comments"), ("{}\n{}", "2", "json_lines")],
+)
+def test_a_common_mistake_in_json_is_named(content, line, cause):
+    assert cause in parse(content, format_="json").bad[line]
+
+
+def test_indented_json_is_not_read_as_json_lines():
+    with pytest.raises(UnreadableInput, match="format: json"):
+        parse("[\n1,\n2\n]", format_="json_lines")
+
+
 def test_a_doubtful_header_is_not_guessed():
     assert "set layout.first_row" in parse("Staff\nname;town\nAnn;Halle\n").warnings
     outcome = parse("name\nSmith, Ann\nJones, Bob\n")
