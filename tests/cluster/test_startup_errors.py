@@ -137,7 +137,7 @@ async def test_a_second_node_with_the_same_identity_and_another_folder_is_refuse
         http=f"127.0.0.1:{ports[1]}",
     )
     result = await refused(cluster, double)
-    assert "emptied" in result, result
+    assert f"another process is already running as node {first.id}" in result, result
     await cluster.local.wait_until_ready(first)
     await works(cluster)
 
