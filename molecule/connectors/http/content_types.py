@@ -1,19 +1,13 @@
 """Parse `Content-Type` headers, and find the charset that a body declares."""
 
-import codecs
 import re
 from dataclasses import dataclass
 from typing import Final
 
+from molecule.component.formats.text_input import marked_charset
+
 _CHARSET: Final = re.compile(r"charset\s*=\s*[\"']?([a-z0-9._:-]+)")
 _XML_ENCODING: Final = re.compile(rb"<\?xml\s[^>]{0,100}?encoding\s*=\s*[\"']([A-Za-z0-9._:-]+)")
-_BYTE_ORDER_MARKS: Final = (
-    (codecs.BOM_UTF8, "utf-8-sig"),
-    (codecs.BOM_UTF32_LE, "utf-32"),
-    (codecs.BOM_UTF32_BE, "utf-32"),
-    (codecs.BOM_UTF16_LE, "utf-16"),
-    (codecs.BOM_UTF16_BE, "utf-16"),
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,12 +36,10 @@ class ContentType:
 
     def charset_of(self, content: bytes) -> str:
         """Return a body's charset, in the order of precedence that RFC 7303 gives for XML."""
-        return marked_charset(content) or self.charset or xml_charset(content) or "utf-8"
-
-
-def marked_charset(content: bytes) -> str:
-    """Return the codec that reads and removes the byte order mark, or "" if there is none."""
-    return next((name for mark, name in _BYTE_ORDER_MARKS if content.startswith(mark)), "")
+        marked = marked_charset(content)
+        if marked == "utf-8":
+            return "utf-8-sig"  # This codec removes the mark.
+        return marked or self.charset or xml_charset(content) or "utf-8"
 
 
 def xml_charset(content: bytes) -> str:

@@ -6,7 +6,8 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from molecule.component.formats.reading import parse_json
-from molecule.connectors.http.content_types import ContentType, marked_charset
+from molecule.component.formats.text_input import marked_charset
+from molecule.connectors.http.content_types import ContentType
 from molecule.expression.expression import data_error
 
 FORMATS: Final = ("auto", "json", "text", "bytes")
