@@ -4,14 +4,13 @@ import base64
 import json
 
 import pytest
-from structlog.testing import capture_logs
 
 from molecule.definition.resources.lookup_tables import read_table
 from molecule.definition.syntax.findings import Findings
 from molecule.model.errors import StepError
 from tests.components.builders import a_context, a_document, a_step
 from tests.components.connectors.test_layout_field import performed
-from tests.components.trigger_fakes import Cluster
+from tests.components.trigger_fakes import Cluster, Context
 from tests.components.triggers.test_file_watch import a_trigger, live
 from tests.components.triggers.test_messages import a_message, take
 
@@ -34,23 +33,28 @@ async def test_file_read(tmp_path):
     assert WARNING in reply.detail
 
 
-async def test_watcher(tmp_path):
+@pytest.fixture
+def warnings(monkeypatch):
+    reported = []
+    monkeypatch.setattr(Context, "report_warning", lambda _, message: reported.append(message))
+    return reported
+
+
+async def test_watcher(tmp_path, warnings):
     (tmp_path / "flights-1.csv").write_bytes(CONTENT)
     cluster = Cluster()
-    with capture_logs() as logs:
-        await live(tmp_path, cluster, a_trigger())
+    await live(tmp_path, cluster, a_trigger())
     assert (cluster.values(), cluster.bad) == (RECORDS, [])
-    assert [entry["source"] for entry in logs if WARNING in entry.get("reason", "")] == [
-        "flights-1.csv"
-    ]
+    (warning,) = warnings
+    assert warning.startswith(f"flights-1.csv: {WARNING}")
 
 
-async def test_broker_messages_log_a_warning_once():
+async def test_broker_messages_report_a_warning_once(warnings):
     cluster = Cluster()
-    with capture_logs() as logs:
-        await take(cluster, a_message(CONTENT, "1"), a_message(CONTENT, "2"), format="csv")
+    await take(cluster, a_message(CONTENT, "1"), a_message(CONTENT, "2"), format="csv")
     assert cluster.values() == RECORDS * 2
-    assert sum(WARNING in entry.get("reason", "") for entry in logs) == 1
+    (warning,) = warnings
+    assert WARNING in warning
 
 
 @pytest.mark.parametrize(
