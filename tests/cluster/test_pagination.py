@@ -57,7 +57,7 @@ async def test_pagination_survives_throttling_a_rate_limit_and_the_death_of_its_
     finally:
         killed.set()
         await runner.cleanup()
-    (result,) = (await cluster.read(f"executions/{execution}/documents", fresh="true"))["items"]
+    (result,) = (await cluster.read(f"executions/{execution}/result", wait="30s"))["documents"]
     assert result["value"] == [{"n": n} for n in range(PAGES * PAGE_SIZE)]
     assert served[KILLED_AT] == 2
     # The checkpoints of the pages just before the kill may have been in flight.

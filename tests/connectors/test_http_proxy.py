@@ -1,4 +1,4 @@
-"""The `http` connector through a real forward proxy (tinyproxy)."""
+"""The `http` and `object` connectors through a real forward proxy (tinyproxy)."""
 
 import asyncio
 import json
@@ -37,6 +37,8 @@ async def site(tmp_path):
 
     async def respond(request):
         seen.append(request)
+        if "list-type" in request.query:
+            return web.Response(text="<ListBucketResult/>")
         return web.json_response({"access_token": "token-12345678"})
 
     app = web.Application()
@@ -148,6 +150,23 @@ async def test_the_environment_proxy_is_used_unless_the_target_is_loopback(site,
         async with connected(site, site.http, **settings) as client:
             await run_operation(client, POST, {})
     assert ["Via" in request.headers for request in site.seen] == [False, True, False]
+
+
+async def test_object_storage_uses_the_same_settings_and_variables(site, monkeypatch):
+    async def is_proxied(**proxy):
+        bucket = {"url": "s3://lake", "endpoint": site.http, "tls": "off", "anonymous": True}
+        client = make_client("object", json.dumps(bucket | proxy), SECRETS)
+        await client.open()
+        await client.test()
+        await client.close()
+        return "Via" in site.seen.pop().headers
+
+    assert await is_proxied(**login(site))
+    monkeypatch.setenv("HTTP_PROXY", f"http://ada:{PASSWORD}@{site.proxy}")
+    assert not await is_proxied(proxy="none")
+    assert not await is_proxied()
+    monkeypatch.setattr("ipaddress.IPv4Address.is_loopback", False)
+    assert await is_proxied()
 
 
 @pytest.mark.parametrize(

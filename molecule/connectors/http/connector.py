@@ -20,7 +20,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
-from molecule.connectors.http import proxies, url_checks
+from molecule.connectors.http import url_checks
 from molecule.connectors.http.auth import (
     auth_headers,
     create_tls_context,
@@ -31,6 +31,7 @@ from molecule.connectors.http.auth import (
 from molecule.connectors.http.header_checks import check_headers, check_outgoing_headers
 from molecule.connectors.http.oauth2.settings import ENDPOINT_FIELDS, read_oauth2
 from molecule.connectors.http.oauth2.token_cache import TokenCache
+from molecule.connectors.support import proxies
 from molecule.connectors.support.lenient_utf8 import decode_with_latin1_fallback
 from molecule.connectors.support.target_errors import missing_library
 from molecule.connectors.support.unreachable import unreachable

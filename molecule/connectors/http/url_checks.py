@@ -4,8 +4,7 @@ import re
 from typing import Final
 
 from molecule.component.config import Config
-from molecule.connectors.http import proxies
-from molecule.connectors.support import tls
+from molecule.connectors.support import proxies, tls
 from molecule.model.errors import InvalidConfig
 
 _URL: Final = re.compile(r"https?://[^/\s@?#]+(/[^\s?#]*)?")

@@ -18,7 +18,7 @@ from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connectors.file.connector import SIZE_LIMIT_FIELDS, FileInfo
 from molecule.connectors.object.errors import as_step_error
 from molecule.connectors.object.providers import Access, Address, create_store
-from molecule.connectors.support import tls
+from molecule.connectors.support import proxies, tls
 from molecule.connectors.support.target_errors import missing_library, no_answer, not_open
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming.ids import EffectKey
@@ -68,6 +68,7 @@ class CallState:
                 "Secret access key (S3), service account key in JSON (Google) or account "
                 "key (Azure). Defaults to the machine's identity."
             ),
+            **proxies.FIELDS,
             "anonymous": Field.boolean("Access a public bucket without credentials."),
             "tls": Field.choice(
                 "`off` allows an unencrypted `http://` endpoint.",
@@ -90,7 +91,7 @@ class CallState:
             ),
         },
         libraries=("obstore",),
-        addresses=("url", "endpoint", "region", "access_key", "credential", "ca"),
+        addresses=("url", "endpoint", "region", "access_key", "credential", "ca", *proxies.FIELDS),
         example=Example(config="{url: s3://lake/sales, region: eu-central-1}"),
     ),
 )
@@ -112,6 +113,8 @@ class ObjectClient:
         self._credential_reference = settings.optional_text("credential")
         self._access.check(self.address.kind, has_credential=self._credential_reference is not None)
         self._ca = settings.optional_text("ca")
+        proxies.check(settings)
+        self._settings = settings
         self._credential = credential
         self._slots = asyncio.Semaphore(settings.integer("pool"))
         self._store: ObjectStore | None = None
@@ -122,8 +125,9 @@ class ObjectClient:
             self._credential(self._credential_reference) if self._credential_reference else None
         )
         ca = await asyncio.to_thread(self._read_ca)
+        proxy = proxies.url_with_login(self._settings, self._credential)
         try:
-            self._store = create_store(self.address, self._access, secret, ca)
+            self._store = create_store(self.address, self._access, secret, ca, proxy=proxy)
         except ImportError:
             raise missing_library("object", "obstore") from None
 

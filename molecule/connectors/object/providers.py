@@ -8,7 +8,9 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Literal
+from urllib.parse import urlsplit
 
+from molecule.connectors.support import proxies
 from molecule.model.errors import InvalidConfig
 
 if TYPE_CHECKING:
@@ -89,7 +91,12 @@ class Access:
 
 
 def create_store(
-    address: Address, access: Access, secret: str | None, ca: bytes | None
+    address: Address,
+    access: Access,
+    secret: str | None,
+    ca: bytes | None,
+    *,
+    proxy: str | None = None,
 ) -> "ObjectStore":
     """Create the client of a store.
 
@@ -104,6 +111,12 @@ def create_store(
     }
     if ca is not None:
         client["root_certificate"] = ca
+    is_local = proxies.is_loopback(urlsplit(access.server or "").hostname or "")
+    if proxy == proxies.DIRECT or (proxy is None and is_local):
+        # The library ignores the proxy variables only if it has a proxy, so exempt every host.
+        client["proxy_url"], client["proxy_excludes"] = "http://localhost", "*,0.0.0.0/0,::/0"
+    elif proxy is not None:
+        client["proxy_url"] = proxy
     retries: RetryConfig = {"max_retries": 0}
     common = {
         "prefix": address.prefix or None,

@@ -8,8 +8,8 @@ import pytest
 from yarl import URL
 
 from molecule.connectors.http.auth import create_tls_context
-from molecule.connectors.http.proxies import Proxies
 from molecule.connectors.support import tls
+from molecule.connectors.support.proxies import Proxies
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.sdk.testing import make_client, run_operation

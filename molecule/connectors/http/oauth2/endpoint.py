@@ -15,7 +15,7 @@ import orjson
 
 from molecule.component.token_store import REFRESH_TIMEOUT_S, IssuedTokens
 from molecule.connectors.http.oauth2.settings import JWT_BEARER, REFRESH_TOKEN, OAuth2Settings
-from molecule.connectors.http.proxies import Proxies, proxy_error
+from molecule.connectors.support.proxies import Proxies, proxy_error
 from molecule.connectors.support.unreachable import unreachable
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError

@@ -16,8 +16,8 @@ import orjson
 from molecule.component.token_store import AccessToken, TokenStore
 from molecule.connectors.http.oauth2.endpoint import TokenEndpoint
 from molecule.connectors.http.oauth2.settings import REFRESH_TOKEN, OAuth2Settings
-from molecule.connectors.http.proxies import Proxies
 from molecule.connectors.support import tls
+from molecule.connectors.support.proxies import Proxies
 from molecule.model.errors import InvalidConfig, StepError
 
 _SECRET_LENGTH: Final = 8

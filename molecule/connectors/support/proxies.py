@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
-from urllib.parse import unquote, urlsplit
+from urllib.parse import quote, unquote, urlsplit
 
 from molecule.component.config import Config
 from molecule.component.spec import Field
@@ -33,7 +33,7 @@ FIELDS: Final = {
     ),
     "proxy_credential": Field.credential("Password of the user named in `proxy`."),
 }
-_NONE: Final = "none"
+DIRECT: Final = "none"
 _SETTING: Final = re.compile(r"https?://([^/\s@:?#]+@)?[^/\s@?#]+/?")
 _FORM: Final = "http(s)://[user@]host[:port]"
 
@@ -58,10 +58,19 @@ class Proxy:
         return cls(url, f"Basic {base64.b64encode(pair.encode()).decode()}")
 
 
+def url_with_login(settings: Config, credential: Callable[[str], str]) -> str | None:
+    """Return the `proxy` setting with its password in the URL, for a library that requires that."""
+    address = settings.optional_text("proxy")
+    reference = settings.optional_text("proxy_credential")
+    if address is None or reference is None:
+        return address
+    return address.replace("@", f":{quote(credential(reference), safe='')}@", 1)
+
+
 def check(settings: Config) -> None:
     """Raise `InvalidConfig` if `proxy` is malformed or does not agree with `proxy_credential`."""
-    address = settings.optional_text("proxy") or _NONE
-    if address != _NONE:
+    address = settings.optional_text("proxy") or DIRECT
+    if address != DIRECT:
         try:
             is_valid = _SETTING.fullmatch(address) and Proxy.parse(address)
         except ValueError:
@@ -90,7 +99,7 @@ class Proxies:
         address = settings.optional_text("proxy")
         if address is None:
             return cls(variables=urllib.request.getproxies_environment())
-        if address == _NONE:
+        if address == DIRECT:
             return cls()
         reference = settings.optional_text("proxy_credential")
         return cls(Proxy.parse(address, credential(reference) if reference else None))
@@ -113,15 +122,10 @@ class Proxies:
     def _is_exempt(self, url: "URL") -> bool:
         host = url.host or ""
         exempt = self._variables.get("no", "")
-        try:
-            address = ipaddress.ip_address(host)
-        except ValueError:
-            exempt = f"localhost,{exempt}".replace("*.", ".") if exempt != "*" else exempt
-        else:
-            if address.is_loopback or any(_contains(item, address) for item in exempt.split(",")):
-                return True
+        if is_loopback(host) or any(_contains(item, host) for item in exempt.split(",")):
+            return True
         bypass = urllib.request.proxy_bypass_environment  # type: ignore[attr-defined]
-        return bool(bypass(f"{host}:{url.port}", {"no": exempt}))
+        return bool(bypass(f"{host}:{url.port}", {"no": exempt.replace("*.", ".")}))
 
     def session_options(self) -> dict[str, Any]:
         """Return the arguments that make an aiohttp session use these proxies.
@@ -184,8 +188,16 @@ def _refusal(proxy: str, status: int, reason: str) -> StepError:
     )
 
 
-def _contains(network: str, address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> bool:
+def is_loopback(host: str) -> bool:
+    """Return whether `host` is this machine, to which the proxy variables do not apply."""
     try:
-        return address in ipaddress.ip_network(network.strip(), strict=False)
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return f".{host}".endswith(".localhost")
+
+
+def _contains(network: str, host: str) -> bool:
+    try:
+        return ipaddress.ip_address(host) in ipaddress.ip_network(network.strip(), strict=False)
     except ValueError:
         return False
