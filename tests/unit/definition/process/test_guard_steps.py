@@ -59,7 +59,7 @@ OTHER = guard(ASK.replace("ask", "other"), "rate: {limit: 6, per: 1s}").replace(
         (guard(OTHER), "", "guards cannot be nested, and this one is inside the guard partner"),
         (f"{guard()}, {OTHER}", "", "two guards are named partner but have different settings"),
         (
-            guard("{id: all, type: http.paginate, connection: d}"),
+            guard("{id: all, type: http.paginate, effect: once, connection: d}"),
             "",
             "the `rate` of its guard cannot be enforced",
         ),
