@@ -67,8 +67,8 @@ def check_known(command: wire.Command) -> None:
             f"the log contains an unsupported command (format version {command.version}); "
             "install the same version of Molecule as on the other nodes"
         )
-    if kind == "claim_leadership":
-        rules = command.claim_leadership.rules_version
+    if kind in {"claim_leadership", "activate_rules"}:
+        rules = command.claim_leadership.rules_version or command.activate_rules.rules
         if rules > RULES_VERSION:
             raise StopNode(
                 f"the leader uses the unsupported rules version {rules}; install the same "
@@ -424,6 +424,13 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         upgrade_commands.finalize_upgrade,
         Sender.MEMBER,
         since=6,
+        history=change_history_wording.finalization,
+    ),
+    "activate_rules": define(
+        wire.FinalizeUpgrade,
+        upgrade_commands.finalize_later_upgrade,
+        Sender.MEMBER,
+        since=7,
         history=change_history_wording.finalization,
     ),
     "set_log_level": define(

@@ -87,14 +87,12 @@ async def test_every_type_has_its_json_form_and_can_be_written_back(client, run)
     assert [each[1:] for each in stored] == [stored[0][1:]] * 3
 
 
-async def test_numbers_stay_exact_or_are_refused(client, run):
+async def test_numbers_stay_exact(client, run):
     await run("CREATE TABLE t (v decimal(40,9), facts json)")
     await step(client, "insert", {"v": ExactNumber(LONG), "facts": [2**64 - 1]}, table="t")
     assert await execute(client, "UPDATE t SET v = v + :p WHERE v = :v", p=0.1, v=ExactNumber(LONG))
     found = await query(client, "SELECT v, CAST(facts AS char) AS facts FROM t")
     assert found == [{"v": LONG.replace(".1", ".2"), "facts": f"[{2**64 - 1}]"}]
-    async with refused("would be rounded"):
-        await step(client, "insert", {"v": "0.1234567891"}, table="t")
     await run("ALTER TABLE t MODIFY v decimal(41,10)")
     await step(client, "insert", {"v": "0.1234567891"}, table="t")
     assert await query(client, "SELECT min(v) AS v FROM t") == [{"v": "0.1234567891"}]

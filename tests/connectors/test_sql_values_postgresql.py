@@ -189,11 +189,7 @@ async def test_statements_and_routines_receive_exact_values(client, server):
         ("varchar(3)[]", ["ABCDEF"], "too long"),
         ("bit(3)", "10101", "does not match"),
         ("varbit(3)", "10101", "too long"),
-        ("numeric(10,2)", 1.2345, r"v: 1.2345 would be rounded.*\$round\(v, 2\)"),
-        ("price", "1.235", "would be rounded"),
-        ("numeric(10,2)[]", [1.235], "would be rounded"),
-        ("numeric(10,2)", "1e999999999", "out of range"),
-        ("line_item", {"price": 1.235}, "would be rounded"),
+        ("numeric(10,2)", "1e999999999", "overflow"),
         ("line_item", {"colour": 1}, "has no field colour"),
         ("bigint", 1.5, "not an integer"),
     ],
@@ -213,6 +209,13 @@ async def test_a_delete_does_not_match_a_truncated_value(client, server):
     await server.run("CREATE TABLE t (v code)", "INSERT INTO t VALUES ('ABC')")
     reply = await step(client, "delete", {"v": "ABCDEF"}, table="t", match="v")
     assert reply == [{"rows": 0, "repeated": False}]
+
+
+async def test_a_calculated_amount_is_rounded_to_the_declared_scale(client, server):
+    await server.run("CREATE TABLE t (id int PRIMARY KEY, v numeric(10,2))")
+    await step(client, "insert", {"id": 1, "v": 19.99 * 1.19}, table="t")
+    await step(client, "upsert", [{"id": 2, "v": "1.005"}], table="t", match="id")
+    assert await query(client, "SELECT v FROM t ORDER BY id") == [{"v": "23.79"}, {"v": "1.01"}]
 
 
 async def test_a_widened_column_takes_effect_at_once(client, server):

@@ -120,11 +120,11 @@ def test_a_release_with_older_rules_stops_at_a_finalized_upgrade(
     release: str, sources: Path
 ) -> None:
     log = mixed_cluster_log(release, 14, 20)
-    finalize = wire.Command(version=1, finalize_upgrade=wire.FinalizeUpgrade(rules=RULES_VERSION))
+    finalize = wire.Command(version=1, activate_rules=wire.FinalizeUpgrade(rules=RULES_VERSION))
     at_ms = wire.Entry.FromString(bytes.fromhex(log[-1])).at_ms
     entry = wire.Entry(at_ms=at_ms, commands=[finalize]).SerializeToString().hex()
     request = replay({"log": log}) | {"log": [entry]}
     with pytest.raises(AssertionError, match="install the version that the other nodes run"):
         replay_in(release, sources, request)
-    with pytest.raises(AssertionError, match="that this software does not know"):
+    with pytest.raises(AssertionError, match="that this software does not know|follows rules"):
         replay_in(release, sources, replay(request) | {"log": []})

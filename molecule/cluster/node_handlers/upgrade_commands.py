@@ -7,6 +7,8 @@ Each upgrade writes a row. Software that predates these rows stops when it sees 
 intended: it must not load this state or accept it as a snapshot.
 """
 
+from typing import Final
+
 from molecule.cluster.handlers.deployment_commands import actor_text
 from molecule.cluster.rules import feature_gates, step_records
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
@@ -16,8 +18,23 @@ from molecule.cluster.state.upgrade import Upgrade
 from molecule.wire.v1 import commands_pb2 as wire
 from molecule.wire.v1 import state_pb2
 
+_SECOND_RELEASE: Final = 6
+
 
 def finalize_upgrade(
+    state: ClusterState, command: wire.FinalizeUpgrade, changes: Changes
+) -> Outcome:
+    """Switch to rules version 6; repeating the command is harmless.
+
+    Release 0.2.0 rejects any other version in this command and keeps running, so it would diverge
+    from replicas that accept one. Later versions have a command at which that release stops.
+    """
+    if command.rules != _SECOND_RELEASE:
+        return Rejected("invalid", {"field": "rules"})
+    return finalize_later_upgrade(state, command, changes)
+
+
+def finalize_later_upgrade(
     state: ClusterState, command: wire.FinalizeUpgrade, changes: Changes
 ) -> Outcome:
     """Switch to the requested rules version; repeating the command is harmless."""

@@ -22,6 +22,9 @@ from molecule.wire.v1 import commands_pb2 as wire
 FIRST_RELEASE: Final = 5
 """The rules version of 0.1.0, which every released version supports."""
 
+FINALIZING_COMMANDS: Final = frozenset({"finalize_upgrade", "activate_rules"})
+"""The commands that may enter the log before their rules version is active, to activate it."""
+
 FIELDS: Final[dict[str, int]] = {
     "Listener.rate_each": 6,
     "Listener.rate_limit": 6,
@@ -104,7 +107,7 @@ def rules_to_claim(state: ClusterState) -> int:
     """Return the rules version for a leadership claim, which is the one already active.
 
     A new cluster starts with the newest version. An existing one advances only through
-    `finalize_upgrade`.
+    a finalizing command.
     """
     return max(state.rules_version, FIRST_RELEASE) if state.epoch else RULES_VERSION
 

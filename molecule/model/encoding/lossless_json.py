@@ -30,7 +30,7 @@ _WRAPPER_DEPTH: Final = 54
 """Nesting levels reserved for the structures that wrap a value. `orjson` writes 254 in total."""
 
 
-def loads(content: bytes | str, _unused: object = None) -> Any:
+def loads(content: bytes | str) -> Any:
     """Parse JSON from outside the cluster.
 
     Raises `orjson.JSONDecodeError`, a `ValueError` with the position, if the JSON is invalid or

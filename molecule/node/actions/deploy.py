@@ -231,6 +231,7 @@ class Deployer:
         """Return the problems that do not block the deployment but may cause failures later."""
         return [
             *map(str, _findings(reply.warnings)),
+            *upgrade_guard.old_node_warnings(self._state()),
             *([] if prune else self._missing_connection_warnings(environment, reply)),
         ]
 

@@ -97,7 +97,7 @@ class UpgradeActions:
             "can_finalize": state.rules_version < RULES_VERSION and not waiting,
             "waits_for": list(waiting),
             "switches_on": sorted(
-                (kinds_newer_than(state.rules_version) - {"finalize_upgrade"})
+                (kinds_newer_than(state.rules_version) - feature_gates.FINALIZING_COMMANDS)
                 | {
                     name
                     for name, rules in feature_gates.FIELDS.items()
@@ -293,13 +293,13 @@ class UpgradeActions:
         policy.check(actor, Action.MEMBERS)
         waiting = self._blocking_nodes(RULES_VERSION)
         if waiting:
-            raise upgrade_guard.needs_finalize_error("finalize_upgrade", waiting)
+            raise upgrade_guard.needs_finalize_error("activate_rules", waiting)
         command = c.FinalizeUpgrade(
             rules=RULES_VERSION,
             actor=wire_conversion.actor_to_wire(actor),
             reason=str(fields.get("reason", "")),
         )
-        envelope = c.Command(version=1, finalize_upgrade=command)
+        envelope = c.Command(version=1, activate_rules=command)
         result = await self._forwarder.propose_with_retry([envelope], within_s=within_s)
         outcome = rejections.require_applied(result)
         return {"rules": outcome.value, "repeated": bool(outcome.facts.get("repeated"))}

@@ -8,6 +8,7 @@ check but rejects unknown commands, so the forwarder sends such groups on their 
 from collections.abc import Sequence
 from typing import Final
 
+from molecule import __version__
 from molecule.cluster.commands import required_rules
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
@@ -28,7 +29,7 @@ def check_commands(state: ClusterState, commands: Sequence[c.Command]) -> None:
             continue
         kind = command.WhichOneof("kind") or ""
         old = feature_gates.old_nodes(state, rules=needed)
-        if old or kind != "finalize_upgrade":
+        if old or kind not in feature_gates.FINALIZING_COMMANDS:
             raise needs_finalize_error(kind, old)
 
 
@@ -43,10 +44,20 @@ def check_components(state: ClusterState, versions: Sequence[w.BuiltVersion]) ->
                 )
 
 
+def old_node_warnings(state: ClusterState) -> list[str]:
+    """Return a warning for a deployment if some nodes may not understand all of its settings."""
+    old = feature_gates.old_nodes(state, rules=RULES_VERSION)
+    warning = (
+        f"these nodes run an older release: {', '.join(old)}; use settings that are new in "
+        f"{__version__} only after they are upgraded, because they cannot load such a process"
+    )
+    return [warning] if old else []
+
+
 def needs_finalize_error(kind: str, old: Sequence[str]) -> NeedsFinalize:
     """Return an error that names the feature, the nodes to upgrade and the command to run."""
     instruction = f"upgrade {', '.join(old)} first, then run" if old else "run"
-    if kind == "finalize_upgrade":
+    if kind in feature_gates.FINALIZING_COMMANDS:
         message = f"not all nodes run the new version: upgrade {', '.join(old)} first"
     else:
         message = (
@@ -57,9 +68,9 @@ def needs_finalize_error(kind: str, old: Sequence[str]) -> NeedsFinalize:
 
 
 def newest_command_kind(commands: Sequence[c.Command]) -> str:
-    """Return the kind of the first command that the previous release does not know, or ''."""
+    """Return the kind of the first command that an earlier release does not know, or ''."""
     for command in commands:
-        if required_rules(command) >= RULES_VERSION:
+        if required_rules(command) > feature_gates.FIRST_RELEASE:
             return command.WhichOneof("kind") or ""
     return ""
 

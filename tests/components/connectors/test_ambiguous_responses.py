@@ -53,7 +53,10 @@ class Brokers:
     def force_metadata_update(self) -> None:
         """The next leader is the same one."""
 
-    async def send(self, _node: int, request: Any) -> Any:
+    async def _get_conn(self, _node: int) -> "Brokers":
+        return self
+
+    async def send(self, request: Any) -> Any:
         ((_, ((_, batch),)),) = request._topics
         self.sent.append(bytes(batch))
         return SimpleNamespace(topics=[("late", [(0, self._codes.pop(0), 7)])])

@@ -86,20 +86,15 @@ def test_driver_values_have_json_forms():
         to_document_value(object())
 
 
-def test_oracle_and_sql_server_keep_fractions_and_refuse_to_round():
+def test_oracle_and_sql_server_keep_fractions_and_refuse_to_truncate():
     instant = "2026-03-01T10:00:00.123456789+02:00"
     assert (
         oracle_values.column_value("a", instant, "timestamp(9)") == "2026-03-01T08:00:00.123456789"
     )
     assert sqlserver_values.column_value("a", instant, "datetime(3)") == "2026-03-01T08:00:00.123"
     assert oracle_values.column_value("a", ExactNumber(LONG), "number") == Decimal(LONG)
-    for convert, value, declared, message in (
-        (oracle_values.column_value, 1.235, "number(38,2)", "would be rounded"),
-        (sqlserver_values.column_value, "1.23456", "money(19,4)", "would be rounded"),
-        (sqlserver_values.argument_value, "ABCDEF", "nvarchar(3)", "too long"),
-    ):
-        with pytest.raises(StepError, match=message):
-            convert("a", value, declared)
+    with pytest.raises(StepError, match="too long"):
+        sqlserver_values.argument_value("a", "ABCDEF", "nvarchar(3)")
 
 
 @pytest.mark.parametrize(

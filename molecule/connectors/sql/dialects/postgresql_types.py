@@ -40,7 +40,6 @@ class PostgresqlType:
     """
     delimiter: str = ","
     """The character that separates values of this type in an array."""
-    scale: int | None = None
     element: "PostgresqlType | None" = None
     fields: "tuple[tuple[str, PostgresqlType], ...]" = ()
     """The fields of a composite type, in order."""
@@ -87,10 +86,6 @@ class TypeCatalog:
                 if each.field is not None
             ]
             return replace(described, fields=tuple(fields))
-        if modifier != NO_MODIFIER and row.name == "numeric":
-            # After a header of 4, the low 11 bits hold the scale, which may be negative.
-            scale = (((modifier - 4) & 0x7FF) ^ 0x400) - 0x400
-            return replace(described, scale=scale, label=f"numeric({(modifier - 4) >> 16},{scale})")
         if modifier != NO_MODIFIER and row.name in _TIME_TYPES:
             # A `match` value must be as precise as the stored one, or it would never find its row.
             return replace(described, cast_target=f"{row.cast_target}({modifier})")

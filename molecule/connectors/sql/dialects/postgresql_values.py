@@ -3,13 +3,12 @@
 from typing import Any, Final
 
 from molecule.connectors.sql.dialects.postgresql_types import PostgresqlType
-from molecule.connectors.sql.dialects.value_conversion import fit_scale, json_text, to_decimal
+from molecule.connectors.sql.dialects.value_conversion import json_text, to_decimal, to_integer
 from molecule.connectors.sql.encoded_bytes import restore_bytes
 from molecule.expression.expression import data_error
 from molecule.model.encoding.exact_number import ExactNumber
 
 _INTEGER_TYPES: Final = frozenset({"int2", "int4", "int8"})
-_NOT_FINITE: Final = frozenset({"nan", "infinity", "inf"})
 _LIST_DEPTHS: Final = {"point": 1, "line": 1, "tid": 1, "lseg": 2, "box": 2, "circle": 2}
 """The types that are written as lists of numbers, and how deeply those lists are nested."""
 
@@ -51,10 +50,8 @@ def quoted(text: str) -> str:
 
 def _scalar_text(name: str, value: str | float, type_: PostgresqlType) -> str:
     text = str(value)
-    if type_.scale is not None and text.strip().lstrip("+-").lower() not in _NOT_FINITE:
-        return str(fit_scale(name, value, type_.label, type_.scale))
     if type_.name in _INTEGER_TYPES and isinstance(value, float | ExactNumber):
-        return format(fit_scale(name, value, type_.label, 0).to_integral_value(), "f")
+        return str(to_integer(name, value, type_.label))
     if type_.name == "pg_lsn" and isinstance(value, int):
         return f"{value >> 32:X}/{value & 0xFFFFFFFF:X}"
     return text

@@ -129,13 +129,10 @@ def to_number(
     """Convert a value for a numeric column; raise a data error if it does not fit."""
     if isinstance(value, bool):
         return int(value)
-    scale = 0 if whole else modifiers(declared)[1]
-    number = (
-        to_decimal(name, value, declared)
-        if scale is None
-        else fit_scale(name, value, declared, scale)
-    )
-    return int(number) if whole else number if exact else float(number)
+    if whole:
+        return to_integer(name, value, declared)
+    number = to_decimal(name, value, declared)
+    return number if exact else float(number)
 
 
 def to_decimal(name: str, value: Any, declared: str) -> decimal.Decimal:
@@ -151,26 +148,12 @@ def to_decimal(name: str, value: Any, declared: str) -> decimal.Decimal:
     return number
 
 
-def fit_scale(name: str, value: Any, declared: str, scale: int) -> decimal.Decimal:
-    """Parse a number that has at most `scale` decimal places, or raise a data error.
-
-    A float's digits after the fifteenth are the error of binary arithmetic, as in 0.1 + 0.2. They
-    are dropped if the number does not fit otherwise.
-    """
+def to_integer(name: str, value: Any, declared: str) -> int:
+    """Parse a number without a fraction, or raise a data error."""
     number = to_decimal(name, value, declared)
-    if _has_scale(number, scale):
-        return number
-    if isinstance(value, float):
-        number = decimal.Decimal(f"{value:.15g}")
-        if number.adjusted() + scale < 14 and _has_scale(number, scale):
-            return number
-    if scale == 0:
+    if number != number.to_integral_value():
         raise mismatch(name, f"{excerpt(value)} is not an integer", declared)
-    raise data_error(
-        f"{name}: {excerpt(value)} would be rounded, because the column type is {declared}; "
-        f"round it with $round({name}, {scale}) or widen the column",
-        field=name,
-    )
+    return int(number)
 
 
 def mismatch(name: str, problem: str, declared: str) -> Exception:
@@ -181,12 +164,6 @@ def mismatch(name: str, problem: str, declared: str) -> Exception:
 def excerpt(value: Any) -> str:
     """Return the start of a value, for a message."""
     return str(value)[:_EXCERPT_LENGTH]
-
-
-def _has_scale(number: decimal.Decimal, scale: int) -> bool:
-    _, digits, exponent = number.as_tuple()
-    excess = -int(exponent) - scale
-    return excess <= 0 or not any(digits[-excess:])
 
 
 def _timestamp_text(name: str, value: Any, declared: str) -> str:

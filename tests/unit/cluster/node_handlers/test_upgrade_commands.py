@@ -5,7 +5,7 @@ import pytest
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION
-from molecule.cluster.state.command_outcome import Applied, Rejected
+from molecule.cluster.state.command_outcome import Applied, Rejected, StopNode
 from molecule.model.errors import DamagedData
 from molecule.model.naming.ids import NodeId
 from molecule.wire.v1 import commands_pb2 as wire
@@ -26,7 +26,7 @@ def mixed(**nodes: str) -> Replica:
 def finalize(replica: Replica, rules: int = RULES_VERSION) -> object:
     actor = wire.Actor(kind="user", name="ada")
     return replica.say(
-        finalize_upgrade=wire.FinalizeUpgrade(rules=rules, actor=actor, reason="all is well")
+        activate_rules=wire.FinalizeUpgrade(rules=rules, actor=actor, reason="all is well")
     )
 
 
@@ -65,7 +65,8 @@ def test_finalizing_twice_is_harmless_and_goes_neither_back_nor_beyond() -> None
     replica = mixed(n1=NEW)
     assert finalize(replica) == Applied(RULES_VERSION)
     assert finalize(replica) == Applied(RULES_VERSION, {"repeated": True})
-    assert finalize(replica, RULES_VERSION + 1) == Rejected("invalid", {"field": "rules"})
+    with pytest.raises(StopNode, match="unsupported rules version"):
+        finalize(replica, RULES_VERSION + 1)
     assert finalize(replica, feature_gates.FIRST_RELEASE) == Rejected("invalid", {"field": "rules"})
     upgrade = replica.state.upgrades[RULES_VERSION]
     assert (upgrade.actor, upgrade.reason) == ("user:ada", "all is well")

@@ -14,7 +14,7 @@ from molecule.wire.v1 import commands_pb2 as c
 from tests.unit.cluster.builders import Replica
 from tests.unit.node.replication.test_forwarder import Cluster
 
-FINALIZE = c.Command(version=1, finalize_upgrade=c.FinalizeUpgrade(rules=RULES_VERSION))
+FINALIZE = c.Command(version=1, activate_rules=c.FinalizeUpgrade(rules=RULES_VERSION))
 SUBMIT = c.Command(version=1, submit_execution=c.SubmitExecution())
 
 
@@ -36,7 +36,7 @@ def test_a_newer_command_is_refused_with_the_command_that_switches_it_on(replica
     upgrade_guard.check_commands(replica.state, [SUBMIT])
     with pytest.raises(NeedsFinalize, match=r"drain_node .* run `molecule upgrade finalize`"):
         upgrade_guard.check_commands(replica.state, [SUBMIT, DRAIN])
-    replica.say(finalize_upgrade=FINALIZE.finalize_upgrade)
+    replica.say(activate_rules=FINALIZE.activate_rules)
     upgrade_guard.check_commands(replica.state, [SUBMIT, DRAIN])
 
 
@@ -78,3 +78,10 @@ async def _said(nodes: Cluster, command: c.Command) -> Exception | None:
 def test_another_refusal_stays_what_it_is() -> None:
     too_much = LimitExceeded(limit="entry_bytes_max", allowed=1, asked=2)
     assert upgrade_guard.translate_old_leader_error(too_much, "finalize_upgrade", "n2") is too_much
+
+
+def test_a_deployment_gets_a_warning_while_older_nodes_run(replica: Replica) -> None:
+    assert upgrade_guard.old_node_warnings(replica.state) == []
+    replica.register("n2", software="0.2.0.dev0+rules.6", voter=True)
+    (warning,) = upgrade_guard.old_node_warnings(replica.state)
+    assert warning.startswith("these nodes run an older release: n2;")
