@@ -54,7 +54,7 @@ async def run_statement(
             if not driver.has_warnings:
                 return result
             shown = await connection.exec_driver_sql("SHOW WARNINGS")
-            misread = _misread(values, [row[2] for row in shown if row[1] in _WRONG_VALUE])
+            misread = _misread(values, [row.Message for row in shown if row.Code in _WRONG_VALUE])
             # A search such as `id = :text OR name = :text` is right despite its warning.
             if not (misread if is_writing(connection) else zoned & misread.keys()):
                 return result
