@@ -69,10 +69,15 @@ def successor_outcome(
     return Applied(0, facts)
 
 
-def completed_by(state: ClusterState, origin: str) -> str:
-    """Return the successor that completed the whole event of `origin`, or an empty string."""
+def superseded_by(state: ClusterState, origin: str, execution: str) -> str:
+    """Return the rerun or retry that took over the event after `execution`, or an empty string.
+
+    That execution has processed the documents of the earlier dead letters, or left its own.
+    """
     ended = state.ended.get(ExecutionId(origin))
-    return ended.successor if ended is not None and ended.rerun == COMPLETED else ""
+    successor = ended.successor if ended is not None else ""
+    # Execution ids sort by their time of creation.
+    return successor if successor > (part_ids.parent_of(execution) or execution) else ""
 
 
 def on_accepted(
@@ -83,11 +88,12 @@ def on_accepted(
         execution.is_rerunnable = command.rerun_failed_before_ms > 0
         return
     original = state.ended.get(ExecutionId(execution.origin))
-    if original is not None and original.rerun in (ALLOWED, RUNNING):
+    if original is not None and original.rerun in (ALLOWED, RUNNING, BLOCKED):
         # Only one successor is tracked at a time, so a concurrent one rules out further reruns.
         execution.is_rerunnable = original.rerun == ALLOWED
         status = RUNNING if execution.is_rerunnable else BLOCKED
-        _update(state, original, status, execution, changes)
+        successor = original.successor if _is_part(execution) else execution.id
+        _update(state, original, status, successor, changes)
 
 
 def count_lasting_effects(
@@ -116,14 +122,17 @@ def on_finished(
     original = state.ended.get(ExecutionId(execution.origin))
     if original is None or original.rerun in ("", COMPLETED) or part_ids.parent_of(execution.id):
         return None
-    if execution.state is ExecutionState.COMPLETED:
-        # A redrive processes one document, which may be only a part of the event.
-        is_part = execution.begins_at or execution.idempotency_key.startswith(REDRIVE_KEY_PREFIX)
-        status = BLOCKED if is_part else COMPLETED
-    else:
-        is_tracked = original.rerun == RUNNING and original.successor == execution.id
-        status = ALLOWED if is_tracked and _left_no_trace(execution) else BLOCKED
-    return _update(state, original, status, execution, changes)
+    is_completed = execution.state is ExecutionState.COMPLETED
+    if is_completed and not _is_part(execution):
+        return _update(state, original, COMPLETED, execution.id, changes)
+    is_tracked = original.rerun == RUNNING and execution.is_rerunnable
+    status = ALLOWED if is_tracked and not is_completed and _left_no_trace(execution) else BLOCKED
+    return _update(state, original, status, original.successor, changes)
+
+
+def _is_part(execution: Execution) -> bool:
+    # A redrive processes one document, which may be only a part of the event.
+    return bool(execution.begins_at) or execution.idempotency_key.startswith(REDRIVE_KEY_PREFIX)
 
 
 def _left_no_trace(execution: Execution) -> bool:
@@ -136,9 +145,9 @@ def _update(
     state: ClusterState,
     original: EndedExecution,
     status: str,
-    successor: Execution,
+    successor: str,
     changes: Changes,
 ) -> EndedExecution:
     changes.dirty.mark("ended", original.id)
-    updated = state.ended[original.id] = original._replace(rerun=status, successor=successor.id)
+    updated = state.ended[original.id] = original._replace(rerun=status, successor=successor)
     return updated

@@ -361,7 +361,7 @@ class EndedExecution(NamedTuple):
     rerun: str = ""
     """Whether its trigger may run it again; see `event_reruns.py`."""
     successor: str = ""
-    """The latest execution that processed the same event again."""
+    """The latest execution that processed the whole event again."""
 
 
 def ensure_progress(execution: Execution) -> Progress:

@@ -216,11 +216,12 @@ class DeadLetterActions:
                 f"{row.execution} was purged, along with its keys: submit the document as "
                 "a new execution, then discard the dead letter"
             ) from error
-        rerun = event_reruns.completed_by(self._state(), original["origin"])
+        rerun = event_reruns.superseded_by(self._state(), original["origin"], row.execution)
         if rerun and not fields.get("repeat"):
             raise Conflict(
-                f"the input of dead letter {name} has since been processed by execution {rerun}: "
-                "discard the dead letter, or process its document a second time (repeat)"
+                f"the input of dead letter {name} was run again as execution {rerun}: discard "
+                "this dead letter and redrive those of that execution, or process its document "
+                "a second time (repeat)"
             )
         request = d.SubmitRequest(
             process=row.process,

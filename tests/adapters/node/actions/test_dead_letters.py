@@ -26,7 +26,9 @@ async def gateway(node: OneNode) -> GatewayFixture:
     return GatewayFixture(node)
 
 
-async def left(node: OneNode, name: str, *values: Any, **fields: Any) -> list[str]:
+async def left(
+    node: OneNode, name: str, *values: Any, state: str = "COMPLETED", **fields: Any
+) -> list[str]:
     """An execution ends and leaves these documents, oldest first; the ids of the letters."""
     token = await node.start(
         name, process="ledger", concurrency_key=KEY, track={"plane": KEY}, **fields
@@ -47,9 +49,7 @@ async def left(node: OneNode, name: str, *values: Any, **fields: Any) -> list[st
         for number, value in enumerate(values)
     ]
     await node.commit_command(
-        end_attempt=c.EndAttempt(
-            execution=name, token=token, state="COMPLETED", dead_letters=result
-        )
+        end_attempt=c.EndAttempt(execution=name, token=token, state=state, dead_letters=result)
     )
     return [f"{node.state.index}.{number}" for number in range(len(values))]
 
@@ -90,6 +90,20 @@ async def test_a_letter_of_what_came_again_after_a_restore_is_asked_about(
             cancel_execution=c.CancelExecution(execution=shown["redriven_as"])
         )
     assert found == ["verify", ""]
+
+
+@pytest.mark.parametrize("state", ["FAILED", "COMPLETED"])
+async def test_only_the_latest_run_of_a_file_has_its_dead_letters_redriven(
+    node: OneNode, state: str
+) -> None:
+    await node.deploy("ledger", keyed=True)
+    gateway = GatewayFixture(node)
+    (earlier,) = await left(node, "e1", {"n": 1}, state="FAILED", rerun_failed_before_ms=1)
+    (latest,) = await left(node, "e2", {"n": 1}, state=state, origin="e1")
+    with pytest.raises(Conflict, match="was run again as execution e2"):
+        await gateway.act("redrive", earlier)
+    node.replies = [w.WorkerReply()]
+    assert (await gateway.act("redrive", latest))["state"] == "redriven"
 
 
 async def test_letters_are_found_by_state_key_and_time(gateway: GatewayFixture) -> None:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from molecule.cluster.rules.event_reruns import superseded_by
 from molecule.model.effect import COMPENSATION_PREFIX
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import Replica
@@ -78,6 +79,24 @@ def test_work_of_a_retry_or_redrive_is_not_repeated(begins_at: str, outcome) -> 
     replica.submit("manual", origin="e1", begins_at=begins_at)
     finish(replica, "manual", "COMPLETED")
     assert deliver(replica, "e2") == outcome
+
+
+@pytest.mark.parametrize(
+    ("state", "once"), [("", ""), ("FAILED", ""), ("FAILED", "sent"), ("COMPLETED", "sent")]
+)
+def test_a_rerun_supersedes_only_earlier_executions(state: str, once: str) -> None:
+    replica = failed_file()
+    assert superseded_by(replica.state, "e1", "e1") == ""
+    deliver(replica, "e2")
+    if state:
+        finish(replica, "e2", state, once=once)
+    replica.submit("e3", origin="e1", begins_at="pay")  # A redrive supersedes nothing.
+    finish(replica, "e3", "FAILED")
+    assert [superseded_by(replica.state, "e1", name) for name in ("e1", "e2", "e3")] == [
+        "e2",
+        "",
+        "",
+    ]
 
 
 def test_the_key_is_remembered_for_a_window_after_a_long_rerun() -> None:
