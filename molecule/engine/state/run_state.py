@@ -391,7 +391,8 @@ class Run:
             )
             self.documents_failed += counts
             if counts and self.first_failure is None:
-                self.first_failure = failure
+                # Every later checkpoint stores it, and only its message is used.
+                self.first_failure = replace(failure, response="")
 
     def count_dead_letters(self, count: int, step: str, *, latest: Failure | None = None) -> bool:
         """Add to the dead letter count; over the limit, fail the execution and return False."""

@@ -4,6 +4,7 @@ import pytest
 
 from molecule.definition.process.model import MaxFailed
 from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
 from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, documents
 from tests.fakes.target import Target
@@ -314,3 +315,17 @@ def test_what_is_rejected_inside_of_a_catch_says_why() -> None:
     )
     execution.run()
     assert [content for _, content in execution.target.received] == [b'"many"', b'"X"']
+
+
+def test_checkpoints_omit_the_response_of_a_failed_document(monkeypatch) -> None:
+    def refuse(*_arguments) -> None:
+        raise StepError("refused", error_class=ErrorClass.PERMANENT, response={"body": "long page"})
+
+    monkeypatch.setattr(Target, "take", refuse)
+    steps = (
+        "steps: [{id: put, type: target.put, when: n = 2, on_error: fail_document},"
+        " {id: ask, type: approval, show: {n: n}}]"
+    )
+    position = Execution(a_process(steps), GIVEN).attempt().checkpoint.position
+    assert b"refused" in position
+    assert b"long page" not in position
