@@ -19,6 +19,7 @@ from molecule.connectors.http.content_types import ContentType, xml_charset
 from molecule.expression.expression import data_error
 from molecule.expression.template import format_scalar
 from molecule.model.document import Document, Stored
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidConfig, StepError
 
 Content = bytes | list[bytes | Stored]
@@ -121,7 +122,7 @@ def _default_type(value: Any, document: Document | None) -> str:
 
 def _json(value: Any) -> bytes:
     try:
-        return orjson.dumps(value, option=orjson.OPT_SORT_KEYS)
+        return lossless_json.dumps(value, option=orjson.OPT_SORT_KEYS)
     except orjson.JSONEncodeError as error:
         raise _body_error(f"cannot be sent as JSON: {error}") from None
 

@@ -7,8 +7,6 @@ commands, the state machine checks this when it applies them.
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, Final
 
-import orjson
-
 from molecule.access import policy
 from molecule.access.policy import Action, Actor, ActorKind
 from molecule.cluster.handlers import submission_commands
@@ -20,6 +18,7 @@ from molecule.cluster.state.operator_controls import TriggerOrder
 from molecule.cluster.state.queue_item import QueueName
 from molecule.cluster.views import core_views, key_table_views
 from molecule.config import Limits
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import (
     Forbidden,
     InvalidInput,
@@ -343,7 +342,7 @@ class WorkerRequestHandler:
         if self._rows is None:
             raise Forbidden("dry runs are not supported on a node without a replica of the state")
         row = await self._rows(get)
-        return w.CallAnswer(content=orjson.dumps(row) if row is not None else b"")
+        return w.CallAnswer(content=lossless_json.dumps(row) if row is not None else b"")
 
 
 def _ends_assignment(outcome: Outcome) -> bool:

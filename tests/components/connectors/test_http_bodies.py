@@ -14,6 +14,7 @@ from molecule.connectors.http.response_bodies import parse_body
 from molecule.engine.protocol import failures
 from molecule.model.document import DocumentRef, Stored
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.exact_number import ExactNumber
 from molecule.model.errors import StepError
 from molecule.sdk import testing
 from molecule.worker.security.redaction import Redactor
@@ -68,6 +69,7 @@ async def api():
     ("content_type", "value", "content"),
     [
         (None, "hi", b'"hi"'),
+        (None, {"n": ExactNumber("1234567890.1234567891")}, b'{"n":1234567890.1234567891}'),
         ("application/json", "hi", b'"hi"'),
         ("application/json; charset=iso-8859-1", {"a": "ü"}, b'{"a":"\xfc"}'),
         ("application/x-amz-json-1.1", {"b": 1, "a": 2}, b'{"a":2,"b":1}'),

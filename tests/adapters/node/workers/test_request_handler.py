@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator, Iterator
 import pytest
 
 from molecule.cluster.handlers import submission_commands
+from molecule.model.encoding.exact_number import ExactNumber
 from molecule.model.errors import (
     Forbidden,
     InvalidInput,
@@ -402,3 +403,11 @@ async def test_triggers_bring_no_documents_while_a_disk_is_nearly_full(
 
 async def test_group_that_nobody_knows_is_told_as_unknown(handler: WorkerRequestHandler) -> None:
     assert not (await handler.group_get(w.GroupGet(group="g1"))).group.known
+
+
+async def test_a_dry_run_reads_long_numbers_as_numbers(handler, monkeypatch) -> None:
+    async def read_row(_get: w.RowGet) -> dict[str, ExactNumber]:
+        return {"value": ExactNumber("1234567890.1234567891")}
+
+    monkeypatch.setattr(handler, "_rows", read_row)
+    assert (await handler.row_get(w.RowGet())).content == b'{"value":1234567890.1234567891}'
