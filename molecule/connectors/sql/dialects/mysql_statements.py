@@ -53,8 +53,10 @@ async def run_statement(
         else:
             if not driver.has_warnings:
                 return result
-            shown = await connection.exec_driver_sql("SHOW WARNINGS")
-            misread = _misread(values, [row.Message for row in shown if row.Code in _WRONG_VALUE])
+            shown = (await connection.exec_driver_sql("SHOW WARNINGS")).mappings()
+            misread = _misread(
+                values, [row["Message"] for row in shown if row["Code"] in _WRONG_VALUE]
+            )
             # A search such as `id = :text OR name = :text` is right despite its warning.
             if not (misread if is_writing(connection) else zoned & misread.keys()):
                 return result
