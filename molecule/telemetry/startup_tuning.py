@@ -18,11 +18,11 @@ os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "__all__")
 gc.set_threshold(1_000_000, 20, 100)
 
 
-def freeze_heap(*, objects: int, older: tuple[int, int] = (20, 100)) -> None:
+def freeze_heap(*, objects: int) -> None:
     """Exclude all existing objects from garbage collection, and set how often it runs.
 
-    `objects` is the number of new objects that triggers a collection. `older` holds the
-    thresholds of the two older generations.
+    `objects` is the number of new objects that triggers a collection. A high number is safe,
+    because requests and executions leave no reference cycles.
     """
     gc.freeze()
-    gc.set_threshold(objects, *older)
+    gc.set_threshold(objects, 20, 100)

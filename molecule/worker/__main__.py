@@ -82,8 +82,7 @@ async def _run(
         # Exit rather than fail every execution that needs the broken component.
         _log.error("components_refused", worker=worker, reason=error.message)
         raise
-    # A long file watch leaves cyclic garbage that has already survived a young collection.
-    startup_tuning.freeze_heap(objects=_GC_THRESHOLD_OBJECTS, older=(2, 2))
+    startup_tuning.freeze_heap(objects=_GC_THRESHOLD_OBJECTS)
     stream = NodeStream(MessageQueue(config.limits))
     lease = Lease()
     lease.arm()

@@ -9,7 +9,7 @@ fenced execution stops without sending another command.
 import asyncio
 import time
 from collections import deque
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from typing import Any, Final, assert_never
@@ -100,8 +100,26 @@ class Services:
     """The connections with an operator override, by ENVIRONMENT/NAME; True if calls are paused."""
 
 
+@dataclass(slots=True)
+class _Fence:
+    """Decides whether an attempt may still send requests."""
+
+    lease: Lease
+    is_stopped: bool = False
+
+    def check(self) -> None:
+        """Raise `Fenced` if the lease or the assignment is gone; called just before each send."""
+        self.lease.check()
+        if self.is_stopped:
+            raise Fenced
+
+
 class ExecutionRunner:
-    """Runs one attempt until it finishes, is stopped or is fenced."""
+    """Runs one attempt until it finishes, is stopped or is fenced.
+
+    Invariant: no collaborator refers back to the runner, not even through a bound method. A cycle
+    would keep the attempt's documents in memory until the next full garbage collection.
+    """
 
     def __init__(
         self, order: w.RunExecution, services: Services, report_step: ReportStep | None = None
@@ -120,10 +138,10 @@ class ExecutionRunner:
         self._pending: deque[Event] = deque()
         self._timers: dict[int, asyncio.TimerHandle] = {}
         """The timers that have not fired yet."""
-        self._began_s = time.monotonic()
+        self._now_ms = _start_clock(order.cluster_time_ms)
         self._turn_ends_s = 0.0
         self._in_flight = 0
-        self._is_stopped = False
+        self._fence = _Fence(services.lease)
         self._hand_back_mode = HandBackMode.NOT
         self._interpreter: Interpreter | None = None
         self._metrics = AttemptMetrics(services.metrics, order)
@@ -137,7 +155,7 @@ class ExecutionRunner:
             self._internal_clients,
             self.running_steps,
             self._metrics,
-            check=self._check,
+            check=self._fence.check,
             now_ms=self._now_ms,
         )
 
@@ -153,7 +171,7 @@ class ExecutionRunner:
 
     def stop(self) -> None:
         """Prevent any further send; the caller must then cancel `run`."""
-        self._is_stopped = True
+        self._fence.is_stopped = True
 
     def hand_back(self, *, at_once: bool) -> None:
         """Start nothing new, and hand the execution back once nothing is in flight, or at once.
@@ -170,7 +188,7 @@ class ExecutionRunner:
             try:
                 await self._attempt()
             except asyncio.CancelledError:
-                if self._hand_back_mode is not HandBackMode.NOW or self._is_stopped:
+                if self._hand_back_mode is not HandBackMode.NOW or self._fence.is_stopped:
                     raise
                 # The node requested an immediate hand-back, so this same task sends the final
                 # command.
@@ -363,12 +381,6 @@ class ExecutionRunner:
 
         self._timers[item.timer] = loop.call_later(item.delay_ms / 1_000, fire)
 
-    def _check(self) -> None:
-        """Raise `Fenced` if the lease or the assignment is gone; called just before each send."""
-        self._services.lease.check()
-        if self._is_stopped:
-            raise Fenced
-
     async def _abort(self, code: str, message: str) -> None:
         """End the attempt with a failure, bypassing the interpreter."""
         failure = Failure(ErrorClass.PERMANENT, code, message)
@@ -386,8 +398,11 @@ class ExecutionRunner:
             self._metrics.trace.record_finish(end)
             return
 
-    def _now_ms(self) -> int:
-        return self._order.cluster_time_ms + int((time.monotonic() - self._began_s) * 1_000)
+
+def _start_clock(cluster_time_ms: int) -> Callable[[], int]:
+    """Return a monotonic clock, in milliseconds, that starts at `cluster_time_ms`."""
+    started_s = time.monotonic()
+    return lambda: cluster_time_ms + int((time.monotonic() - started_s) * 1_000)
 
 
 def _cause(group: BaseExceptionGroup[BaseException]) -> BaseException:

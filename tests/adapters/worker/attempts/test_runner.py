@@ -1,6 +1,8 @@
 """Executions through the runner, against a node's side in memory."""
 
 import asyncio
+import gc
+import weakref
 
 import pytest
 
@@ -11,6 +13,7 @@ from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts import runner
 from molecule.worker.runtime import step_executor
+from tests.fakes import node_side
 from tests.fakes.executions import a_process, documents
 from tests.fakes.node_side import NodeSide, OwnerDied, Owners
 from tests.fakes.target import Target
@@ -43,6 +46,47 @@ async def test_a_late_flight_costs_one_commit_and_the_completion() -> None:
     assert (ended.state, found.node.words) == ("COMPLETED", 2)
     assert found.target.keys() == ["e1/late/store/0", "e1/late/tell/0"]
     assert found.node.steps == ["late", "late/store", "late/tell"]
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        "steps: [{id: copy, type: map, to: {late: minutes}}]",
+        LATE,
+        "steps: [{id: each, type: foreach, at_once: 5, steps: [{id: tell, type: target.tell}]}]",
+    ],
+    ids=["local", "effects", "concurrent"],
+)
+async def test_finished_attempts_are_freed_without_the_garbage_collector(
+    steps: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    alive = weakref.WeakSet()
+    created = []
+
+    def track(owner, name):
+        class_ = getattr(owner, name)
+
+        def create(*args):
+            instance = class_(*args)
+            alive.add(instance)
+            created.append(name)
+            return instance
+
+        monkeypatch.setattr(owner, name, create)
+
+    track(node_side, "ExecutionRunner")
+    track(runner, "Interpreter")
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        for _ in range(5):
+            ended = await owners(steps, {"minutes": 42}, {"minutes": 43}).run()
+            assert ended.state == "COMPLETED"
+        await asyncio.sleep(0)
+        assert (len(created), len(alive)) == (10, 0)
+    finally:
+        if was_enabled:
+            gc.enable()
 
 
 async def test_many_documents_go_beside_each_other() -> None:
