@@ -45,6 +45,10 @@ class Config:
         response status counts as an error.
         """
 
+    def __contains__(self, name: str) -> bool:
+        """Return whether the component's spec declares the field."""
+        return name in self._values
+
     def expression(self, name: str) -> Expression:
         """Return the compiled expression of a required field."""
         return self._get(name, Expression)

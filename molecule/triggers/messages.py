@@ -22,6 +22,7 @@ from molecule.component.formats import records
 from molecule.component.formats.decompression import decompress
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read_all
+from molecule.component.formats.zip_archives import MEMBERS, members_pattern
 from molecule.component.spec import Field
 from molecule.component.triggering import (
     TRIGGER_PROPERTY,
@@ -48,6 +49,7 @@ FIELDS: Final = {
     "compression": Field.choice(
         "Compression of the message body.", records.COMPRESSIONS, default="none"
     ),
+    "members": MEMBERS,
     "layout": Field.layout(),
     "dedup": Field.expression(
         "Expression for a deduplication key; messages with the same key share one "
@@ -114,6 +116,8 @@ class Intake:
             config.text("charset"),
             record_bytes_max=_DECOMPRESSED_BYTES_MAX,
             layout=read_layout(format_, config.anything("layout")),
+            # An extension for release 0.2.0 may declare its own fields, without `members`.
+            members=members_pattern(config) if "members" in config else "",
         )
 
     @cached_property

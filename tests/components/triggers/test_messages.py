@@ -2,6 +2,8 @@
 
 import asyncio
 import gzip
+import io
+import zipfile
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Any
@@ -177,6 +179,17 @@ async def test_others_go_on_between_two_messages_whose_expressions_take_long(
     await take(Cluster(), *(a_message(id_=str(n)) for n in range(5)))
     task.cancel()
     assert len(set(seen)) == 5
+
+
+async def test_members_selects_the_files_of_a_zip_message() -> None:
+    packed = io.BytesIO()
+    with zipfile.ZipFile(packed, "w") as archive:
+        archive.writestr("readme.txt", "not JSON")
+        archive.writestr("in/order.json", '{"id": 7}')
+    cluster = Cluster()
+    await take(cluster, a_message(packed.getvalue()), compression="zip", members='"*.json"')
+    (submission,) = cluster.executions.values()
+    assert [document.value for document in submission.documents] == [{"id": 7}]
 
 
 async def test_the_records_of_a_message_are_its_documents() -> None:
