@@ -5,10 +5,16 @@ to store the cursor.
 """
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from molecule.component.formats.records import BadRecord, ReadOptions, ReadResult, UnreadableInput
+from molecule.component.formats.records import (
+    BadRecord,
+    ReadOptions,
+    ReadResult,
+    UnreadableInput,
+    record_key,
+)
 from molecule.component.formats.resumable_reading import ChunksFrom, Mark, ResumableRecords
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
@@ -24,6 +30,10 @@ class Cursor:
 
     next: int = 0
     mark: Mark = field(default_factory=Mark)
+    is_legacy: bool = False
+    """True at the start of a batch that release 0.2.0 read. A checkpoint refers to the documents of
+    a batch by index, so the batch must be read again by the rules of that release.
+    """
 
 
 START: Final = Cursor()
@@ -64,7 +74,9 @@ class PartReader:
         self.cursor = cursor
         self.report = options.report
         self._document = document
-        self._source = ResumableRecords(chunks, options, cursor.mark)
+        self._source = ResumableRecords(
+            chunks, replace(options, is_legacy=cursor.is_legacy), cursor.mark
+        )
         self._records = self._records_from(cursor.next)
         self._read_error: UnreadableInput | None = None
 
@@ -88,8 +100,10 @@ class PartReader:
                 if isinstance(record, BadRecord):
                     bad.append(self._bad_part(record))
                 else:
-                    documents.append(part_of(self._document, record.number, record.value))
+                    documents.append(part_of(self._document, record_key(record), record.value))
                     taken_bytes += record.size_bytes
+                if record.is_continued:
+                    continue
                 is_enough = (
                     len(documents) + len(bad) >= _BATCH_RECORDS or taken_bytes >= _BATCH_BYTES
                 )
@@ -112,7 +126,7 @@ class PartReader:
         return (record for record in self._source if record.number >= number)
 
     def _bad_part(self, record: BadRecord) -> BadPart:
-        excerpt = self._document.child(record.number, record.content)
+        excerpt = self._document.child(record_key(record), record.content)
         excerpt = Document(
             excerpt.id, excerpt.value, "application/octet-stream", excerpt.properties
         )

@@ -1,4 +1,3 @@
-import re
 import zipfile
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain, islice
@@ -22,6 +21,7 @@ from molecule.component.formats.records import (
     Record,
     UnreadableInput,
 )
+from molecule.component.formats.totals import ColumnSums, has_totals_label
 
 _CORRUPTION_ERRORS: Final = (
     ArithmeticError, AssertionError, AttributeError, EOFError, LookupError, OSError, SyntaxError,
@@ -29,7 +29,6 @@ _CORRUPTION_ERRORS: Final = (
 )  # fmt: skip
 """The exceptions that openpyxl raises for various kinds of corrupt files."""
 _NUMBER_BYTES: Final = 8
-_TOTAL: Final = re.compile(r"(?:grand )?totals?:?|sum(?:me)?:?|gesamt:?", re.IGNORECASE)
 
 
 def excel_records(
@@ -38,8 +37,8 @@ def excel_records(
     """Yield the sheet's rows in order, skipping empty ones. Raises `UnreadableInput`."""
     content = join_chunks(chunks)
     try:
-        title, rows = sheet_rows(content, layout, options.report)
-        yield from _SheetReader(title, options, layout).records(rows)
+        title, rows, skipped = sheet_rows(content, layout, options)
+        yield from _SheetReader(title, options, layout).records(rows, skipped)
     except _CORRUPTION_ERRORS as error:
         raise UnreadableInput(f"invalid Excel file: {error}"[:MESSAGE_LENGTH_MAX]) from None
 
@@ -52,32 +51,73 @@ class _SheetReader:
         self._bytes_max = options.record_bytes_max
         self._report = options.report
         self._layout = layout
+        self._is_legacy = options.is_legacy
+        self._numbers: dict[int, int] = {}
+        """The record numbers of the rows that have been read ahead, by row number."""
         self._outside = "the cell has a value but is beyond the last column"
         self._is_text: dict[str, bool] = {}
         """Whether the first value of each column was text."""
 
-    def records(self, rows: Iterator[Row]) -> Iterator[ReadResult]:
-        """Yield a record for each non-empty row below the header."""
+    def records(self, rows: Iterator[Row], skipped: int) -> Iterator[ReadResult]:
+        """Yield a record for each non-empty row below the header.
+
+        `skipped` is the number of non-empty rows on a cover sheet.
+        """
         first_row = self._layout.first_row
-        table = (row for row in rows if row[0] >= first_row and not all(map(is_blank, row[1])))
+        table = self._numbered((row for row in rows if row[0] >= first_row), skipped)
         sample = list(islice(table, SAMPLE_ROWS))
         if self._layout.has_header:
             columns, sample = self._take_header(sample)
         else:
-            columns = dict(enumerate(self._layout.columns, start=self._margin(sample)))
-        line, cells = 0, None
-        for number, (line, cells) in enumerate(chain(sample, table)):
-            yield self._record(number, line, cells, columns)
-        label = next((cell.value for cell in cells or () if not is_blank(cell)), "")
-        if _TOTAL.fullmatch(str(label).strip()):
+            margin = 0 if self._is_legacy else self._margin(sample)
+            columns = dict(enumerate(self._layout.columns, start=margin))
+        for line, cells in self._without_totals(chain(sample, table), max(columns, default=0) + 1):
+            yield self._record(self._numbers.pop(line), line, cells, columns)
+
+    def _without_totals(self, rows: Iterable[Row], width: int) -> Iterator[Row]:
+        """Skip the last row if it holds the column sums, unless `first_row` is set."""
+        sums, fields = ColumnSums(width), list[str]()
+        held: Row | None = None
+        for row in rows:
+            if held is not None:
+                yield held
+            if fields:
+                sums.add(fields, sum(map(len, fields)) + len(fields))
+            fields = ["" if cell.value is None else str(cell.value) for cell in row[1]]
+            held = row if has_totals_label(fields) else None
+            if held is None:
+                yield row
+        if held is None:
+            return
+        if self._layout.skips_title and not self._is_legacy and sums.are_in(fields):
             self._report.warn(
-                f"row {line} looks like a total, but is a record; filter it out if it is a total"
+                f"row {held[0]} holds the column totals and is skipped; to read it as a record, "
+                "set layout.first_row"
             )
+            return
+        self._report.warn(
+            f"row {held[0]} looks like a total, but is a record; filter it out if it is a total"
+        )
+        yield held
+
+    def _numbered(self, rows: Iterable[Row], skipped: int) -> Iterator[Row]:
+        """Yield the rows that are not blank, and assign their record numbers.
+
+        Numbers are stored in checkpoints and idempotency keys, so they must not depend on what is
+        skipped: every row with content after the first one has a number.
+        """
+        number = skipped - self._layout.has_header
+        for line, cells in rows:
+            if any(cell.value is not None or cell.data_type == "str" for cell in cells):
+                if self._is_legacy or not all(map(is_blank, cells)):
+                    self._numbers[line] = number
+                    yield line, cells
+                number += 1
 
     def _take_header(self, sample: list[Row]) -> tuple[dict[int, str], list[Row]]:
         """Return the column names and the rows of the sample below the header."""
         layout = self._layout
-        start = find_header(sample, layout) if layout.skips_title else 0
+        start = find_header(sample, layout) if layout.skips_title and not self._is_legacy else 0
         header = sample[start] if sample else (layout.first_row, ())
         line = header[0]
         columns = column_names(header, self._title, layout, self._report)
@@ -109,7 +149,7 @@ class _SheetReader:
         size = 0
         for at, cell in enumerate(cells):
             name = columns.get(at)
-            if cell.value is None or (name is None and is_blank(cell)):
+            if cell.value is None or (name is None and is_blank(cell) and not self._is_legacy):
                 continue
             try:
                 if name is None:

@@ -1,18 +1,27 @@
 """Open a sheet with openpyxl and iterate over its rows."""
 
+import re
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from io import BytesIO
+from itertools import islice
 from typing import Any, Final
 
 from molecule.component.formats.excel_archive import has_formulas
 from molecule.component.formats.excel_cells import EAST_ASIAN_DATE_FORMATS
 from molecule.component.formats.excel_layout import COLUMNS_MAX, ROWS_MAX, ExcelLayout
-from molecule.component.formats.records import ReadReport, UnreadableInput
+from molecule.component.formats.records import ReadOptions, UnreadableInput
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.settings.optional_extras import install_hint
 
 MESSAGE_LENGTH_MAX: Final = 120
+_COVER_NAME: Final = re.compile(
+    r"read ?me|cover(?: ?(?:page|sheet))?|title(?: page)?|about|info(?:rmation)?|instructions|"
+    r"notes|deckblatt|hinweise",
+    re.IGNORECASE,
+)
+_COVER_ROWS_MAX: Final = 30
 
 Row = tuple[int, Sequence[Any]]
 """A 1-based row number and the row's cells, starting at column A."""
@@ -38,26 +47,65 @@ def missing_library_error(name: str) -> StepError:
 
 
 def sheet_rows(
-    content: bytes, layout: ExcelLayout, report: ReadReport
-) -> tuple[str, Iterator[Row]]:
-    """Return the name and the rows of the selected sheet. Raises `UnreadableInput`."""
-    is_computed = has_formulas(content)
+    content: bytes, layout: ExcelLayout, options: ReadOptions
+) -> tuple[str, Iterator[Row], int]:
+    """Return the selected sheet's name and rows, and the number of rows on a skipped cover sheet.
+
+    Raises `UnreadableInput`.
+    """
+    is_computed, report = has_formulas(content), options.report
     sheet = _open_sheet(content, layout, computed=True)
-    rows = _numbered_rows(sheet)
     others = [
-        each.title
+        each
         for each in sheet.parent.worksheets
         if each is not sheet and each.sheet_state == "visible"
     ]
-    if others and not layout.sheet:
-        report.layout["sheet"] = sheet.title
+    skipped = None
+    if len(others) == 1 and not layout.sheet and not options.is_legacy:
+        skipped = _cover_rows(sheet, others[0], layout)
+    if skipped is not None:
         report.warn(
-            f"only the sheet {sheet.title} is read, and not "
-            f"{', '.join(others)[:MESSAGE_LENGTH_MAX]}; set layout.sheet to choose a sheet"
+            f"the sheet {sheet.title} has no table, so the sheet {others[0].title} is read; set "
+            "layout.sheet to choose a sheet"
         )
+        sheet = others[0]
+        report.layout["sheet"] = sheet.title
+        layout = replace(layout, sheet=sheet.title)
+    elif others and not layout.sheet:
+        report.layout["sheet"] = sheet.title
+        names = ", ".join(each.title for each in others)[:MESSAGE_LENGTH_MAX]
+        report.warn(
+            f"only the sheet {sheet.title} is read, and not {names}; set layout.sheet to choose a "
+            "sheet"
+        )
+    rows = _numbered_rows(sheet)
     if is_computed:
-        rows = _mark_uncomputed(rows, _numbered_rows(_open_sheet(content, layout, computed=False)))
-    return sheet.title, rows
+        formulas = _numbered_rows(_open_sheet(content, layout, computed=False))
+        rows = _mark_uncomputed(rows, formulas, is_legacy=options.is_legacy)
+    return sheet.title, rows, skipped or 0
+
+
+def _cover_rows(first: Any, second: Any, layout: ExcelLayout) -> int | None:
+    """Return the number of non-empty rows of `first` if it is only a cover for the table `second`.
+
+    A column of text can also be a table, so a cover that is not empty must have a typical name.
+    """
+    second.reset_dimensions()
+    cover, table = (
+        list(islice(filter(None, map(_values, _numbered_rows(sheet))), _COVER_ROWS_MAX))
+        for sheet in (first, second)
+    )
+    is_cover = not cover or (
+        _COVER_NAME.fullmatch(first.title.strip())
+        and len(layout.columns) != 1
+        and len(cover) < _COVER_ROWS_MAX
+        and all(len(values) == 1 for values in cover)
+    )
+    return len(cover) if is_cover and any(len(values) > 1 for values in table) else None
+
+
+def _values(row: Row) -> list[Any]:
+    return [cell.value for cell in row[1] if cell.value is not None]
 
 
 def _load_workbook(content: bytes, *, computed: bool) -> Any:
@@ -117,7 +165,9 @@ def _numbered_rows(sheet: Any) -> Iterator[Row]:
         yield number, cells
 
 
-def _mark_uncomputed(rows: Iterator[Row], formula_rows: Iterator[Row]) -> Iterator[Row]:
+def _mark_uncomputed(
+    rows: Iterator[Row], formula_rows: Iterator[Row], *, is_legacy: bool
+) -> Iterator[Row]:
     """Mark formulas that have no saved result, which would otherwise look like empty cells.
 
     A cell of type `str` without a value is a formula whose result is the empty string.
@@ -127,7 +177,9 @@ def _mark_uncomputed(rows: Iterator[Row], formula_rows: Iterator[Row]) -> Iterat
             number,
             [
                 _NOT_COMPUTED
-                if cell.value is None and cell.data_type != "str" and formula.data_type == "f"
+                if cell.value is None
+                and formula.data_type == "f"
+                and (is_legacy or cell.data_type != "str")
                 else cell
                 for cell, formula in zip(cells, formulas, strict=True)
             ],

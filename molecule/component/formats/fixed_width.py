@@ -36,6 +36,7 @@ def fixed_width_records(
     number = 0
     for line, content in lines:
         if not content.strip(b"\r\n\x1a"):
+            number += b"\x1a" in content  # Every line that is not empty has a number.
             continue
         try:
             if len(content) > options.record_bytes_max:

@@ -200,6 +200,7 @@ def _json_lines(raw_lines: Iterator[NumberedLine], bytes_max: int) -> Iterator[R
     for line, content in raw_lines:
         text = content.strip().removesuffix(b"\x1a")
         if not text:
+            number += b"\x1a" in content  # Every line that is not blank has a number.
             continue
         if line == 1 and text in {b"[", b"{"}:
             raise UnreadableInput(

@@ -32,6 +32,7 @@ COMPRESSIONS: Final = ("none", "gzip", "bzip2", "zip")
 EXCERPT_BYTES: Final = 1024
 """The number of bytes of a bad record that are kept for diagnosis."""
 WARNINGS_MAX: Final = 20
+_PART_STRIDE: Final = 10**10
 CHARSETS: Final = (
     "utf-8", "ascii", "iso-8859-1", "iso-8859-15", "windows-1252", "cp437", "cp850", "utf-16",
 )  # fmt: skip
@@ -81,6 +82,8 @@ class ReadOptions:
     """Receives the reader's findings. To reuse options for another input, replace the report."""
     members: str = ""
     """The name pattern of the files to read from a zip archive. Empty selects all of them."""
+    is_legacy: bool = False
+    """True to accept and skip the rows that release 0.2.0 does, to restore a batch that it read."""
 
     @property
     def codec(self) -> str:
@@ -88,12 +91,24 @@ class ReadOptions:
         return "utf-8" if self.charset in TRANSCODED_CHARSETS else self.charset
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Numbered:
+    """The position of a record among those that share its number.
+
+    The CSV rows that are recovered from between two stray quotes share one number.
+    """
+
+    part: int = 0
+    is_continued: bool = False
+    """True if the next record has the same number, so reading cannot resume after this one."""
+
+
 @dataclass(frozen=True, slots=True)
-class Record:
+class Record(_Numbered):
     """One successfully read record.
 
-    `number` is 0-based and also counts bad records and blank CSV rows. `line` is 1-based.
-    `size_bytes` is the record's size in the input.
+    `number` is 0-based and also counts bad records and skipped rows that are not empty. `line` is
+    1-based. `size_bytes` is the record's size in the input.
     """
 
     number: int
@@ -105,7 +120,7 @@ class Record:
 
 
 @dataclass(frozen=True, slots=True)
-class BadRecord:
+class BadRecord(_Numbered):
     """An unreadable record, with the reason and its first bytes. `column` is 0 if unknown."""
 
     number: int
@@ -141,3 +156,8 @@ class UnreadableInput(Exception):
 
 
 ReadResult = Record | BadRecord
+
+
+def record_key(record: ReadResult) -> int:
+    """Return the number that identifies a record within its input, for ids and keys."""
+    return record.number + record.part * _PART_STRIDE

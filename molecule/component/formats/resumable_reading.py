@@ -62,7 +62,7 @@ class ResumableRecords:
             number = record.number + start.records
             while boundaries and boundaries[0].lines < record.line:
                 boundary = boundaries.popleft()
-                if boundary.lines + 1 == record.line and self._has_marks:
+                if boundary.lines + 1 == record.line and not record.part and self._has_marks:
                     self.mark = replace(boundary, records=number, header=self.mark.header)
             yield replace(record, number=number) if start.records else record
 

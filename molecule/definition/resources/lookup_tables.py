@@ -3,6 +3,7 @@
 from typing import Final
 
 from molecule.component.contract import Table
+from molecule.component.formats.layouts import CsvLayout
 from molecule.component.formats.reading import read
 from molecule.component.formats.records import BadRecord, ReadOptions, UnreadableInput
 from molecule.definition.syntax.findings import Findings
@@ -15,7 +16,7 @@ _NO_LAYOUT: Final = (
 
 def read_table(name: str, content: bytes, findings: Findings) -> Table | None:
     """Parse a table. If it is invalid, report every bad row and return None."""
-    options = ReadOptions("csv", record_bytes_max=len(content) * 2)
+    options = ReadOptions("csv", record_bytes_max=len(content) * 2, layout=CsvLayout(footer_rows=0))
     before = len(findings.errors)
     rows: dict[str, dict[str, str]] = {}
     try:

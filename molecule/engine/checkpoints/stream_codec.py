@@ -6,7 +6,7 @@ Invariant: the same records are read again, even by a release with a different b
 """
 
 from collections.abc import Callable, Mapping
-from dataclasses import astuple, dataclass
+from dataclasses import astuple, dataclass, replace
 from typing import Any
 
 from molecule.component.formats.resumable_reading import Mark
@@ -36,6 +36,7 @@ def encode(block: Streamed) -> dict[str, Any]:
         "began": _encode_cursor(block.batch_start) if block.batch_start is not None else None,
         "last": block.is_last,
         "told": block.emitted,
+        "legacy": block.batch_start is not None and block.batch_start.is_legacy,
     }
 
 
@@ -43,7 +44,7 @@ def restore(block: Streamed, tree: Mapping[str, Any]) -> None:
     """Load the streaming progress from a checkpoint into a newly created frame."""
     block.next, block.is_last, block.emitted = tree["next"], tree["last"], tree["told"]
     block.cursor = _decode_cursor(tree["cursor"])
-    block.batch_start = _decode_cursor(tree["began"]) if tree["began"] is not None else None
+    block.batch_start = _batch_start(tree) if tree["began"] is not None else None
 
 
 def records_to_reread(
@@ -61,11 +62,16 @@ def records_to_reread(
             inner = item.get("inner")
             if isinstance(inner, dict) and "streamed" in inner and inner["began"] is not None:
                 document = documents(item["documents"])[inner["next"]]
-                began, until = _decode_cursor(inner["began"]), _decode_cursor(inner["cursor"]).next
+                began, until = _batch_start(inner), _decode_cursor(inner["cursor"]).next
                 ranges.append(
                     RecordRange(inner["scope"], inner["streamed"], document, began, until)
                 )
     return ranges
+
+
+def _batch_start(tree: Mapping[str, Any]) -> Cursor:
+    # Release 0.2.0 neither writes nor reads the key `legacy`.
+    return replace(_decode_cursor(tree["began"]), is_legacy=tree.get("legacy", True))
 
 
 def _encode_cursor(cursor: Cursor) -> list[int]:

@@ -47,7 +47,7 @@ def next_batch(
         for record in parsed:
             batch.append(record)
             size += record.size_bytes if isinstance(record, records.Record) else 0
-            if len(batch) >= _BATCH or size >= _BATCH_BYTES:
+            if (len(batch) >= _BATCH or size >= _BATCH_BYTES) and not record.is_continued:
                 return batch, None
     except records.UnreadableInput as error:
         return batch, EndOfFile(error)
@@ -88,7 +88,7 @@ class FileProgress:
         facts = {
             "name": self.trigger,
             "file": self.content.source.display_name,
-            "record": record.number,
+            "record": records.record_key(record),
             "line": record.line,
         }
         if record.member:
@@ -178,10 +178,11 @@ async def submit_batch(
         reading.bad = [item for item in record.bad_records if item.number >= committed.through]
         for index, reason in refused.items():
             (document,) = submissions[index].documents
-            line = document.properties[TRIGGER_PROPERTY]["line"]
+            facts = document.properties[TRIGGER_PROPERTY]
             content = encode_value(document.value)[: records.EXCERPT_BYTES]
-            number = submissions[index].through - 1
-            reading.add_dead_letter(number, f"{record.name}:{line}", reason, content)
+            reading.add_dead_letter(
+                facts["record"], f"{record.name}:{facts['line']}", reason, content
+            )
         await context.submit((), reading.record(closed=closed))
 
 

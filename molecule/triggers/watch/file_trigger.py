@@ -361,7 +361,10 @@ class FileTrigger(ABC):
         stamp = self._stamp(context, reading, documents, record.number)
         if stamp is None:
             return None
-        return reading.submission(documents, str(record.number), stamp, through=record.number + 1)
+        through = record.number if record.is_continued else record.number + 1
+        return reading.submission(
+            documents, str(records.record_key(record)), stamp, through=through
+        )
 
     def _stamp(
         self, context: TriggerContext, reading: FileProgress, documents: list[Document], number: int

@@ -75,7 +75,8 @@ class RecordReader:
             for warning in reader.report.take_warnings():
                 source = document.value.name
                 _log.warning("input_may_be_misread", step=step.path, source=source, reason=warning)
-            self._open[step.path, document.id, batch.cursor] = reader
+            if not cursor.is_legacy:
+                self._open[step.path, document.id, batch.cursor] = reader
             while len(self._open) > _OPEN_MAX:
                 self._open.popitem(last=False)
             return batch

@@ -31,7 +31,8 @@ class CsvLayout:
     line_end: str = "\r\n"
     first_row: int = 0
     """The 1-based line where the table starts, or 0 to detect it."""
-    footer_rows: int = 0
+    footer_rows: int | None = None
+    """The number of last rows to skip, or None to skip only a row of totals."""
     trim: bool | None = None
     """Whether to remove the spaces around values, or None to detect it."""
     kinds: Mapping[str, str] = field(default_factory=dict)
@@ -76,7 +77,11 @@ def csv_layout(settings: SettingsReader) -> CsvLayout:
             if settings.has("first_row")
             else 0
         ),
-        footer_rows=settings.integer("footer_rows", minimum=0, maximum=_FOOTER_ROWS_MAX, default=0),
+        footer_rows=(
+            settings.integer("footer_rows", minimum=0, maximum=_FOOTER_ROWS_MAX)
+            if settings.has("footer_rows")
+            else None
+        ),
         trim=settings.boolean("trim", default=False) if settings.has("trim") else None,
         kinds=kinds,
         nulls=settings.texts("nulls") if settings.has("nulls") else (),

@@ -5,13 +5,14 @@ limit, has a stray quote or has a value that contradicts its column's kind.
 """
 
 import csv
-import re
 from collections import deque
 from collections.abc import Iterable, Iterator
-from typing import Any, Final
+from itertools import dropwhile
+from typing import Any
 
 from molecule.component.formats.delimited.detection import COMMENT_PREFIXES
 from molecule.component.formats.delimited.layout import CsvLayout
+from molecule.component.formats.delimited.numbering import RowNumbers, legacy_records, link_parts
 from molecule.component.formats.delimited.rows import Row, RowReader, is_blank, split_line
 from molecule.component.formats.delimited.table import Table, read_table
 from molecule.component.formats.delimited.typed_values import FieldTypes
@@ -19,14 +20,13 @@ from molecule.component.formats.records import (
     EXCERPT_BYTES,
     BadRecord,
     ReadOptions,
+    ReadReport,
     ReadResult,
     Record,
+    UnreadableInput,
 )
 from molecule.component.formats.text_input import NumberedLine
-
-_TOTAL: Final = re.compile(
-    r"\s*(?:(?:grand |sub)?totals?|sum|summe|gesamt|totaal|totale):?\s*", re.IGNORECASE
-)
+from molecule.component.formats.totals import ColumnSums, has_totals_label
 
 
 def csv_records(
@@ -40,6 +40,16 @@ def csv_records(
     If `resumed` is set, the rows come from it, and `lines` only determines the table's structure.
     Raises `UnreadableInput` if the header is invalid or the structure is ambiguous.
     """
+    if options.is_legacy:
+        yield from legacy_records(lines, options, layout, resumed)
+        return
+    if layout.first_row > 1:
+        lines = dropwhile(lambda line: line[0] < layout.first_row, lines)
+    numbers = RowNumbers(layout, options.record_bytes_max)
+    if resumed is None:
+        lines = numbers.track(lines, has_header=layout.has_header)
+    else:
+        resumed = numbers.track(resumed, has_header=False)
     table, below_header = read_table(lines, options, layout)
     rows: Iterable[Row] = RowReader(
         resumed or below_header,
@@ -48,9 +58,12 @@ def csv_records(
         options.record_bytes_max,
         options.report.warn,
     )
-    if layout.footer_rows:
+    if layout.footer_rows is None:
+        whole = RowReader(below_header, table.dialect, table.widths, options.record_bytes_max)
+        rows = _without_totals(rows, whole if resumed else None, table, options.report)
+    elif layout.footer_rows:
         rows = _without_footer(rows, layout.footer_rows, table)
-    yield from _RecordBuilder(table, options, layout).records(rows)
+    yield from link_parts(_RecordBuilder(table, options, layout).records(rows, numbers))
 
 
 def _without_footer(rows: Iterable[Row], count: int, table: Table) -> Iterator[Row]:
@@ -60,6 +73,49 @@ def _without_footer(rows: Iterable[Row], count: int, table: Table) -> Iterator[R
             held.append(row)
             if len(held) > count:
                 yield held.popleft()
+
+
+def _without_totals(
+    rows: Iterable[Row], whole: Iterable[Row] | None, table: Table, report: ReadReport
+) -> Iterator[Row]:
+    """Skip the last row if it holds the column sums.
+
+    If `rows` starts at a resume point, `whole` holds all rows, and is read only to check the sums.
+    """
+    sums, held = ColumnSums(len(table.names)), None
+    blank_starts = {bytes([byte]) for byte in b" \t\r\n\x1a" + table.dialect.delimiter.encode()}
+    try:
+        for row in rows:
+            if row[1][:1] in blank_starts and len(table.names) > 1 and is_blank(row, table.dialect):
+                continue
+            if held is not None:
+                sums.add(held[2], len(held[1]))
+                yield held
+            held = row
+    except UnreadableInput:
+        if held is not None:
+            yield held
+        raise
+    if held is None:
+        return
+    line, _, fields, _ = held
+    if len(fields) > 1 and has_totals_label(fields):
+        if whole is not None:
+            sums = ColumnSums(len(table.names))
+            for row in whole:
+                if row[0] < line and not is_blank(row, table.dialect):
+                    sums.add(row[2], len(row[1]))
+        if sums.are_in(fields):
+            report.warn(
+                f"the last row, on line {line}, holds the column totals and was skipped; set "
+                "layout.footer_rows to 1 to confirm this, or to 0 to read it as a record"
+            )
+            return
+        report.warn(
+            f"the last row, on line {line}, looks like a row of totals; to skip it, set "
+            "layout.footer_rows"
+        )
+    yield held
 
 
 class _RecordBuilder:
@@ -78,30 +134,23 @@ class _RecordBuilder:
         ]
         self._unnamed = [at for at, name in enumerate(table.names) if not name]
 
-    def records(self, rows: Iterable[Row]) -> Iterator[ReadResult]:
+    def records(self, rows: Iterable[Row], numbers: RowNumbers) -> Iterator[ReadResult]:
         """Yield a result for each row that is neither blank nor a comment."""
         names, dialect = self._table.names, self._table.dialect
         width, bytes_max = len(names), self._options.record_bytes_max
         is_plain = not (self._converted or self._unnamed or dialect.trim)
-        number, last = 0, None
         for row in rows:
             line, content, fields, error = row
             is_regular = len(fields) == width and fields[0].strip(" \t\x1a")
             if not is_regular and self._is_skipped(row):
-                # Numbers are part of idempotency keys and checkpoints, so the numbers of later
-                # records must not depend on which rows a release skips.
-                number += bool(content.strip(b"\r\n"))
                 continue
-            last = row
-            if is_regular and is_plain and len(content) <= bytes_max and not error:
-                yield Record(number, line, dict(zip(names, fields, strict=True)), len(content))
-                number += 1
+            number, part = numbers.locate(line)
+            if is_regular and is_plain and len(content) <= bytes_max and not (error or part):
+                value = dict(zip(names, fields, strict=True))
+                yield Record(number, line, value, len(content))
                 continue
-            for part in self._split_at_carriage_returns(row):
-                yield self._record(number, part)
-                number += 1
-        if last is not None and not self._layout.footer_rows:
-            self._warn_about_totals(last)
+            for piece in self._split_at_carriage_returns(row):
+                yield self._record(number, part, piece)
 
     def _is_skipped(self, row: Row) -> bool:
         content = row[1]
@@ -128,7 +177,7 @@ class _RecordBuilder:
             parts.append((line, piece, fields, ""))
         return parts
 
-    def _record(self, number: int, row: Row) -> ReadResult:
+    def _record(self, number: int, part: int, row: Row) -> ReadResult:
         line, content, fields, _ = row
         reason, column = self._structure_problem(row), 0
         if not reason:
@@ -143,8 +192,8 @@ class _RecordBuilder:
                     reason, column = f"column {name!r}: {error}", at + 1
                     break
             else:
-                return Record(number, line, value, len(content))
-        return BadRecord(number, line, reason, content[:EXCERPT_BYTES], column)
+                return Record(number, line, value, len(content), part=part)
+        return BadRecord(number, line, reason, content[:EXCERPT_BYTES], column, part=part)
 
     def _structure_problem(self, row: Row) -> str:
         _, content, fields, error = row
@@ -163,12 +212,3 @@ class _RecordBuilder:
             if at < len(fields) and fields[at].strip():
                 return f"column {at + 1} has a value but no name"
         return ""
-
-    def _warn_about_totals(self, last: Row) -> None:
-        line, _, fields, _ = last
-        label = next((text for text in fields if text.strip()), "")
-        if len(fields) > 1 and _TOTAL.fullmatch(label):
-            self._options.report.warn(
-                f"the last row, on line {line}, looks like a row of totals; to skip "
-                "it, set layout.footer_rows"
-            )

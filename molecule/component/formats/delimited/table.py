@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from itertools import chain, dropwhile
+from itertools import chain
 from typing import Final
 
 from molecule.component.formats.delimited.detection import (
@@ -47,8 +47,6 @@ def read_table(
     lines: Iterator[NumberedLine], options: ReadOptions, layout: CsvLayout
 ) -> tuple[Table, Iterator[NumberedLine]]:
     """Return the structure and the lines below the header. Raises `UnreadableInput`."""
-    if layout.first_row > 1:
-        lines = dropwhile(lambda line: line[0] < layout.first_row, lines)
     sample, rest, is_whole = peek(
         lines, lambda line: len(line[1]) + _SAMPLE_BYTES // _SAMPLE_LINES, _SAMPLE_BYTES
     )

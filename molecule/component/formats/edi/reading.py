@@ -125,7 +125,7 @@ class _Reader:
         first = self._next(level)
         if self._tag(first) != level.begin:
             raise NoInterchange(f"found {self._tag(first)[:20]!r} instead of {level.begin}")
-        is_default = self._options.charset == "utf-8"
+        is_default = self._options.charset == "utf-8" and not self._options.is_legacy
         self._declared_codec = _DECLARED_CODECS.get(first.content[4:8], "") if is_default else ""
         try:
             interchange = _Envelope(level, self._parse_segment(first), first)

@@ -170,7 +170,13 @@ def test_footers_are_skipped_only_if_declared_or_commented():
     table = "id,name,sum\n1,Ann,12.50\n2,Bob,7\n"
     assert parse(f"{table}# 2 rows\n").records == CLEAN
     assert "set layout.footer_rows" in parse(f"{table}2 rows exported\n").bad["4"]
-    assert "line 4, looks like a row of totals" in parse(f"{table}Total,,19.50\n").warnings
+    totals = parse(f"{table}Total,,19.50\n,,\n")
+    assert (totals.records, "holds the column totals" in totals.warnings) == (CLEAN, True)
+    for row in ("Total,,19.51", "Total,Oil,19.50", "Eve,,19.50"):
+        assert len(parse(f"{table}{row}\n").records) == 3
+    assert "line 4, looks like a row of totals" in parse(f"{table}Total,,19.51\n").warnings
+    assert len(parse(f"{table}Total,,19.50\n", {"footer_rows": 0}).records) == 3
+    assert len(parse("a;b\nx;1.200,50\ny;-0,25\nSumme;1.200,25\n").records) == 2
     assert parse(f"{table}Total,,19.50\n\n", {"footer_rows": 1}) == Outcome(CLEAN, {}, "")
 
 

@@ -290,6 +290,34 @@ def test_doubtful_values_are_reported(book: bytes, warning: str) -> None:
     assert warning in reported
 
 
+def test_a_last_row_of_column_sums_is_skipped_unless_the_table_is_declared() -> None:
+    rows = [["who", "amount"], ["Total", 0.1], ["Bob", 0.2]]
+    assert [row["who"] for row in values(a_book(*rows, ["Total", 0.3]))] == ["Total", "Bob"]
+    assert len(values(a_book(*rows, ["Total", 0.4]))) == 3
+    assert len(values(a_book(*rows, ["Total", 0.3]), first_row=1)) == 3
+
+
+@pytest.mark.parametrize(
+    ("name", "rows", "expected"),
+    [
+        ("Read me", [["Export"], ["March"]], {"id": 1, "who": "Ann"}),
+        ("Sheet1", [], {"id": 1, "who": "Ann"}),
+        ("Customers", [["name"], ["Eve"]], {"name": "Eve"}),
+        ("Notes", [["id", "note"], [7, "late"]], {"id": 7, "note": "late"}),
+    ],
+)
+def test_only_a_cover_sheet_is_skipped(name: str, rows: Any, expected: Any) -> None:
+    book, content = (
+        openpyxl.load_workbook(io.BytesIO(a_book(["id", "who"], [1, "Ann"]))),
+        io.BytesIO(),
+    )
+    first = book.create_sheet(name, 0)
+    for row in rows:
+        first.append(row)
+    book.save(content)
+    assert values(content.getvalue()) == [expected]
+
+
 def test_a_table_without_a_header_may_have_a_margin() -> None:
     book = a_book([], [None, 1, "Ann"])
     assert values(book, header=False, columns=["id", "who"]) == [{"id": 1, "who": "Ann"}]

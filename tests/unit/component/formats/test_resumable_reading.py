@@ -30,6 +30,7 @@ def test_from_every_mark_the_same_rows_come(rows: list[str], end: str, chunk: in
     ("content", "declared"),
     [
         (b'{"n": 1}\n\n{"n": 2}\nwrong\n{"n": 3}\n' * 5, ReadOptions("json_lines")),
+        (b"a,b\n" + b"x,2\n" * 9 + b"Total,18\n", ReadOptions("csv")),
         (b"one\r\n\ntwo\n" * 9, ReadOptions("lines")),
         (b"\xef\xbb\xbfone\n\xef\xbb\xbftwo\n" * 9, ReadOptions("lines")),
         (b"\xef\xbb\xbf\xc3\xbc\n\xff\n" * 9, ReadOptions("lines", "iso-8859-1")),
@@ -68,5 +69,6 @@ def _check(content: bytes, declared: ReadOptions, chunk: int) -> int:
         marks[records.mark] = None
     assert found == whole
     for mark in marks:
-        assert list(ResumableRecords(chunks, declared, mark)) == whole[mark.records :], mark
+        rest = [record for record in whole if record.number >= mark.records]
+        assert list(ResumableRecords(chunks, declared, mark)) == rest, mark
     return len(marks)
