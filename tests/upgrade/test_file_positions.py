@@ -3,6 +3,7 @@
 The cursors, numbers and batches in this module are the ones that release 0.2.0 produces.
 """
 
+from dataclasses import replace
 from io import BytesIO
 from pathlib import Path
 
@@ -11,7 +12,7 @@ import pytest
 
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read
-from molecule.component.formats.records import ReadOptions
+from molecule.component.formats.records import ReadOptions, Record
 from molecule.component.formats.resumable_reading import Mark
 from molecule.component.streaming_split import Cursor, PartReader
 from molecule.engine.checkpoints.stream_codec import records_to_reread
@@ -44,6 +45,17 @@ def test_skipped_and_recovered_rows_do_not_shift_record_numbers():
     assert numbers_by_line(b"a,b\n1,2\r3,4\n5,6\n", "csv") == {2: 0, 3: 1}
     book = a_book(["Report"], [], ["id", "n"], [1, 2], [" "], [3, 4])
     assert numbers_by_line(book, "excel") == {4: 1, 6: 3}
+
+
+def test_edi_segments_that_the_release_rejects_do_not_shift_record_numbers():
+    content = (
+        b"UNB+UNOC:3+A+B+260301:1200+42'U\nNH+1+ORDERS'BGM+1'UNT+3+1'"
+        b"UNH+2+ORDERS'BGM+2'UN\nT+3+2'UNH+3+ORDERS'BGM+3'UNT+3+3'UNZ+3+42'"
+    )
+    options = ReadOptions("edifact", layout=read_layout("edifact", {"wrapped": True}))
+    assert [record.number for record in read([content], options)] == [2, 3, 4]
+    legacy = read([content], replace(options, is_legacy=True))
+    assert [record.number for record in legacy if isinstance(record, Record)] == [4]
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,7 @@
 """The supported formats, the options for reading them and the record types returned."""
 
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from molecule.component.formats.layouts import Layout
@@ -95,7 +95,8 @@ class ReadOptions:
 class _Numbered:
     """The position of a record among those that share its number.
 
-    The CSV rows that are recovered from between two stray quotes share one number.
+    Records share a number if release 0.2.0 reads them as one, such as the CSV rows between two
+    stray quotes.
     """
 
     part: int = 0
@@ -161,3 +162,23 @@ ReadResult = Record | BadRecord
 def record_key(record: ReadResult) -> int:
     """Return the number that identifies a record within its input, for ids and keys."""
     return record.number + record.part * _PART_STRIDE
+
+
+def link_parts(records: Iterable[ReadResult]) -> Iterator[ReadResult]:
+    """Give records that share a number distinct parts, and mark all but the last as continued."""
+    held: ReadResult | None = None
+    try:
+        for record in records:
+            if held is not None and held.number == record.number:
+                yield replace(held, is_continued=True)
+                held = replace(record, part=max(record.part, held.part + 1))
+                continue
+            if held is not None:
+                yield held
+            held = record
+    except UnreadableInput:
+        if held is not None:
+            yield held
+        raise
+    if held is not None:
+        yield held

@@ -8,8 +8,7 @@ plain row as one record.
 
 import csv
 from collections import deque
-from collections.abc import Iterable, Iterator
-from dataclasses import replace
+from collections.abc import Iterator
 from functools import partial
 
 from molecule.component.formats.delimited.layout import CsvLayout
@@ -117,26 +116,6 @@ class RowNumbers:
         if number < 0:
             self._shift = 1  # A stray quote in the header has joined it with records.
         return number + self._shift, line - first
-
-
-def link_parts(records: Iterable[ReadResult]) -> Iterator[ReadResult]:
-    """Give records that share a number distinct parts, and mark all but the last as continued."""
-    held: ReadResult | None = None
-    try:
-        for record in records:
-            if held is not None and held.number == record.number:
-                yield replace(held, is_continued=True)
-                held = replace(record, part=max(record.part, held.part + 1))
-                continue
-            if held is not None:
-                yield held
-            held = record
-    except UnreadableInput:
-        if held is not None:
-            yield held
-        raise
-    if held is not None:
-        yield held
 
 
 def legacy_records(

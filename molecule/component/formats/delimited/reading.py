@@ -12,7 +12,7 @@ from typing import Any
 
 from molecule.component.formats.delimited.detection import COMMENT_PREFIXES
 from molecule.component.formats.delimited.layout import CsvLayout
-from molecule.component.formats.delimited.numbering import RowNumbers, legacy_records, link_parts
+from molecule.component.formats.delimited.numbering import RowNumbers, legacy_records
 from molecule.component.formats.delimited.rows import Row, RowReader, is_blank, split_line
 from molecule.component.formats.delimited.table import Table, read_table
 from molecule.component.formats.delimited.typed_values import FieldTypes
@@ -24,6 +24,7 @@ from molecule.component.formats.records import (
     ReadResult,
     Record,
     UnreadableInput,
+    link_parts,
 )
 from molecule.component.formats.text_input import NumberedLine
 from molecule.component.formats.totals import ColumnSums, has_totals_label

@@ -7,7 +7,7 @@ that ends inside an interchange raises `UnreadableInput`.
 """
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from molecule.component.formats.edi.detection import (
@@ -26,6 +26,7 @@ from molecule.component.formats.records import (
     ReadResult,
     Record,
     UnreadableInput,
+    link_parts,
 )
 
 _DECLARED_CODECS: Final = {
@@ -39,12 +40,16 @@ def edi_records(
     chunks: Iterable[bytes], options: ReadOptions, layout: EdiLayout
 ) -> Iterator[ReadResult]:
     """Yield the messages of all interchanges. Raises `UnreadableInput`."""
-    reader = _Reader(
-        SegmentScanner(chunks, options.record_bytes_max, options.codec), options, layout
+    source = SegmentScanner(chunks, options.record_bytes_max, options.codec)
+    return link_parts(
+        _messages(_Reader(source, options, layout), _Counter(source, options, layout))
     )
+
+
+def _messages(reader: "_Reader", counter: "_Counter") -> Iterator[ReadResult]:
     while reader.source.peek(1):
         try:
-            yield from reader.read_interchange()
+            yield from reader.read_interchange(counter)
         except NoInterchange as error:
             yield reader.skip_to_interchange(f"expected the start of an interchange: {error}")
     if not reader.number and not reader.interchanges:
@@ -99,10 +104,11 @@ class _Reader:
         self.interchanges = 0
         self._options = options
         self._standard = layout.standard
+        self._envelope_tags = layout.standard.envelope_tags
         self._below = layout.below
-        self._wrapped = layout.wrapped
+        self._wrapped = False if options.is_legacy else layout.wrapped
         self._start = INTERCHANGE_START[layout.standard.name]
-        self._delimiters = DELIMITERS[layout.standard.name]
+        self.delimiters = DELIMITERS[layout.standard.name]
         self._element = b""
         self._declared_codec = ""
         self._group: _Envelope | None = None
@@ -118,8 +124,8 @@ class _Reader:
     def _open_interchange(self) -> _Envelope:
         """Read the interchange header. Raises `NoInterchange`."""
         level = self._standard.interchange
-        self._delimiters = detect_delimiters(self.source, self._standard, wrapped=self._wrapped)
-        self._element = self.source.encode(self._delimiters.element)
+        self.delimiters = detect_delimiters(self.source, self._standard, wrapped=self._wrapped)
+        self._element = self.source.encode(self.delimiters.element)
         if self.source.is_wrapped:
             self._options.report.layout["wrapped"] = True
         first = self._next(level)
@@ -134,35 +140,49 @@ class _Reader:
         self.interchanges += 1
         return interchange
 
-    def read_interchange(self) -> Iterator[ReadResult]:
+    def read_interchange(self, counter: "_Counter") -> Iterator[ReadResult]:
         """Yield all records of the next interchange. Raises `NoInterchange`."""
-        standard, interchange = self._standard, self._open_interchange()
-        envelopes = standard.envelope_tags - {standard.message.end, standard.interchange.begin}
+        level, interchange = self._standard.interchange, self._open_interchange()
+        counter.start(self, interchange)
         while not self.source.is_at(self._start):
-            raw = self._next(standard.interchange)
+            raw = self._next(level)
             tag = self._tag(raw)
-            if tag == standard.interchange.begin:
+            if tag == level.begin:
                 raise UnreadableInput(
                     f"{_describe_position(raw, tag)}: a new interchange starts before the "
                     "previous one has ended"
                 )
-            if tag == standard.message.end and self._message is not None:
-                yield self._end_message(interchange, self._message, raw)
-            elif tag in envelopes:
-                yield from self._close_unterminated_message(raw)
-                yield from self._handle_envelope(interchange, raw, tag)
-                if tag == standard.interchange.end:
-                    return
-            elif self._message is not None:
+            number = counter.count(raw, tag)
+            if raw.is_irregular and self._options.is_legacy:
+                yield from self._handle_segment(interchange, raw._replace(content=b""), "")
+            elif self._message is not None and tag not in self._envelope_tags:
                 self._add_segment(self._message, raw)
             else:
-                yield self._bad_record(
-                    raw, f"{_describe_position(raw, tag)}: the segment is outside any message"
-                )
+                self.number = max(number, self.number - 1)
+                yield from self._handle_segment(interchange, raw, tag)
+            if tag == level.end:
+                self.number = max(self.number, counter.number)
+                return
         for envelope in (self._message, interchange):
             if envelope is not None:
                 yield self._missing_trailer(envelope, "the next interchange")
         self._group = self._message = None
+
+    def _handle_segment(
+        self, interchange: _Envelope, raw: RawSegment, tag: str
+    ) -> Iterator[ReadResult]:
+        is_message_end = tag == self._standard.message.end
+        if is_message_end and self._message is not None:
+            yield self._end_message(interchange, self._message, raw)
+        elif tag in self._envelope_tags and not is_message_end:
+            yield from self._close_unterminated_message(raw)
+            yield from self._handle_envelope(interchange, raw, tag)
+        elif self._message is not None:
+            self._add_segment(self._message, raw)
+        else:
+            yield self._bad_record(
+                raw, f"{_describe_position(raw, tag)}: the segment is outside any message"
+            )
 
     def _handle_envelope(
         self, interchange: _Envelope, raw: RawSegment, tag: str
@@ -305,12 +325,12 @@ class _Reader:
             if (
                 self._standard is X12
                 and content.startswith(b"B")
-                and (binary := parse_binary_segment(content, self._delimiters, codec))
+                and (binary := parse_binary_segment(content, self.delimiters, codec))
             ):
                 return binary
             text = self._decode(content)
             if self._standard is X12 and text.startswith("ISA"):
-                return parse_isa(text, self._delimiters)
+                return parse_isa(text, self.delimiters)
             return self._parse_text(text)
         except UnicodeDecodeError as error:
             raise _InvalidSegment(
@@ -330,15 +350,42 @@ class _Reader:
 
     def _parse_text(self, text: str) -> Segment:
         if self._wrapped is not None or ("\n" not in text and "\r" not in text):
-            return parse_segment(text, self._delimiters)
+            return parse_segment(text, self.delimiters)
         try:
-            segment = parse_segment(text, self._delimiters)
+            segment = parse_segment(text, self.delimiters)
         except ValueError as error:
             raise ValueError(f"{error}; {_WRAPPING_HINT}") from None
         self._options.report.warn(
             f"a line break inside a {segment['tag']} segment is read as data; {_WRAPPING_HINT}"
         )
         return segment
+
+
+class _Counter(_Reader):
+    """Counts the records that a reader finds if it does not recognize irregular segments.
+
+    Record numbers are stored in checkpoints and idempotency keys, so they must be those of release
+    0.2.0, which reads this way.
+    """
+
+    _interchange: _Envelope
+
+    def start(self, reader: _Reader, interchange: _Envelope) -> None:
+        """Start counting in the interchange that `reader` has opened."""
+        self.number, self.delimiters = reader.number, reader.delimiters
+        self._element = self.source.encode(self.delimiters.element)
+        self._interchange = replace(interchange)
+        self._group = self._message = None
+
+    def count(self, raw: RawSegment, tag: str) -> int:
+        """Count the records that end at a segment, and return the number of the first."""
+        number, tag = self.number, "" if raw.is_irregular else tag
+        if self._message is not None and tag not in self._envelope_tags:
+            self._message.count += 1
+        else:
+            for _ in self._handle_segment(self._interchange, raw, tag):
+                pass
+        return number
 
 
 def _describe_position(raw: RawSegment, tag: str) -> str:

@@ -10,6 +10,8 @@ from molecule.component.formats.records import EXCERPT_BYTES
 LINE_BREAKS: Final = b"\r\n"
 _NOT_SPACE: Final = re.compile(rb"[^ \t\r\n\0\x1a]")
 """Finds the next segment. Some systems pad files with NUL or Ctrl-Z."""
+_TAG_BYTES: Final = 4
+"""The length of a tag and the delimiter after it."""
 _PREFIX_BYTES: Final = 32
 """The bytes of a segment that suffice to recognize an interchange header or a binary segment."""
 
@@ -24,6 +26,8 @@ class RawSegment(NamedTuple):
     size_bytes: int
     is_long: bool = False
     """True if the segment exceeded the size limit, in which case `content` is truncated."""
+    is_irregular: bool = False
+    """True if the segment is indented, or a line break that was removed interrupts its tag."""
 
 
 class SegmentScanner:
@@ -38,6 +42,7 @@ class SegmentScanner:
         self._terminator = b"\n"
         self._release = b""
         self._binary: re.Pattern[bytes] | None = None
+        self._is_indented = False
         self._number = 0
         self._line = 1
         self._column = 1
@@ -110,13 +115,17 @@ class SegmentScanner:
                 self._buffer += terminator  # Editors remove the line break after the last line.
         size += end + len(terminator)
         content = beginning or bytes(self._buffer[: min(end, self._bytes_max)])
+        is_irregular, self._is_indented = self._is_indented, False
         if self.is_wrapped:
+            is_irregular |= any(byte in LINE_BREAKS for byte in content[:_TAG_BYTES])
             content = content.translate(None, LINE_BREAKS)
         elif terminator == b"\n":
             content = content.removesuffix(b"\r")
         self._drop(end + len(terminator))
         self._number += 1
-        return RawSegment(content, self._number, line, column, size, size > self._bytes_max)
+        return RawSegment(
+            content, self._number, line, column, size, size > self._bytes_max, is_irregular
+        )
 
     def _binary_end(self) -> int:
         """Return the offset of the terminator of a binary segment, or 0 for any other segment.
@@ -147,10 +156,12 @@ class SegmentScanner:
 
     def _skip_space(self) -> None:
         while (match := _NOT_SPACE.search(self._buffer)) is None:
+            self._is_indented |= bool(self._buffer.strip(LINE_BREAKS))
             self._drop(len(self._buffer))
             if not self._read_chunk():
                 return
         if match.start():
+            self._is_indented |= bool(self._buffer[: match.start()].strip(LINE_BREAKS))
             self._drop(match.start())
 
     def _drop(self, length: int) -> None:

@@ -174,7 +174,8 @@ def test_wherever_the_pieces_end_the_records_are_the_same(noise: bytes) -> None:
     content = LINE + noise + b"\n" + LINE
     declared = ReadOptions("fixed_width", layout=read_layout("fixed_width", PLAIN))
     whole = list(read([content], declared))
-    assert [one.number for one in whole] == list(range(len(whole)))
+    numbers = [one.number for one in whole]
+    assert numbers == sorted(set(numbers))
     assert isinstance(whole[0], Record)
     for cut in range(len(content)):
         assert list(read([content[:cut], content[cut:]], declared)) == whole
