@@ -43,7 +43,7 @@ async def test_a_record_that_the_cluster_never_accepts_holds_up_none_behind_it(
     assert names(tmp_path) == ["done/flights-1.csv"]
 
 
-async def test_a_failed_file_with_such_a_record_is_not_taken_for_done_when_it_comes_again(
+async def test_a_failed_file_with_such_a_record_is_rerun_when_it_comes_again(
     tmp_path: Path,
 ) -> None:
     file = tmp_path / "flights-1.csv"
@@ -54,7 +54,7 @@ async def test_a_failed_file_with_such_a_record_is_not_taken_for_done_when_it_co
     await live(tmp_path, cluster)
     (tmp_path / "failed" / "flights-1.csv").rename(file)
     await live(tmp_path, cluster)
-    assert names(tmp_path) == ["failed/flights-1.csv"]
+    assert (names(tmp_path), cluster.reruns) == (["done/flights-1.csv"], list(cluster.executions))
 
 
 @pytest.mark.parametrize("per", ["document", "event"])
