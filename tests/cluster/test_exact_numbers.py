@@ -27,7 +27,10 @@ steps:
 
 
 async def test_numbers_survive_steps_checkpoints_and_tables(cluster: Cluster) -> None:
-    files = {"processes/exact-numbers.yaml": PROCESS, "environments/exact.yaml": "environment: exact\n"}
+    files = {
+        "processes/exact-numbers.yaml": PROCESS,
+        "environments/exact.yaml": "environment: exact\n",
+    }
     await cluster.deployed(files, "exact")
     body = f'{{"process": "exact-numbers", "input": {NUMBERS}}}'.encode()
     response = await retry_until_success(

@@ -70,7 +70,7 @@ def _fill_repeated(message: Message, field: Any, chance: random.Random, *, depth
 
 
 def _value(field: Any, chance: random.Random) -> Any:
-    if field.name == "rules_version":
+    if field.name in {"rules_version", "rules"}:
         # Newer ones stop the node, as newer commands do.
         return chance.choice((-1, 0, 1, RULES_VERSION))
     match field.type:

@@ -36,6 +36,9 @@ HOMES = re.compile(r"(?<![\w.])/(?:root|home/\w+|Users/\w+)/")
 ORDINARY_FOLDERS = frozenset({"/", "/tmp", "/srv", "/opt", "/home", "/var", "/var/tmp", "/usr/src"})
 """Parent directories of a checkout that are too common to identify a machine."""
 
+_DETACHED_TASKS = ("oauth2/token_cache.py",)
+"""Modules whose tasks must outlive their caller: a cancelled refresh would lose its new token."""
+
 
 def module_violations(files: Iterable[Source], modules: frozenset[str]) -> list[str]:
     """Report imports of the given top-level modules."""
@@ -76,7 +79,8 @@ def statement_violations(files: Iterable[Source]) -> list[str]:
                 "asyncio.ensure_future",
                 "loop.create_task",
             }:
-                found.append(f"{place}: a task outside a TaskGroup")
+                if not str(source.path).endswith(_DETACHED_TASKS):
+                    found.append(f"{place}: a task outside a TaskGroup")
             elif isinstance(node, ast.Call) and _called(node) == "time.sleep":
                 found.append(f"{place}: blocks the process")
     return found

@@ -135,7 +135,7 @@ class ClusterClient:
             may_have_applied |= call.method != "GET" and not response.value.get("definite")
             problem = response.value
             if may_have_applied and response.status in _INCONCLUSIVE_STATUSES:
-                problem = {**problem, "definite": False}
+                problem = {"idempotency_key": call.key, **problem, "definite": False}
             rejection = from_problem(
                 call.action, problem, context=self.context.source, path=call.path
             )

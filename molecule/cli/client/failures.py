@@ -117,6 +117,8 @@ def from_problem(action: str, problem: dict[str, Any], *, context: str, path: st
     if path.endswith(("/promote", "/rollback")):
         hints = _HINTS | _PROMOTION_HINTS
     advice = hints.get(str(problem.get("code")), "")
+    if not is_definite and advice.startswith("nothing was changed"):
+        advice = ""  # The request may have taken effect on a node that was tried earlier.
     if not is_definite and key:
         advice = f"retry with --key {key}; if the request was accepted, you get the same execution"
     elif not advice and problem.get("limit"):

@@ -113,7 +113,7 @@ _COUNTED: Final = {"page": "pages", "offset": "items"}
         connection=True,
         reads_outside=True,
         errors=(
-            "The same as `http.request` for each page, plus the following. limit: more "
+            "Each page is transient.definite or permanent as in `http.request`. limit: more "
             "than `pages_max` pages or 64 MB. data: the page contains no list. "
             "permanent: the URL of the next page is outside the connection's `base_url`. "
             "`timeout`, `retry` and the connection's `rate` apply to each page, and a retry "

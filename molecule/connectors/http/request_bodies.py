@@ -14,7 +14,7 @@ import orjson
 
 from molecule.component.formats import writing
 from molecule.component.formats.layouts import read_layout
-from molecule.component.spec import Field
+from molecule.component.spec import Field, FieldKind
 from molecule.connectors.http.content_types import ContentType, xml_charset
 from molecule.expression.expression import data_error
 from molecule.expression.template import format_scalar
@@ -26,9 +26,11 @@ Content = bytes | list[bytes | Stored]
 """An encoded body. A list holds its consecutive segments if some of them are stored content."""
 
 FIELDS: Final = {
-    "layout": Field.any(
+    "layout": Field(
+        FieldKind.LAYOUT,
         "Settings for writing a map as XML or CSV, such as `namespaces` and `order`. See "
-        "[formats](formats.md)."
+        "[formats](formats.md).",
+        required=False,
     ),
 }
 _JSON: Final = "application/json"
@@ -46,8 +48,6 @@ class BodyEncoder:
 
     def __init__(self, layout: Any = None) -> None:
         self._layout = layout or {}
-        if not isinstance(self._layout, dict):
-            raise InvalidConfig("layout: must be a map")
 
     def encode(
         self, value: Any, headers: Mapping[str, str], document: Document | None = None

@@ -15,7 +15,7 @@ _POLL_S: Final = 0.05
 
 
 class RaftView(Protocol):
-    """This voter's view of the other members."""
+    """The local voter's view of the other members."""
 
     @property
     def leader_id(self) -> str | None:

@@ -12,7 +12,7 @@ import pytest
 from molecule.api import server as api_server
 from molecule.api.application import build
 from molecule.config import Limits, TlsFiles
-from molecule.model.errors import InvalidConfig, NoLeader
+from molecule.model.errors import InvalidConfig, NoLeader, Unavailable
 from tests.adapters.gateway.conftest import Authority
 from tests.fakes.gateway_service import TOKEN, FakeGatewayService
 
@@ -267,7 +267,7 @@ class TestHolding:
     async def test_caller_gets_its_key_at_its_deadline(
         self, http: httpx2.AsyncClient, node_client: FakeGatewayService
     ) -> None:
-        node_client.down = NoLeader("the node process is away")
+        node_client.down = Unavailable("the node process is away")
         answer = await http.post("/api/v1/executions?wait=100ms", json={"process": "echo"})
 
         assert answer.status_code == 504

@@ -92,6 +92,7 @@ class TokenCache:
         if token is not None and now < token.renew_at:
             return token.text
         if self._renewal is None or self._renewal.done():
+            # Not in a task group, because a renewal must outlive the step that started it.
             self._renewal = asyncio.create_task(self._renew())
             self._renewal.add_done_callback(_forget)
             _RENEWALS.add(self._renewal)

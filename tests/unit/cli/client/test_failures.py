@@ -10,7 +10,7 @@ import pytest
 from molecule.cli import ansible_conflict
 from molecule.cli.client.failures import Failure
 from molecule.cli.local import serve
-from molecule.model.errors import Finding, InvalidProcess, NoLeader
+from molecule.model.errors import Finding, InvalidProcess, Unavailable
 from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
@@ -163,14 +163,14 @@ def test_cancel_is_not_repeated_at_another_node_when_it_may_have_happened(shell:
 def test_submit_without_answer_in_time_says_the_key(
     shell: Shell, service: FakeGatewayService
 ) -> None:
-    service.down = NoLeader("no node leads")
+    service.down = Unavailable("the node process is restarting")
     result = shell.run("execution", "submit", "echo", "--key", "k1")
 
     assert result.code == 3
     assert result.stderr == (
         "error: submit to echo: outcome unknown\n"
         "  why:  the request timed out with an unknown outcome; retry with the same "
-        "idempotency key (no node leads)\n"
+        "idempotency key (the node process is restarting)\n"
         "  next: retry with --key k1; if the request was accepted, you get the same "
         "execution\n"
     )

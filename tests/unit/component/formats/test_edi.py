@@ -333,8 +333,10 @@ def test_other_bytes_than_the_charset_has_spoil_one_message() -> None:
     assert read_outcomes(content) == [
         (
             position_of(X12, "N1"),
-            "segment 5 (N1): invalid utf-8 at byte 7 of the segment; set `charset` "
-            "to the encoding of the file",
+            (
+                "segment 5 (N1): invalid utf-8 at byte 7 of the segment; set `charset` "
+                "to the encoding of the file"
+            ),
         ),
         1,
     ]
