@@ -177,6 +177,8 @@ def check_field_validation(component: Component, registry: Registry) -> None:
     for name, field in spec.fields.items():
         is_missing = f"{name} is missing" in messages
         require(is_missing == field.required, f"the parser and the spec disagree about {name}")
+        if field.kind is FieldKind.ANY and spec.connection:
+            continue  # Only the constructor validates it, and that runs once the step is complete.
         findings = _findings(component, f"{name}: {_INVALID_VALUES[field.kind]}", registry)
         require(
             any(finding.where.startswith(f"steps[0].{name}") for finding in findings),
