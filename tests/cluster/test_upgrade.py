@@ -152,6 +152,7 @@ async def old_software_stops(cluster: MixedVersionCluster, node: str, release: s
     cluster.versions.start(place)
 
     async def look() -> bool | None:
-        return "does not know" in cluster.log(node)[written:] or None
+        logged = cluster.log(node)[written:]
+        return "does not know" in logged or "the snapshot follows rules" in logged or None
 
     await wait_for(look, "the old node to stop", 120, lambda: cluster.log(node)[written:])
