@@ -30,7 +30,7 @@ from molecule.component.formats.records import (
 )
 from molecule.component.formats.xml_reading import detect_record
 from molecule.component.formats.zip_archives import zip_members
-from molecule.model.errors import InvalidConfig
+from molecule.model.errors import InvalidConfig, StepError
 
 _CHUNK_BYTES: Final = 256 * 1024
 _RECORD_BYTES_MAX: Final = 1024 * 1024
@@ -105,6 +105,8 @@ def preview(
             ) from None
         except UnreadableInput as error:
             raise Failure(f"cannot read {file}", why=str(error)) from None
+        except StepError as error:  # The format needs an extra that is not installed.
+            raise Failure(f"cannot read {file}", why=error.message) from None
         fields = {name: getattr(result, name) for name in Preview.__slots__}
         if form == "table":
             _print_table(result, records, file, members)
