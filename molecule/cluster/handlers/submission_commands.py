@@ -98,6 +98,7 @@ def submit_execution(
     if is_redrive:
         # A redrive is neither skipped for newer executions of its key nor replaces them; it queues.
         refusal = refusal or dead_letter_resolution.check_resolvable(state, command.redrive.letter)
+        refusal = refusal or event_reruns.check_redrive(state, command)
     elif not ignore_overlap:
         refusal = refusal or overlap_policy.check_skip(state, version, command)
     if refusal is not None:

@@ -11,7 +11,7 @@ from typing import Final
 
 from molecule.cluster.rules import child_executions
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.command_outcome import Applied
+from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import EndedExecution, Execution
 from molecule.cluster.state.hashing import fingerprint
@@ -78,6 +78,14 @@ def superseded_by(state: ClusterState, origin: str, execution: str) -> str:
     successor = ended.successor if ended is not None else ""
     # Execution ids sort by their time of creation.
     return successor if successor > (part_ids.parent_of(execution) or execution) else ""
+
+
+def check_redrive(state: ClusterState, command: wire.SubmitExecution) -> Rejected | None:
+    """Reject a redrive whose document a rerun has taken over since the redrive was prepared."""
+    if not command.redrive.unless_superseded:
+        return None
+    successor = superseded_by(state, command.origin, command.redrive.letter.execution)
+    return Rejected("letter_superseded", {"execution": successor}) if successor else None
 
 
 def on_accepted(

@@ -41,6 +41,7 @@ FIELDS: Final[dict[str, int]] = {
     "Deadline.notify": 6,
     "Awaited.notify": 6,
     "RegisterNode.follows": 6,
+    "Redrive.unless_superseded": 7,
     "RegisterNode.installed": 7,
     "VersionOptions.requires": 7,
     "PutEnvironment.drivers": 7,

@@ -216,6 +216,8 @@ class DeadLetterActions:
                 f"{row.execution} was purged, along with its keys: submit the document as "
                 "a new execution, then discard the dead letter"
             ) from error
+        # The state machine checks this again, because a rerun may be committed first.
+        command.redrive.unless_superseded = not fields.get("repeat")
         rerun = event_reruns.superseded_by(self._state(), original["origin"], row.execution)
         if rerun and not fields.get("repeat"):
             raise Conflict(

@@ -143,6 +143,10 @@ ERRORS: Final[Mapping[str, tuple[type[MoleculeError], str]]] = {
         ),
     ),
     # Dead letters
+    "letter_superseded": (
+        Conflict,
+        "the input of the dead letter was run again as {execution}: discard the dead letter",
+    ),
     "letter_redriven": (
         Conflict,
         "the dead letter was already redriven as {execution}, with different options",

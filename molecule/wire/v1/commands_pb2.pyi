@@ -4112,9 +4112,12 @@ class Redrive(_message.Message):
     LETTER_FIELD_NUMBER: _builtins.int
     EDITED_FIELD_NUMBER: _builtins.int
     REASON_FIELD_NUMBER: _builtins.int
+    UNLESS_SUPERSEDED_FIELD_NUMBER: _builtins.int
     edited: _builtins.bool
     """The input was edited. It is stored alongside the original document."""
     reason: _builtins.str
+    unless_superseded: _builtins.bool
+    """Reject it if a rerun or retry has taken over the dead letter's input."""
     @_builtins.property
     def letter(self) -> Global___LetterRef: ...
     def __init__(
@@ -4123,10 +4126,11 @@ class Redrive(_message.Message):
         letter: Global___LetterRef | None = ...,
         edited: _builtins.bool = ...,
         reason: _builtins.str = ...,
+        unless_superseded: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["letter", b"letter"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["edited", b"edited", "letter", b"letter", "reason", b"reason"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["edited", b"edited", "letter", b"letter", "reason", b"reason", "unless_superseded", b"unless_superseded"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -3,6 +3,7 @@
 import pytest
 
 from molecule.cluster.rules.event_reruns import superseded_by
+from molecule.cluster.state.command_outcome import Rejected
 from molecule.model.effect import COMPENSATION_PREFIX
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import Replica
@@ -97,6 +98,17 @@ def test_a_rerun_supersedes_only_earlier_executions(state: str, once: str) -> No
         "",
         "",
     ]
+
+
+@pytest.mark.parametrize("repeat", [False, True])
+def test_a_redrive_that_a_rerun_overtakes_is_rejected_unless_it_may_repeat(repeat: bool) -> None:
+    replica = failed_file()
+    letter = wire.LetterRef(id="1.0", execution="e1", seen_index=replica.state.index)
+    redrive = wire.Redrive(letter=letter, unless_superseded=not repeat)
+    deliver(replica, "e2")
+    outcome = replica.submit("e3", origin="e1", begins_at="pay", redrive=redrive)
+    assert (outcome == Rejected("letter_superseded", {"execution": "e2"})) is not repeat
+    assert ("e3" in replica.state.executions) is repeat
 
 
 def test_the_key_is_remembered_for_a_window_after_a_long_rerun() -> None:
