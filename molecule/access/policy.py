@@ -6,10 +6,11 @@ themselves. There are no roles: the admin token may do everything.
 Invariant: anything not explicitly allowed here is denied.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Final
 
+from molecule.access.grants import CLUSTER, Resource, Right
 from molecule.model.errors import Denied, Forbidden, Unauthenticated
 
 
@@ -45,6 +46,8 @@ class ActorKind(StrEnum):
     """The source of an actor's identity."""
 
     TOKEN = "token"  # noqa: S105
+    USER = "user"
+    CERTIFICATE = "certificate"
     TRIGGER = "trigger"
     NODE = "node"
     EXECUTION = "execution"
@@ -57,13 +60,51 @@ class Actor:
 
     kind: ActorKind
     name: str
+    groups: tuple[str, ...] = field(default=(), compare=False)
+    rights: tuple[Right, ...] = field(default=(), compare=False)
+    owner: "Actor | None" = field(default=None, compare=False)
+    """The user who created this API token. The token may do only what that user may do too."""
+
+    @property
+    def subject(self) -> str:
+        """The actor as grants and histories name it, such as `user:anna`."""
+        return f"{self.kind.value}:{self.name}"
+
+    @property
+    def person(self) -> str:
+        """The subject of the user behind this actor, for rules that need two different people."""
+        return (self.owner or self).subject
 
 
-ADMIN: Final = Actor(ActorKind.TOKEN, "admin")
+ADMIN: Final = Actor(ActorKind.TOKEN, "admin", rights=(Right(("*",)),))
 ANONYMOUS: Final = Actor(ActorKind.ANONYMOUS, "")
 
 _PUBLIC_ACTIONS: Final = frozenset({Action.READ_HEALTH})
 _SUBMITTERS: Final = frozenset({ActorKind.TRIGGER, ActorKind.EXECUTION})
+
+
+def allows(actor: Actor, permission: str, resource: Resource = CLUSTER) -> bool:
+    """Return whether `actor` has the permission for all of `resource`."""
+    return any(
+        right.covers(resource) and right.includes(permission) for right in actor.rights
+    ) and (actor.owner is None or allows(actor.owner, permission, resource))
+
+
+def require(actor: Actor, permission: str, resource: Resource = CLUSTER) -> None:
+    """Raise `Denied`, naming the permission, unless `actor` has it for all of `resource`."""
+    if allows(actor, permission, resource):
+        return
+    if actor.kind is ActorKind.ANONYMOUS:
+        raise Unauthenticated(
+            f"{permission} requires an API token: send it as 'Authorization: Bearer …'"
+        )
+    where = f"in environment {resource.environment}" if resource.environment else "on the cluster"
+    if resource.process:
+        where = f"for process {resource.process} {where}"
+    raise Forbidden(
+        f"{actor.kind.value} {actor.name} does not have the permission {permission} {where}",
+        permission=permission,
+    )
 
 
 def check(actor: Actor, action: Action) -> None:

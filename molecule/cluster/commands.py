@@ -11,6 +11,7 @@ from typing import Final
 
 from molecule.cluster.command_spec import CommandSpec, Sender, define
 from molecule.cluster.handlers import (
+    access_commands,
     alert_commands,
     breaker_and_rate_commands,
     bulk_commands,
@@ -57,6 +58,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 VERSION: Final = 1
 """The command format version that this software understands."""
+_API_ACTORS: Final = frozenset({"token", "user", "certificate"})
 
 
 def check_known(command: wire.Command) -> None:
@@ -133,7 +135,7 @@ def _drain_senders(command: wire.DrainNode) -> Sender:
 
 def _submission_senders(command: wire.SubmitExecution) -> Sender:
     # A redrive resolves a dead letter, so it is an operator action whatever the actor is.
-    is_from_api = command.actor.kind == "token" or command.HasField("redrive")
+    is_from_api = command.actor.kind in _API_ACTORS or command.HasField("redrive")
     return Sender.MEMBER if is_from_api else Sender.ANY_NODE
 
 
@@ -432,6 +434,9 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         Sender.MEMBER,
         since=7,
         history=change_history_wording.finalization,
+    ),
+    "change_access": define(
+        wire.ChangeAccess, access_commands.change_access, Sender.MEMBER, since=7
     ),
     "set_log_level": define(
         wire.SetLogLevel,

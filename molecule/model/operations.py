@@ -8,9 +8,14 @@ which may run different releases. Never rename or reuse one.
 """
 
 from dataclasses import KW_ONLY, dataclass
-from typing import Any, Generic, NotRequired, TypedDict, TypeVar
+from typing import Any, Final, Generic, NotRequired, TypedDict, TypeVar
 
 ArgumentsT = TypeVar("ArgumentsT")
+
+PUBLIC: Final = "public"
+"""Marks an operation that needs no credentials, such as signing in."""
+SIGNED_IN: Final = "signed-in"
+"""Marks an operation that any authenticated caller may request. Its handler checks the rest."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,6 +25,8 @@ class Operation:
     name: str
     """The name on the wire: `ReadRequest.resource` or `ActRequest.action`."""
     _: KW_ONLY
+    permission: str = ""
+    """The permission that the caller needs, such as `execution.cancel`; `PUBLIC`; `SIGNED_IN`."""
     needs_worker: bool = False
     """Whether a worker must process files for the operation, which extends its timeout."""
     internal: bool = False

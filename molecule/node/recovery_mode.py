@@ -22,6 +22,7 @@ from molecule.model import operations
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import Conflict, InvalidConfig, NoLeader, ReadOnly
 from molecule.model.naming.ids import Digest
+from molecule.node.access.authentication import Authenticator
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.leader.trigger_health import TriggerHealthClient
@@ -30,7 +31,6 @@ from molecule.node.queries.router import QueryRouter
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.replication.replica import Replica
 from molecule.node.services.submission_service import SubmissionsService
-from molecule.node.submission.authentication import Authenticator
 from molecule.node.wiring.startup import LaunchParameters, OpenedData
 from molecule.raft.runtime.data_directory import CURRENT
 from molecule.rpc.server import LocalServer

@@ -16,13 +16,15 @@ from molecule.cluster.rules import maintenance_mode
 from molecule.cluster.state.command_outcome import Outcome
 from molecule.config import NodeConfig
 from molecule.model.errors import NoLeader
+from molecule.node.access.record_store import RecordStore
+from molecule.node.access.rights_directory import RightsDirectory
 from molecule.node.agent.graceful_shutdown import GracefulShutdown
 from molecule.node.agent.local_session import LocalSession
 from molecule.node.agent.service import Agent, LeaderSession
 from molecule.node.agent.supervisor_channel import SupervisorChannel
 from molecule.node.certificates import node_certificate
 from molecule.node.certificates.manager import create_manager
-from molecule.node.clocks.cluster_clock import ClusterClock
+from molecule.node.clocks.cluster_clock import ClusterClock, wall_ms
 from molecule.node.documents.package_cache import PackageCache, StoredPackages
 from molecule.node.leader.connection_tests import cluster_tester, worker_tester
 from molecule.node.leader.service import LeaderService
@@ -255,8 +257,11 @@ class Runtime:
 
     def _build_servers(self) -> None:
         config, opened, limits = self._config, self._opened, self._config.limits
+        records = RecordStore(lambda: self._replica.state, self._forwarder, wall_ms)
         self._gateway_service = build_gateway_service(
             GatewayDependencies(
+                records=records,
+                rights=RightsDirectory(records),
                 config=config,
                 replica=self._replica,
                 store=opened.store,

@@ -13,6 +13,7 @@ from molecule.cluster.lifecycle import deadline_breaches, dedup_window, subscrip
 from molecule.cluster.node_handlers import upgrade_commands
 from molecule.cluster.rules import connection_gates, listener_routes, retention, run_queues
 from molecule.cluster.snapshot import (
+    access_rows,
     alert_rows,
     baseline_rows,
     credential_rows,
@@ -318,6 +319,7 @@ READERS: Final[Mapping[str, Callable[[ClusterState, str, bytes], None]]] = {
     "collections": queue_rows.restore_collection,
     "baselines": baseline_rows.restore,
     "credentials": credential_rows.restore,
+    "access": access_rows.restore,
     **override_rows.READERS,
     "upgrades": upgrade_commands.restore,
     **alert_rows.READERS,

@@ -12,6 +12,7 @@ from molecule.cluster.lifecycle import deadline_breaches, subscriptions
 from molecule.cluster.node_handlers import upgrade_commands
 from molecule.cluster.rules import listener_routes, retention
 from molecule.cluster.snapshot import (
+    access_rows,
     alert_rows,
     baseline_rows,
     credential_rows,
@@ -68,6 +69,7 @@ def all_rows(state: ClusterState) -> Iterator[Row]:
         ("collections", [row_codec.join_row_key(name) for name in state.collections]),
         ("letters", list(state.letters)),
         ("credentials", [row_codec.join_row_key(name) for name in state.credentials]),
+        ("access", access_rows.keys(state)),
         ("upgrades", [str(rules) for rules in state.upgrades]),
         ("alerts", list(state.alerts.fired)),
         ("silences", list(state.alerts.silences)),
@@ -365,6 +367,7 @@ _ENCODERS: Final[Mapping[str, Callable[[ClusterState, str], bytes | None]]] = {
     "collections": queue_rows.encode_collection,
     "baselines": baseline_rows.encode,
     "credentials": credential_rows.encode,
+    "access": access_rows.encode,
     **override_rows.ENCODERS,
     "upgrades": upgrade_commands.encode,
     **alert_rows.ENCODERS,

@@ -9,6 +9,7 @@ from collections import OrderedDict
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
+from molecule.cluster.state.access_record import AccessRecords
 from molecule.cluster.state.alert import Alerts
 from molecule.cluster.state.collection import Collection
 from molecule.cluster.state.concurrency_key import KeyHold, KeyName, Straggler
@@ -387,6 +388,7 @@ class ClusterState:
     """Connections by environment and name."""
 
     credentials: dict[CredentialName, Credential] = field(default_factory=dict)
+    access: AccessRecords = field(default_factory=AccessRecords)
     credentials_version: int = 0
     """Counter of credential changes. The next credential that is set gets the next number."""
 

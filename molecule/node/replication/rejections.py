@@ -132,6 +132,9 @@ ERRORS: Final[Mapping[str, tuple[type[MoleculeError], str]]] = {
     # Key table rows
     "conflict": (Conflict, "row {key} of table {table} does not meet the `if` condition: {detail}"),
     "taken": (Conflict, "row {key} of table {table} cannot be written: {detail}"),
+    # Access control
+    "access_changed": (Conflict, "the {kind} {name} was changed concurrently: try again"),
+    "access_full": (Conflict, "the cluster holds the maximum number of records of kind {kind}"),
     # Credentials
     "unknown_credential": (NotFound, "{environment} has no credential {credential}"),
     "credentials_changed": (Unavailable, "the credentials were changed concurrently: try again"),

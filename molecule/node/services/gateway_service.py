@@ -25,6 +25,8 @@ from molecule.model.errors import (
     StorageFull,
 )
 from molecule.model.naming.ids import ExecutionId
+from molecule.node.access.api_call import ApiCall
+from molecule.node.access.request_guard import RequestGuard
 from molecule.node.actions.bulk_runner import BulkRunner
 from molecule.node.actions.execution_retry import RetryBuilder
 from molecule.node.actions.router import ActionRouter
@@ -32,11 +34,11 @@ from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.monitoring.scrape_cache import ScrapeCache
 from molecule.node.notifications.notifier import Notifier
+from molecule.node.operation_handlers import View
 from molecule.node.queries.completion_waiter import CompletionWaiter, omit_documents
 from molecule.node.queries.router import QueryRouter
 from molecule.node.replication.replica import Replica
 from molecule.node.submission import listener_requests
-from molecule.node.submission.authentication import Authenticator
 from molecule.node.submission.majority_check import MajorityCheck
 from molecule.node.submission.submitter import SubmissionResult, Submitter
 from molecule.storage.state_store import StateStore
@@ -69,7 +71,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
     def __init__(
         self,
         *,
-        authenticator: Authenticator,
+        guard: RequestGuard,
         submitter: Submitter,
         actions: ActionRouter,
         queries: QueryRouter,
@@ -88,7 +90,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
     ) -> None:
         self._majority = majority
         self._actions, self._barrier, self._queries = actions, actions.barrier, queries
-        self._authenticator, self._age_s = authenticator, age_s
+        self._guard, self._authenticator, self._age_s = guard, guard.authenticator, age_s
         self._submitter, self._volatile = submitter, volatile
         self._retries = RetryBuilder(reads=queries, store=store, payloads=payloads)
         self._completions = CompletionWaiter(
@@ -240,7 +242,16 @@ class GatewayService(door_pb2_grpc.DoorServicer):
                     await self._barrier.catch_up()
                 listener_views = listener_routes.gateway_views(self._replica.state)
                 return d.ReadReply(json=orjson.dumps({"items": listener_views}))
-        policy.check(self._authenticator.actor(request.credentials.bearer), Action.READ)
+        handler = self._queries.handlers.get(request.resource)
+        operation = handler.operation if handler else operations.ReadOperation(request.resource)
+        call = ApiCall(operation, request.id, dict(request.query), request.credentials)
+        reply = d.ReadReply()
+        view = await self._guard.run(call, lambda _actor: self._read(request, reply))
+        reply.json = lossless_json.dumps(view)
+        return reply
+
+    async def _read(self, request: d.ReadRequest, reply: d.ReadReply) -> View:
+        """Return a resource, and set the age of the data in `reply`."""
         if request.fresh:
             await self._barrier.catch_up()
         # Take the age before the read, so that it is an upper bound.
@@ -260,7 +271,8 @@ class GatewayService(door_pb2_grpc.DoorServicer):
             # accepted.
             await self._barrier.catch_up_if_possible()
             view = await self._queries.read_resource(request.resource, request.id, query)
-        return d.ReadReply(json=lossless_json.dumps(view), age_ms=age_ms)
+        reply.age_ms = age_ms
+        return view
 
     def _age_ms(self) -> int:
         """Return an upper bound on how stale this node's replica is, in milliseconds.
@@ -278,8 +290,12 @@ class GatewayService(door_pb2_grpc.DoorServicer):
             # The gateway's own admission check, made before it processes a caller's request body.
             await self._admit(request)
             return d.ReadReply()
-        actor = self._authenticator.actor(request.credentials.bearer)
-        return d.ReadReply(json=lossless_json.dumps(await self._actions.act(actor, request)))
+        handler = self._actions.handlers.get(request.action)
+        operation = handler.operation if handler else operations.Operation(request.action)
+        arguments = lossless_json.loads_stored(request.json) if request.json else {}
+        call = ApiCall(operation, request.id, arguments, request.credentials)
+        view = await self._guard.run(call, lambda actor: self._actions.act(actor, request))
+        return d.ReadReply(json=lossless_json.dumps(view))
 
     async def _admit(self, request: d.ActRequest) -> None:
         try:

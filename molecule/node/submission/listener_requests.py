@@ -26,7 +26,7 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.idempotency_keys import created_at_ms
 from molecule.model.naming.ids import ProcessName
-from molecule.node.submission.authentication import Authenticator
+from molecule.node.access.authentication import Authenticator
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w
 

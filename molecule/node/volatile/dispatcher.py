@@ -24,10 +24,10 @@ from molecule.model.errors import DeadlineExceeded, InvalidInput, MoleculeError,
 from molecule.model.naming.ids import NodeId, ProcessName, VersionId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.settings import node_software
+from molecule.node.access.authentication import Authenticator
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.submission import listener_requests
-from molecule.node.submission.authentication import Authenticator
 from molecule.node.submission.submitter import Submitter, new_execution_id
 from molecule.node.volatile.history_recorder import VolatileRecorder
 from molecule.node.volatile.local_runner import OnVolatileReply, VolatileHost, most_actionable_error

@@ -8,6 +8,11 @@ from typing import Any
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits, NodeConfig
+from molecule.node.access.authentication import Authenticator
+from molecule.node.access.authorizer import Authorizer
+from molecule.node.access.record_store import RecordStore
+from molecule.node.access.request_guard import RequestGuard
+from molecule.node.access.rights_directory import RightsDirectory
 from molecule.node.actions.alerts import AlertActions
 from molecule.node.actions.apply_plan import ApplyPlanner
 from molecule.node.actions.approvals import ApprovalActions
@@ -51,7 +56,6 @@ from molecule.node.replication.replica import Replica
 from molecule.node.retention.operator_api import RetentionApi
 from molecule.node.services.gateway_service import GatewayService, Health
 from molecule.node.services.submission_service import SubmissionsService
-from molecule.node.submission.authentication import Authenticator
 from molecule.node.submission.majority_check import MajorityCheck
 from molecule.node.submission.submitter import Submitter
 from molecule.node.wiring.startup import LaunchParameters
@@ -98,6 +102,8 @@ class GatewayDependencies:
     volatile: VolatileComponents
     triggers: TriggerHealthClient
     test: ClusterConnectionTest
+    records: RecordStore
+    rights: RightsDirectory
 
     def state(self) -> ClusterState:
         """Return this node's replica of the cluster state."""
@@ -112,7 +118,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
     queries = _build_queries(deps, sources, routes)
     dead_letters = _build_dead_letter_actions(deps, queries)
     return GatewayService(
-        authenticator=authenticator,
+        guard=RequestGuard(authenticator, Authorizer()),
         submitter=deps.submit,
         actions=_build_actions(deps, sources, routes, queries, dead_letters),
         queries=queries,

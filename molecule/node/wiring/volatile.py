@@ -3,12 +3,12 @@
 import asyncio
 
 from molecule.config import NodeConfig
+from molecule.node.access.authentication import Authenticator
 from molecule.node.agent.service import Agent
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.replication.replica import Replica
 from molecule.node.services.peer_service import PeerClients
-from molecule.node.submission.authentication import Authenticator
 from molecule.node.submission.submitter import Submitter
 from molecule.node.volatile.dispatcher import VolatileDispatcher
 from molecule.node.volatile.dry_runs import DryRuns

@@ -2681,3 +2681,36 @@ class NoticeRow(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___NoticeRow: _TypeAlias = NoticeRow  # noqa: Y015
+
+@_typing.final
+class AccessRow(_message.Message):
+    """An access record. Key: its kind and name."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    VALUE_FIELD_NUMBER: _builtins.int
+    VERSION_FIELD_NUMBER: _builtins.int
+    CHANGED_AT_MS_FIELD_NUMBER: _builtins.int
+    ACTOR_FIELD_NUMBER: _builtins.int
+    EXPIRES_AT_MS_FIELD_NUMBER: _builtins.int
+    value: _builtins.bytes
+    version: _builtins.int
+    changed_at_ms: _builtins.int
+    actor: _builtins.str
+    expires_at_ms: _builtins.int
+    def __init__(
+        self,
+        *,
+        value: _builtins.bytes = ...,
+        version: _builtins.int = ...,
+        changed_at_ms: _builtins.int = ...,
+        actor: _builtins.str = ...,
+        expires_at_ms: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "changed_at_ms", b"changed_at_ms", "expires_at_ms", b"expires_at_ms", "value", b"value", "version", b"version"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___AccessRow: _TypeAlias = AccessRow  # noqa: Y015

@@ -10,6 +10,9 @@ from molecule.access.policy import Actor
 from molecule.cli.local.cluster_folder import new_master_key
 from molecule.model.errors import MoleculeError, NoLeader
 from molecule.model.runtime.disk_usage import DiskPressure
+from molecule.node.access.authentication import Authenticator
+from molecule.node.access.authorizer import Authorizer
+from molecule.node.access.request_guard import RequestGuard
 from molecule.node.actions.alerts import AlertActions
 from molecule.node.actions.approvals import ApprovalActions
 from molecule.node.actions.bulk import BulkActions
@@ -34,7 +37,6 @@ from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.node.services.gateway_service import GatewayService
-from molecule.node.submission.authentication import Authenticator
 from molecule.node.submission.submitter import Submitter
 from molecule.rpc.certificates import KeyPair
 from molecule.rpc.document_service import MissingDocuments
@@ -123,7 +125,9 @@ class GatewayFixture:
             forwarder=node.forwarder, reads=reads.approvals, limits=limits
         )
         self.service = GatewayService(
-            authenticator=Authenticator(hashlib.sha256(TOKEN.encode()).hexdigest()),
+            guard=RequestGuard(
+                Authenticator(hashlib.sha256(TOKEN.encode()).hexdigest()), Authorizer()
+            ),
             submitter=submit,
             actions=self._actions(node, reads, submit),
             queries=reads,

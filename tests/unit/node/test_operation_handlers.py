@@ -1,5 +1,7 @@
 """Every operation has one handler on the node, which catches up the replica as it must."""
 
+import importlib
+import pkgutil
 from collections.abc import Mapping
 from pathlib import Path
 from unittest.mock import MagicMock
@@ -7,7 +9,7 @@ from unittest.mock import MagicMock
 import pytest
 
 from molecule.config import Limits
-from molecule.model import operations
+from molecule.model import access_operations, operations
 from molecule.model.operations import ActionOperation, Operation, ReadOperation
 from molecule.node.operation_handlers import CatchUp, View, find_handlers, handles_read
 from molecule.node.retention.operator_api import RetentionApi
@@ -17,7 +19,9 @@ from molecule.node.wiring.gateway_service import build_gateway_service
 
 
 def wire_names(kind: type[Operation]) -> set[str]:
-    defined = vars(operations).values()
+    topics = pkgutil.iter_modules(access_operations.__path__, f"{access_operations.__name__}.")
+    modules = [operations, *(importlib.import_module(topic.name) for topic in topics)]
+    defined = [value for module in modules for value in vars(module).values()]
     return {each.name for each in defined if isinstance(each, kind) and not each.internal}
 
 

@@ -20,6 +20,8 @@ from molecule.model.errors import (
     StorageFull,
     Unavailable,
 )
+from molecule.node.access.authorizer import Authorizer
+from molecule.node.access.request_guard import RequestGuard
 from molecule.node.actions.router import ActionRouter
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication.read_barrier import ReadBarrier
@@ -75,7 +77,7 @@ def make_service(parts: Parts, *, age_s: float | None = 0.0) -> GatewayService:
     anything: Any = parts
     barrier = ReadBarrier(parts.catch_up, 5.0)
     return GatewayService(
-        authenticator=anything,
+        guard=RequestGuard(anything, Authorizer()),
         submitter=anything,
         actions=ActionRouter((), barrier=barrier, read=parts.read),
         queries=anything,

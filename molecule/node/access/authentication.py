@@ -6,6 +6,7 @@ from pathlib import Path
 
 from molecule.access.policy import ADMIN, ANONYMOUS, Actor
 from molecule.model.errors import InvalidConfig, Unauthenticated
+from molecule.wire.v1 import door_pb2 as d
 
 
 class Authenticator:
@@ -27,6 +28,10 @@ class Authenticator:
                 "digits, not the token itself"
             )
         return cls(digest)
+
+    async def authenticate(self, credentials: d.Credentials) -> Actor:
+        """Return the actor for a request's credentials. Raises `Unauthenticated`."""
+        return self.actor(credentials.bearer)
 
     def actor(self, bearer: str) -> Actor:
         """Return the actor for a token: anonymous if it is empty, or the admin.

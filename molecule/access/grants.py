@@ -1,0 +1,74 @@
+"""Roles, grants, and the rights that they give."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from typing import Final
+
+ANY: Final = "*"
+
+
+@dataclass(frozen=True, slots=True)
+class Resource:
+    """The target of a request. An empty environment means the whole cluster.
+
+    An empty process means the whole environment, or something in it that belongs to no process.
+    """
+
+    environment: str = ""
+    process: str = ""
+
+
+CLUSTER: Final = Resource()
+
+
+@dataclass(frozen=True, slots=True)
+class Role:
+    """A named set of permissions. Each may be a pattern, such as `execution.*`."""
+
+    name: str
+    permissions: tuple[str, ...]
+    description: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Grant:
+    """A role that a subject holds for the processes of an environment that match a pattern."""
+
+    subject: str
+    """`user:NAME`, `group:NAME`, `token:NAME` or `certificate:NAME`."""
+    role: str
+    environment: str = ANY
+    process: str = ANY
+
+
+@dataclass(frozen=True, slots=True)
+class Right:
+    """A grant whose role has been resolved to its permissions."""
+
+    permissions: tuple[str, ...]
+    environment: str = ANY
+    process: str = ANY
+
+    def includes(self, permission: str) -> bool:
+        """Return whether the right gives this permission for any resource."""
+        return any(fnmatchcase(permission, pattern) for pattern in self.permissions)
+
+    def covers(self, resource: Resource) -> bool:
+        """Return whether all of `resource` is within the right's environment and processes."""
+        return _covers(self.environment, resource.environment) and _covers(
+            self.process, resource.process
+        )
+
+
+def resolve(grants: Iterable[Grant], roles: Mapping[str, Role]) -> tuple[Right, ...]:
+    """Return the rights that the grants give. A grant of an unknown role gives nothing."""
+    return tuple(
+        Right(roles[grant.role].permissions, grant.environment, grant.process)
+        for grant in grants
+        if grant.role in roles
+    )
+
+
+def _covers(pattern: str, name: str) -> bool:
+    return pattern == ANY or (bool(name) and fnmatchcase(name, pattern))

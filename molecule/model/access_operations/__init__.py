@@ -1,0 +1,1 @@
+"""The gateway operations for identities, permissions and tenants, one module per topic."""
