@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+from types import MappingProxyType
 from typing import Any
 
 import pytest
@@ -32,6 +33,8 @@ from molecule.wire.v1 import door_pb2 as d
 
 class Parts:
     """What the door asks, as far as these tests need it: it accepts everything as `e1`."""
+
+    handlers = MappingProxyType({})
 
     def __init__(self) -> None:
         self.refusals: list[MoleculeError] = []
