@@ -19,6 +19,7 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from molecule import __version__
+from molecule.api.access import environments
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.fast_path import fast_path_routes
 from molecule.api.http.node_client import NodeClient
@@ -116,6 +117,7 @@ def build(
         processes,
         dry_runs,
         deployments,
+        environments,
         dead_letters,
         connections,
         tables,

@@ -107,6 +107,12 @@ _COMMANDS: Final = (
         _CLUSTER,
     ),
     (
+        "environment",
+        "molecule.cli.access.environment:app",
+        "Inspect environments and set their policies.",
+        _CLUSTER,
+    ),
+    (
         "execution",
         "molecule.cli.commands.execution_actions:app",
         "Submit, inspect, signal, cancel and retry executions.",

@@ -20,6 +20,7 @@ from molecule.node.queries.approvals import ApprovalQueries
 from molecule.node.queries.cluster_status import ClusterQueries
 from molecule.node.queries.dead_letters import DeadLetterQueries
 from molecule.node.queries.deployments import DeploymentQueries
+from molecule.node.queries.environments import EnvironmentQueries
 from molecule.node.queries.executions import ExecutionQueries
 from molecule.node.queries.list_pages import page_of
 from molecule.node.queries.queues import QueueQueries
@@ -88,6 +89,7 @@ class QueryRouter:
                 state=state, processes=deployments.processes, page_size_max=page_size_max
             ),
             AlertQueries(state),
+            EnvironmentQueries(state),
             *extra_owners,
         )
         self.handlers = find_handlers(ReadOperation, owners)

@@ -1,0 +1,1 @@
+"""Routes for access control and for the policies of environments."""

@@ -1,0 +1,1 @@
+"""Commands for access control and for the policies of environments."""
