@@ -1,0 +1,1 @@
+"""Local users, API tokens and sessions."""

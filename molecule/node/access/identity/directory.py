@@ -1,0 +1,137 @@
+"""Resolve API tokens and sessions to actors, from a replica that is recent enough."""
+
+import asyncio
+from collections.abc import Callable, Mapping, Sequence
+from typing import Final
+
+from molecule.access import grants
+from molecule.access.grants import Grant, Right
+from molecule.access.policy import Actor, ActorKind
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.errors import NoLeader, Unauthenticated
+from molecule.node.access.identity.records import (
+    SESSION_PREFIX,
+    SESSIONS,
+    TOKENS,
+    USERS,
+    ApiToken,
+    secret_digest,
+    session_id,
+)
+from molecule.node.access.record_store import RecordStore
+from molecule.node.access.rights_directory import GRANTS, ROLES, RightsDirectory
+from molecule.node.replication.read_barrier import ReadBarrier
+
+REPLICA_AGE_S_MAX: Final = 1.5
+"""The oldest replica that may accept a credential, which bounds the delay of a revocation."""
+_KINDS: Final = tuple(kind.name for kind in (USERS, TOKENS, SESSIONS, ROLES, GRANTS))
+
+_Resolved = tuple[Actor, int]
+"""An actor, and the time at which its credential expires."""
+
+
+class IdentityDirectory:
+    """Looks up the actor behind a secret, and caches it until an access record changes."""
+
+    def __init__(
+        self,
+        *,
+        state: Callable[[], ClusterState],
+        records: RecordStore,
+        rights: RightsDirectory,
+        barrier: ReadBarrier,
+        age_s: Callable[[], float | None],
+        now_ms: Callable[[], int],
+    ) -> None:
+        self._state, self._records, self._rights = state, records, rights
+        self._barrier, self._age_s, self._now_ms = barrier, age_s, now_ms
+        self.configured_rights: Callable[[Sequence[str]], tuple[Right, ...]] = lambda _groups: ()
+        """Returns the rights that the node's configuration gives to members of these groups."""
+        self._actors: dict[str, _Resolved] = {}
+        self._cached_from: tuple[object, object] = (None, None)
+        self._token_index: tuple[Mapping[str, ApiToken], dict[str, str]] = ({}, {})
+        self._catching_up = asyncio.Lock()
+        self._barriers_started = self._barrier_passed = 0
+
+    async def resolve(self, secret: str) -> Actor:
+        """Return the actor of a token or session. Raises `Unauthenticated` or `NoLeader`."""
+        await self.require_recent_replica()
+        resolved = self._lookup(secret)
+        if resolved is None:
+            await self._catch_up()  # Another node may have just created it.
+            resolved = self._lookup(secret)
+        if resolved is not None and self._now_ms() < resolved[1]:
+            return resolved[0]
+        if secret.startswith(SESSION_PREFIX):
+            raise Unauthenticated("the session has expired or was ended; sign in again")
+        if resolved is not None:
+            raise Unauthenticated(f"the API token {resolved[0].name} has expired")
+        raise Unauthenticated("the API token was revoked, or is not valid for this cluster")
+
+    def user_actor(self, name: str, groups: Sequence[str] = ()) -> Actor:
+        """Return a user with the rights that were granted to the user and to their groups."""
+        subjects = [f"user:{name}", *(f"group:{group}" for group in groups)]
+        rights = self._rights.rights_of(subjects) + self.configured_rights(groups)
+        return Actor(ActorKind.USER, name, tuple(groups), rights)
+
+    async def require_recent_replica(self) -> None:
+        """Catch up if this replica might lack a revocation. Raises `NoLeader`."""
+        age_s = self._age_s()
+        if age_s is None or age_s > REPLICA_AGE_S_MAX:
+            await self._catch_up()
+
+    async def _catch_up(self) -> None:
+        """Pass a barrier that starts after this call. Concurrent callers share one barrier."""
+        needed = self._barriers_started + 1
+        try:
+            async with asyncio.timeout(self._barrier.within_s), self._catching_up:
+                if self._barrier_passed < needed:
+                    self._barriers_started += 1
+                    await self._barrier.catch_up()
+                    self._barrier_passed = self._barriers_started
+        except (TimeoutError, NoLeader):
+            raise NoLeader(
+                "this node cannot reach a majority of voters to check that the credential is "
+                "still valid; try another node, or use the admin token"
+            ) from None
+
+    def _lookup(self, secret: str) -> _Resolved | None:
+        access = self._state().access
+        serials = [access.serials.get(kind) for kind in _KINDS]
+        if self._cached_from[0] is not access or self._cached_from[1] != serials:
+            self._actors, self._cached_from = {}, (access, serials)
+        digest = secret_digest(secret)
+        resolved = self._actors.get(digest)
+        if resolved is None:
+            is_session = secret.startswith(SESSION_PREFIX)
+            resolved = self._session(digest) if is_session else self._token(digest)
+            if resolved is not None:
+                self._actors[digest] = resolved
+        return resolved
+
+    def _session(self, digest: str) -> _Resolved | None:
+        session = self._records.get(SESSIONS, session_id(digest))
+        if session is None or session.digest != digest:
+            return None
+        user = self._records.get(USERS, session.user)
+        if session.user_stamp != (user.session_stamp if user else ""):
+            return None
+        return self.user_actor(session.user, session.groups), session.expires_at_ms
+
+    def _token(self, digest: str) -> _Resolved | None:
+        tokens = self._records.all(TOKENS)
+        if self._token_index[0] is not tokens:
+            self._token_index = (tokens, {token.digest: name for name, token in tokens.items()})
+        name = self._token_index[1].get(digest)
+        if name is None:
+            return None
+        token, owner = tokens[name], None
+        if token.owner:
+            user = self._records.get(USERS, token.owner)
+            if token.owner_stamp != (user.token_stamp if user else ""):
+                return None
+            owner = self.user_actor(token.owner, token.owner_groups)
+        scope = Grant(f"token:{name}", token.role, token.environment, token.process)
+        rights = grants.resolve([scope], self._rights.roles())
+        rights += self._rights.rights_of([scope.subject])
+        return Actor(ActorKind.TOKEN, name, rights=rights, owner=owner), token.expires_at_ms

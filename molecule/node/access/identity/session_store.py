@@ -1,0 +1,86 @@
+"""Create the sessions of local users and of users of an identity provider."""
+
+from collections.abc import Callable, Sequence
+from typing import Final
+
+from molecule.access.policy import Actor, ActorKind
+from molecule.model.errors import Forbidden
+from molecule.node.access.identity.records import (
+    LOCAL,
+    SESSION_PREFIX,
+    SESSIONS,
+    USERS,
+    Session,
+    new_secret,
+    secret_digest,
+    session_id,
+)
+from molecule.node.access.record_store import RecordStore
+from molecule.node.operation_handlers import View
+
+SESSION_LIFETIME_MS: Final = 12 * 3_600_000
+SESSIONS_PER_USER_MAX: Final = 50
+
+
+class SessionStore:
+    """Commits sessions, so that every node accepts them."""
+
+    def __init__(self, records: RecordStore, now_ms: Callable[[], int]) -> None:
+        self._records, self._now_ms = records, now_ms
+
+    async def create(
+        self,
+        user: str,
+        *,
+        provider: str,
+        within_s: float,
+        groups: Sequence[str] = (),
+        address: str = "",
+        user_stamp: str = "",
+        lifetime_ms: int = SESSION_LIFETIME_MS,
+    ) -> View:
+        """Start a session for an authenticated user, and return its secret as `token`.
+
+        The user's oldest sessions end if there are too many. Raises `Forbidden` if an identity
+        provider's user has the name of a local user, whose grants they would otherwise get.
+        """
+        if provider != LOCAL and self._records.get(USERS, user) is not None:
+            raise Forbidden(
+                f"{user} is the name of a local user; sign in with the password, or ask an "
+                "administrator to delete the local user"
+            )
+        secret, now_ms = new_secret(SESSION_PREFIX), self._now_ms()
+        session = Session(
+            digest=secret_digest(secret),
+            user=user,
+            provider=provider,
+            created_at_ms=now_ms,
+            expires_at_ms=now_ms + lifetime_ms,
+            groups=tuple(groups),
+            address=address,
+            user_stamp=user_stamp,
+        )
+        name = session_id(session.digest)
+        surplus = self.ids_of(user)[SESSIONS_PER_USER_MAX - 1 :]
+        changes = [SESSIONS.delete(oldest) for oldest in surplus]
+        changes.append(SESSIONS.put(name, session, expected=0, expires_at_ms=session.expires_at_ms))
+        await self._records.commit(Actor(ActorKind.USER, user), changes, within_s=within_s)
+        return {**session_view(name, session), "token": secret}
+
+    def ids_of(self, user: str) -> list[str]:
+        """Return the ids of a user's sessions, newest first."""
+        sessions = self._records.all(SESSIONS)
+        names = [name for name, session in sessions.items() if session.user == user]
+        return sorted(names, key=lambda name: -sessions[name].created_at_ms)
+
+
+def session_view(name: str, session: Session) -> View:
+    """Return the public fields of a session."""
+    return {
+        "session": name,
+        "user": session.user,
+        "provider": session.provider,
+        "address": session.address,
+        "created_at_ms": session.created_at_ms,
+        "expires_at_ms": session.expires_at_ms,
+    }
