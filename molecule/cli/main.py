@@ -231,6 +231,7 @@ app = App(
     name="molecule",
     help="A clustered integration runtime.",
     version=__version__,
+    help_epilogue="Commands that change the cluster accept --reason TEXT for the audit log.",
     help_format="plaintext",
     result_action="return_value",
     suppress_keyboard_interrupt=False,

@@ -46,6 +46,8 @@ class ActionCall(Generic[ArgumentsT]):
     wait_ms: int
     barrier: ReadBarrier
     read: Read
+    reason: str = ""
+    """The reason from the `reason` argument, or else from the `Molecule-Reason` header."""
 
     @property
     def within_s(self) -> float:

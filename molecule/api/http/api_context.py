@@ -18,9 +18,10 @@ from molecule.api.http.query_parameters import Parameter
 from molecule.api.http.retry import RetryTiming
 from molecule.api.http.tracing import request_trace_context
 from molecule.config import Limits
-from molecule.model.encoding import lossless_json
+from molecule.model.encoding import lossless_json, reason_header
 from molecule.model.errors import (
     DeadlineExceeded,
+    LimitExceeded,
     MoleculeError,
     NotFound,
     OutcomeUnknown,
@@ -87,6 +88,9 @@ class ApiContext:
         act_request = build_act_request(
             operation, name, arguments, caller=request_caller(request), files=files
         )
+        length, allowed = len(act_request.credentials.reason), self.limits.reason_length_max
+        if length > allowed:
+            raise LimitExceeded(limit="reason_length_max", allowed=allowed, asked=length)
         was_unknown = False
         # The node process waits equally long for a leader. Allow time for its error to arrive.
         slack_s = self.limits.gateway_response_ms / 1000 + self._worker_timeout_s(operation)
@@ -168,6 +172,7 @@ def request_caller(request: Request) -> Caller:
         address=f"{client.host}:{client.port}" if client else "",
         request=request_id(request),
         trace=request_trace_context(request),
+        reason=reason_header.decode(request.headers.get(reason_header.NAME, "")),
     )
 
 

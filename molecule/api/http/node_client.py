@@ -58,11 +58,16 @@ class Caller:
     request: str
     trace: bytes = b""
     """The packed trace context that becomes the parent of any work the request starts."""
+    reason: str = ""
 
     def credentials(self) -> Credentials:
         """Return the caller as a protobuf message."""
         return Credentials(
-            bearer=self.bearer, address=self.address, request=self.request, trace=self.trace
+            bearer=self.bearer,
+            address=self.address,
+            request=self.request,
+            trace=self.trace,
+            reason=self.reason,
         )
 
 

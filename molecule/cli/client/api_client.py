@@ -17,7 +17,7 @@ import orjson
 from molecule.cli.client import output
 from molecule.cli.client.context_file import DEFAULT_CONTEXT_PATH, Context
 from molecule.cli.client.failures import ExitCode, Failure, from_problem
-from molecule.model.encoding import lossless_json
+from molecule.model.encoding import lossless_json, reason_header
 
 _CONNECT_TIMEOUT_S: Final = 3.0
 _RESPONSE_TIMEOUT_S: Final = 30.0
@@ -69,11 +69,14 @@ class ClusterClient:
         *,
         transport: httpx2.BaseTransport | None = None,
         allow_expired: bool = False,
+        reason: str = "",
     ) -> None:
         """Create the client; `allow_expired` accepts nodes whose certificates have expired."""
         self.context = context
         token = context.token()
         headers = {"authorization": f"Bearer {token}"} if token else {}
+        if reason:
+            headers[reason_header.NAME] = reason_header.encode(reason)
         self._http = httpx2.Client(
             verify=context.ssl_context(allow_expired=allow_expired) if transport is None else False,
             transport=transport,

@@ -29,11 +29,15 @@ class CommonOptions:
     """Output format: table (default), json or yaml."""
     context: Path | None = None
     """Context file. Default: MOLECULE_CONTEXT, or else the nearest .molecule/context.json."""
+    reason: Annotated[str, Parameter(show=False)] = ""
+    """The reason for a change. A command's own `reason` parameter takes the option instead."""
 
     def cluster(self, *, allow_expired: bool = False) -> ClusterClient:
         """Return a client for the selected context, optionally accepting expired certificates."""
         return ClusterClient(
-            context_file.find(self.context, start=Path.cwd()), allow_expired=allow_expired
+            context_file.find(self.context, start=Path.cwd()),
+            allow_expired=allow_expired,
+            reason=self.reason,
         )
 
     def request_and_print(self, call: ApiRequest, *, columns: Sequence[str] = ()) -> None:

@@ -33,8 +33,12 @@ class ActionRouter:
             await self.barrier.catch_up_if_possible()
         if handler is None:
             raise InvalidInput(f"there is no action {request.action}")
+        operation = cast("ActionOperation[Any]", handler.operation)
+        reason = str(arguments.get("reason") or request.credentials.reason)
+        if reason and "reason" in operation.arguments.__annotations__:
+            arguments["reason"] = reason
         call = ActionCall(
-            operation=cast("ActionOperation[Any]", handler.operation),
+            operation=operation,
             actor=actor,
             name=request.id,
             arguments=arguments,
@@ -42,5 +46,6 @@ class ActionRouter:
             wait_ms=request.wait_ms,
             barrier=self.barrier,
             read=self._read,
+            reason=reason,
         )
         return await handler.method(call)

@@ -141,6 +141,8 @@ class Command(_message.Message):
     FINALIZE_UPGRADE_FIELD_NUMBER: _builtins.int
     ACTIVATE_RULES_FIELD_NUMBER: _builtins.int
     CHANGE_ACCESS_FIELD_NUMBER: _builtins.int
+    APPEND_AUDIT_FIELD_NUMBER: _builtins.int
+    EXPIRE_AUDIT_FIELD_NUMBER: _builtins.int
     SET_LOG_LEVEL_FIELD_NUMBER: _builtins.int
     NOTE_WATCHDOG_FIELD_NUMBER: _builtins.int
     NOTE_DUPLICATE_NODE_FIELD_NUMBER: _builtins.int
@@ -352,6 +354,10 @@ class Command(_message.Message):
         """Access control"""
 
     @_builtins.property
+    def append_audit(self) -> Global___AppendAudit: ...
+    @_builtins.property
+    def expire_audit(self) -> Global___ExpireAudit: ...
+    @_builtins.property
     def set_log_level(self) -> Global___SetLogLevel:
         """Logging"""
 
@@ -452,6 +458,8 @@ class Command(_message.Message):
         finalize_upgrade: Global___FinalizeUpgrade | None = ...,
         activate_rules: Global___FinalizeUpgrade | None = ...,
         change_access: Global___ChangeAccess | None = ...,
+        append_audit: Global___AppendAudit | None = ...,
+        expire_audit: Global___ExpireAudit | None = ...,
         set_log_level: Global___SetLogLevel | None = ...,
         note_watchdog: Global___NoteWatchdog | None = ...,
         note_duplicate_node: Global___NoteDuplicateNode | None = ...,
@@ -459,11 +467,11 @@ class Command(_message.Message):
         record_notices: Global___RecordNotices | None = ...,
         send_notice: Global___SendNotice | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "activate_rules", b"activate_rules", "activate_version", b"activate_version", "admit_node", b"admit_node", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "change_access", b"change_access", "claim_key", b"claim_key", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "delete_credential", b"delete_credential", "delete_process", b"delete_process", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "note_duplicate_node", b"note_duplicate_node", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "activate_rules", b"activate_rules", "activate_version", b"activate_version", "admit_node", b"admit_node", "append_audit", b"append_audit", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "change_access", b"change_access", "claim_key", b"claim_key", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "delete_credential", b"delete_credential", "delete_process", b"delete_process", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "expire_audit", b"expire_audit", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "note_duplicate_node", b"note_duplicate_node", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "activate_rules", b"activate_rules", "activate_version", b"activate_version", "admit_node", b"admit_node", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "change_access", b"change_access", "claim_key", b"claim_key", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "delete_credential", b"delete_credential", "delete_process", b"delete_process", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "note_duplicate_node", b"note_duplicate_node", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "version", b"version", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["acknowledge_alert", b"acknowledge_alert", "activate_rules", b"activate_rules", "activate_version", b"activate_version", "admit_node", b"admit_node", "append_audit", b"append_audit", "assign_execution", b"assign_execution", "assign_trigger", b"assign_trigger", "begin_bulk", b"begin_bulk", "begin_generation", b"begin_generation", "begin_part", b"begin_part", "cancel_execution", b"cancel_execution", "change_access", b"change_access", "claim_key", b"claim_key", "claim_leadership", b"claim_leadership", "collect_document", b"collect_document", "compare_set", b"compare_set", "confirm_effects", b"confirm_effects", "create_join_token", b"create_join_token", "decide_approval", b"decide_approval", "delete_credential", b"delete_credential", "delete_process", b"delete_process", "discard_letter", b"discard_letter", "dispatch_execution", b"dispatch_execution", "drain_node", b"drain_node", "edit_table", b"edit_table", "end_attempt", b"end_attempt", "end_collection", b"end_collection", "end_hold", b"end_hold", "end_maintenance", b"end_maintenance", "end_silence", b"end_silence", "expire_audit", b"expire_audit", "expire_node", b"expire_node", "fail_execution", b"fail_execution", "fail_parked", b"fail_parked", "finalize_upgrade", b"finalize_upgrade", "forget_node", b"forget_node", "give_place", b"give_place", "judge_deadline", b"judge_deadline", "kind", b"kind", "lock_tokens", b"lock_tokens", "note_duplicate_node", b"note_duplicate_node", "note_watchdog", b"note_watchdog", "order_trigger", b"order_trigger", "pause_process", b"pause_process", "pause_queue", b"pause_queue", "pause_trigger", b"pause_trigger", "purge_ended", b"purge_ended", "purge_queue", b"purge_queue", "put_environment", b"put_environment", "put_item", b"put_item", "put_version", b"put_version", "record_alerts", b"record_alerts", "record_archived", b"record_archived", "record_backup", b"record_backup", "record_calls", b"record_calls", "record_checkpoint", b"record_checkpoint", "record_group", b"record_group", "record_intents", b"record_intents", "record_notices", b"record_notices", "record_volatile", b"record_volatile", "register_node", b"register_node", "release_execution", b"release_execution", "release_key", b"release_key", "release_parked", b"release_parked", "release_process", b"release_process", "report_node_death", b"report_node_death", "report_worker_death", b"report_worker_death", "resolve_effects", b"resolve_effects", "send_notice", b"send_notice", "set_credential", b"set_credential", "set_item_aside", b"set_item_aside", "set_log_level", b"set_log_level", "set_maintenance", b"set_maintenance", "settle_group", b"settle_group", "settle_key", b"settle_key", "signal_execution", b"signal_execution", "silence_alerts", b"silence_alerts", "steer_connection", b"steer_connection", "stop_bulk", b"stop_bulk", "store_tokens", b"store_tokens", "submit_execution", b"submit_execution", "take_items", b"take_items", "take_permits", b"take_permits", "take_place", b"take_place", "tell_notices", b"tell_notices", "test_alert", b"test_alert", "undrain_node", b"undrain_node", "use_table", b"use_table", "version", b"version", "work_bulk", b"work_bulk", "wrap_credential", b"wrap_credential"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["claim_leadership", "register_node", "report_node_death", "expire_node", "report_worker_death", "drain_node", "undrain_node", "create_join_token", "admit_node", "forget_node", "put_version", "put_environment", "activate_version", "pause_process", "settle_key", "delete_process", "submit_execution", "assign_execution", "record_checkpoint", "record_intents", "confirm_effects", "end_attempt", "cancel_execution", "resolve_effects", "release_execution", "fail_execution", "release_parked", "fail_parked", "end_hold", "signal_execution", "release_key", "assign_trigger", "record_group", "settle_group", "use_table", "claim_key", "edit_table", "purge_ended", "record_calls", "take_permits", "take_place", "give_place", "steer_connection", "record_volatile", "discard_letter", "decide_approval", "dispatch_execution", "begin_part", "put_item", "take_items", "set_item_aside", "collect_document", "end_collection", "compare_set", "set_credential", "wrap_credential", "delete_credential", "lock_tokens", "store_tokens", "judge_deadline", "record_alerts", "acknowledge_alert", "silence_alerts", "end_silence", "test_alert", "pause_trigger", "order_trigger", "pause_queue", "purge_queue", "begin_bulk", "work_bulk", "stop_bulk", "set_maintenance", "end_maintenance", "begin_generation", "release_process", "record_backup", "record_archived", "finalize_upgrade", "activate_rules", "change_access", "set_log_level", "note_watchdog", "note_duplicate_node", "tell_notices", "record_notices", "send_notice"]  # noqa: Y015
+    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["claim_leadership", "register_node", "report_node_death", "expire_node", "report_worker_death", "drain_node", "undrain_node", "create_join_token", "admit_node", "forget_node", "put_version", "put_environment", "activate_version", "pause_process", "settle_key", "delete_process", "submit_execution", "assign_execution", "record_checkpoint", "record_intents", "confirm_effects", "end_attempt", "cancel_execution", "resolve_effects", "release_execution", "fail_execution", "release_parked", "fail_parked", "end_hold", "signal_execution", "release_key", "assign_trigger", "record_group", "settle_group", "use_table", "claim_key", "edit_table", "purge_ended", "record_calls", "take_permits", "take_place", "give_place", "steer_connection", "record_volatile", "discard_letter", "decide_approval", "dispatch_execution", "begin_part", "put_item", "take_items", "set_item_aside", "collect_document", "end_collection", "compare_set", "set_credential", "wrap_credential", "delete_credential", "lock_tokens", "store_tokens", "judge_deadline", "record_alerts", "acknowledge_alert", "silence_alerts", "end_silence", "test_alert", "pause_trigger", "order_trigger", "pause_queue", "purge_queue", "begin_bulk", "work_bulk", "stop_bulk", "set_maintenance", "end_maintenance", "begin_generation", "release_process", "record_backup", "record_archived", "finalize_upgrade", "activate_rules", "change_access", "append_audit", "expire_audit", "set_log_level", "note_watchdog", "note_duplicate_node", "tell_notices", "record_notices", "send_notice"]  # noqa: Y015
     _WhichOneofArgType_kind: _TypeAlias = _typing.Literal["kind", b"kind"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_kind) -> _WhichOneofReturnType_kind | None: ...
 
@@ -5176,3 +5184,135 @@ class AccessChange(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___AccessChange: _TypeAlias = AccessChange  # noqa: Y015
+
+@_typing.final
+class AppendAudit(_message.Message):
+    """---- Audit log
+
+    Appends records to the audit log. The state machine numbers them and links their hashes.
+    """
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    EVENTS_FIELD_NUMBER: _builtins.int
+    @_builtins.property
+    def events(self) -> _containers.RepeatedCompositeFieldContainer[Global___AuditEvent]: ...
+    def __init__(
+        self,
+        *,
+        events: _abc.Iterable[Global___AuditEvent] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["events", b"events"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___AppendAudit: _TypeAlias = AppendAudit  # noqa: Y015
+
+@_typing.final
+class AuditEvent(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    @_typing.final
+    class DetailsEntry(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        KEY_FIELD_NUMBER: _builtins.int
+        VALUE_FIELD_NUMBER: _builtins.int
+        key: _builtins.str
+        value: _builtins.str
+        def __init__(
+            self,
+            *,
+            key: _builtins.str = ...,
+            value: _builtins.str = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "value", b"value"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+    ACTOR_FIELD_NUMBER: _builtins.int
+    ACTION_FIELD_NUMBER: _builtins.int
+    TARGET_FIELD_NUMBER: _builtins.int
+    ENVIRONMENT_FIELD_NUMBER: _builtins.int
+    OUTCOME_FIELD_NUMBER: _builtins.int
+    ERROR_FIELD_NUMBER: _builtins.int
+    REASON_FIELD_NUMBER: _builtins.int
+    ADDRESS_FIELD_NUMBER: _builtins.int
+    NODE_FIELD_NUMBER: _builtins.int
+    REQUEST_FIELD_NUMBER: _builtins.int
+    DETAILS_FIELD_NUMBER: _builtins.int
+    AT_MS_FIELD_NUMBER: _builtins.int
+    COUNT_FIELD_NUMBER: _builtins.int
+    STARTED_FIELD_NUMBER: _builtins.int
+    actor: _builtins.str
+    action: _builtins.str
+    target: _builtins.str
+    environment: _builtins.str
+    outcome: _builtins.str
+    error: _builtins.str
+    """The error code, never the message, which may quote data."""
+    reason: _builtins.str
+    address: _builtins.str
+    node: _builtins.str
+    request: _builtins.str
+    at_ms: _builtins.int
+    """When the first of the `count` requests happened, by the node's clock."""
+    count: _builtins.int
+    started: _builtins.int
+    """The sequence number of the record that announced the change, or 0."""
+    @_builtins.property
+    def details(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]: ...
+    def __init__(
+        self,
+        *,
+        actor: _builtins.str = ...,
+        action: _builtins.str = ...,
+        target: _builtins.str = ...,
+        environment: _builtins.str = ...,
+        outcome: _builtins.str = ...,
+        error: _builtins.str = ...,
+        reason: _builtins.str = ...,
+        address: _builtins.str = ...,
+        node: _builtins.str = ...,
+        request: _builtins.str = ...,
+        details: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
+        at_ms: _builtins.int = ...,
+        count: _builtins.int = ...,
+        started: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["action", b"action", "actor", b"actor", "address", b"address", "at_ms", b"at_ms", "count", b"count", "details", b"details", "environment", b"environment", "error", b"error", "node", b"node", "outcome", b"outcome", "reason", b"reason", "request", b"request", "started", b"started", "target", b"target"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___AuditEvent: _TypeAlias = AuditEvent  # noqa: Y015
+
+@_typing.final
+class ExpireAudit(_message.Message):
+    """Deletes the oldest records of the audit log, up to and including `sequence`."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    SEQUENCE_FIELD_NUMBER: _builtins.int
+    HASH_FIELD_NUMBER: _builtins.int
+    sequence: _builtins.int
+    hash: _builtins.str
+    """The hash of that record, from which the remaining chain is verified."""
+    def __init__(
+        self,
+        *,
+        sequence: _builtins.int = ...,
+        hash: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["hash", b"hash", "sequence", b"sequence"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___ExpireAudit: _TypeAlias = ExpireAudit  # noqa: Y015

@@ -33,6 +33,7 @@ class Credentials(_message.Message):
     ADDRESS_FIELD_NUMBER: _builtins.int
     REQUEST_FIELD_NUMBER: _builtins.int
     TRACE_FIELD_NUMBER: _builtins.int
+    REASON_FIELD_NUMBER: _builtins.int
     bearer: _builtins.str
     """The API token as sent, or empty."""
     address: _builtins.str
@@ -40,6 +41,8 @@ class Credentials(_message.Message):
     """Id of the HTTP request, for logs."""
     trace: _builtins.bytes
     """Encoded trace context of the request; empty: not traced."""
+    reason: _builtins.str
+    """Why the caller requests a change, for the audit log."""
     def __init__(
         self,
         *,
@@ -47,10 +50,11 @@ class Credentials(_message.Message):
         address: _builtins.str = ...,
         request: _builtins.str = ...,
         trace: _builtins.bytes = ...,
+        reason: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["address", b"address", "bearer", b"bearer", "request", b"request", "trace", b"trace"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["address", b"address", "bearer", b"bearer", "reason", b"reason", "request", b"request", "trace", b"trace"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

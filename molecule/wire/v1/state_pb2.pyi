@@ -2714,3 +2714,33 @@ class AccessRow(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___AccessRow: _TypeAlias = AccessRow  # noqa: Y015
+
+@_typing.final
+class AuditChainRow(_message.Message):
+    """The two ends of the audit log's hash chain. Key: empty."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    EXPIRED_FIELD_NUMBER: _builtins.int
+    EXPIRED_HASH_FIELD_NUMBER: _builtins.int
+    LAST_FIELD_NUMBER: _builtins.int
+    LAST_HASH_FIELD_NUMBER: _builtins.int
+    expired: _builtins.int
+    expired_hash: _builtins.str
+    last: _builtins.int
+    last_hash: _builtins.str
+    def __init__(
+        self,
+        *,
+        expired: _builtins.int = ...,
+        expired_hash: _builtins.str = ...,
+        last: _builtins.int = ...,
+        last_hash: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["expired", b"expired", "expired_hash", b"expired_hash", "last", b"last", "last_hash", b"last_hash"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___AuditChainRow: _TypeAlias = AuditChainRow  # noqa: Y015
