@@ -19,6 +19,7 @@ from pydantic import (
 
 from molecule.model.settings.backup_settings import BackupSettings
 from molecule.model.settings.expression_and_watchdog_limits import ExpressionLimits, WatchdogLimits
+from molecule.model.settings.oidc_settings import OidcSettings
 from molecule.model.settings.storage_settings import Headroom, Retention, Settings
 from molecule.model.settings.telemetry_settings import TelemetrySettings
 
@@ -380,6 +381,16 @@ class NodeConfig(Settings):
     )
     admin_token_file: str = Field(
         description=("Path of the file that contains the SHA-256 digest (hex) of the admin token.")
+    )
+    oidc: OidcSettings | None = Field(
+        None, description="See [single sign-on](../access/single-sign-on.md#settings)."
+    )
+    client_ca: str | None = Field(
+        None,
+        description=(
+            "PEM file of the CAs that issue client certificates for listeners with `auth: mtls`. "
+            "If set, the HTTPS port asks every client for an optional certificate."
+        ),
     )
     timing_profile: Literal["normal", "relaxed"] = "normal"
     timing: Timing = Timing()

@@ -15,6 +15,7 @@ from molecule.definition.resources import notification_routes
 from molecule.model.alerting.alert_catalog import ALERTS
 from molecule.model.runtime.execution_states import ACTIVE, PARKED, TERMINAL, TRANSITIONS
 from molecule.model.settings.backup_settings import BackupSettings
+from molecule.model.settings.oidc_settings import OidcSettings
 from tools import alert_reference, chart_values, component_reference, metric_reference, sizing
 from tools.markdown_format import default_value, table
 from tools.performance_tables import performance
@@ -84,6 +85,7 @@ GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
     "metrics": metric_reference.metrics,
     "settings": partial(_settings_table, NodeConfig),
     "backups": partial(_settings_table, BackupSettings),
+    "oidc settings": partial(_settings_table, OidcSettings),
     "timings": partial(_defaults_table, Timing, "Default (ms)"),
     "limits": _limits,
     "components": component_reference.components,

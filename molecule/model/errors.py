@@ -350,6 +350,15 @@ class DeadlineExceeded(Unavailable):
     definite = False
 
 
+class IdentityProviderUnavailable(MoleculeError):
+    """The OIDC provider cannot be reached or used. Other kinds of credentials still work."""
+
+    code = "identity_provider_unavailable"
+    http = 503
+    retryable = True
+    definite = True
+
+
 class DamagedData(MoleculeError):
     """A data directory is corrupt, locked, read-only, too new or not this node's own.
 

@@ -15,6 +15,7 @@ from molecule.definition.syntax import safe_yaml
 from molecule.definition.syntax.findings import Findings
 from molecule.model.errors import InvalidConfig
 from molecule.model.settings.backup_settings import BackupSettings
+from molecule.model.settings.oidc_settings import OidcSettings
 from molecule.supervisor import node_supervisor as supervisor
 
 FILE_VARIABLE: Final = "MOLECULE_CONFIG_FILE"
@@ -147,6 +148,10 @@ def _resolve_paths(config: NodeConfig, folder: Path) -> NodeConfig:
         absolute["ca_key"] = str((folder / config.ca_key).resolve())
     if config.master_key is not None:
         absolute["master_key"] = _resolve_reference(config.master_key, folder)
+    if config.client_ca is not None:
+        absolute["client_ca"] = str((folder / config.client_ca).resolve())
+    if config.oidc is not None:
+        absolute["oidc"] = _resolve_oidc_paths(config.oidc, folder)
     if config.backup is not None:
         absolute["backup"] = _resolve_backup_paths(config.backup, folder)
     return config.model_copy(update=absolute)
@@ -157,6 +162,15 @@ def _resolve_reference(text: str, folder: Path) -> str:
     if not text.startswith(_FILE):
         return text
     return f"{_FILE}{(folder / text.removeprefix(_FILE)).resolve()}"
+
+
+def _resolve_oidc_paths(oidc: OidcSettings, folder: Path) -> OidcSettings:
+    absolute = {}
+    if oidc.client_secret is not None:
+        absolute["client_secret"] = _resolve_reference(oidc.client_secret, folder)
+    if oidc.ca is not None:
+        absolute["ca"] = str((folder / oidc.ca).resolve())
+    return oidc.model_copy(update=absolute)
 
 
 def _resolve_backup_paths(backup: BackupSettings, folder: Path) -> BackupSettings:

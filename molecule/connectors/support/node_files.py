@@ -104,6 +104,7 @@ def keys_of(config: NodeConfig) -> Iterator[Path]:
         yield Path(config.ca_key)
     yield from _referenced_file(config.master_key)
     yield from _referenced_file(config.backup.key if config.backup else None)
+    yield from _referenced_file(config.oidc.client_secret if config.oidc else None)
     digest = Path(config.admin_token_file)
     yield digest
     if digest.suffix == _DIGEST_SUFFIX:

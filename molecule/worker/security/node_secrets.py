@@ -30,7 +30,11 @@ class NodeSecrets:
         self._allowed: tuple[str, ...] = ()
         if config is None:
             return
-        keys = (config.master_key or "", (config.backup and config.backup.key) or "")
+        keys = (
+            config.master_key or "",
+            (config.backup and config.backup.key) or "",
+            (config.oidc and config.oidc.client_secret) or "",
+        )
         named = (key.removeprefix(_ENV) for key in keys if key.startswith(_ENV))
         self._variables = (*_NODE_VARIABLES, *named)
         self._own = (Path(config.data), *keys_of(config), *_KERNEL_DIRECTORIES)
