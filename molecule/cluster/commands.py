@@ -49,7 +49,7 @@ from molecule.cluster.node_handlers import (
     restore_commands,
     upgrade_commands,
 )
-from molecule.cluster.rules import diff_baselines, notification_outbox, stragglers
+from molecule.cluster.rules import audit_log, diff_baselines, notification_outbox, stragglers
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.cluster.state.command_outcome import Outcome, Rejected, StopNode
 from molecule.cluster.state.entry_changes import Alarm, Changes
@@ -438,6 +438,8 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
     "change_access": define(
         wire.ChangeAccess, access_commands.change_access, Sender.MEMBER, since=7
     ),
+    "append_audit": define(wire.AppendAudit, audit_log.append, Sender.MEMBER, since=7),
+    "expire_audit": define(wire.ExpireAudit, audit_log.expire, Sender.LEADER, since=7),
     "set_log_level": define(
         wire.SetLogLevel,
         log_level_commands.set_log_level,

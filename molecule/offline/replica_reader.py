@@ -24,7 +24,7 @@ from molecule.raft.persistence.journal import INITIAL_HEAD, Journal
 from molecule.raft.persistence.recovery import open_journal
 from molecule.raft.runtime.data_directory import CURRENT, GENERATIONS
 from molecule.raft.runtime.identity_file import Identity
-from molecule.storage import schema
+from molecule.storage import audit_sql, schema
 
 _STATE: Final = "state.db"
 _READ_ATTEMPTS: Final = 3
@@ -189,6 +189,6 @@ def _connect_read_only(state_file: Path) -> sqlite3.Connection:
 
 
 def _rows(state_file: Path, connection: sqlite3.Connection) -> Iterator[Row]:
-    for row in connection.execute("SELECT table_name, key, value, sum FROM snapshot"):
+    for row in connection.execute(audit_sql.STATE_ROWS):
         table, key, value = schema.verify_row(state_file, "snapshot", row)
         yield table, key.decode(), value

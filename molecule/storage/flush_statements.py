@@ -9,6 +9,7 @@ lost is repeated.
 from collections.abc import Sequence
 from typing import Any, Final, NamedTuple
 
+from molecule.storage import audit_sql
 from molecule.storage.row_checksums import checksum, with_track
 from molecule.storage.row_types import Batch, HistoryRow, Mark
 
@@ -63,6 +64,18 @@ def merge_batches(batches: Sequence[Batch], mark: Mark) -> list[Statement]:
             [_with_checksum(row) for batch in batches for row in batch.dead_letters],
         ),
         Statement(_DROP_DEAD_LETTER, [key for batch in batches for key in batch.letters_gone]),
+        Statement(
+            _PUT_ROW,
+            [
+                _with_checksum((audit_sql.TABLE_NAME, audit_sql.key(sequence), record))
+                for batch in batches
+                for sequence, record in batch.audit_records
+            ],
+        ),
+        Statement(
+            audit_sql.EXPIRE,
+            [(audit_sql.key(batch.audit_expired),) for batch in batches if batch.audit_expired],
+        ),
         Statement(_MARK, [(mark.index, "index"), (mark.term, "term"), (mark.hash, "hash")]),
     ]
     return [statement for statement in statements if statement.values]

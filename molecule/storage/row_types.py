@@ -107,6 +107,10 @@ class Batch:
     """The keys of dead letters to delete. A deletion is always buffered after the dead letter
     itself.
     """
+    audit_records: tuple[tuple[int, bytes], ...] = ()
+    """New records of the audit log, with their sequence numbers."""
+    audit_expired: int = 0
+    """The sequence number up to which audit records are deleted, or 0."""
 
     @property
     def row_count(self) -> int:
@@ -118,6 +122,7 @@ class Batch:
             + len(self.payloads)
             + len(self.dead_letters)
             + len(self.letters_gone)
+            + len(self.audit_records)
         )
 
     @property

@@ -19,7 +19,14 @@ import aiosqlite
 from molecule.config import Limits
 from molecule.model.errors import LimitExceeded, MoleculeError, StorageFull
 from molecule.model.runtime.retention_classes import RetentionClass
-from molecule.storage import flush_statements, read_pool, retention_sql, schema, sql_queries
+from molecule.storage import (
+    audit_sql,
+    flush_statements,
+    read_pool,
+    retention_sql,
+    schema,
+    sql_queries,
+)
 from molecule.storage.directory_lock import DirectoryLock
 from molecule.storage.read_pool import ReadPool
 from molecule.storage.retention_sql import Usage
@@ -293,7 +300,7 @@ class StateStore:
             schema.storage_errors(self._path),
             closing(sqlite3.connect(self._path, isolation_level=None)) as connection,
         ):
-            for row in connection.execute("SELECT table_name, key, value, sum FROM snapshot"):
+            for row in connection.execute(audit_sql.STATE_ROWS):
                 yield SnapshotRow(*schema.verify_row(self._path, "snapshot", row))
 
     async def payload(self, execution: str, slot: str) -> PayloadRow | None:
@@ -425,6 +432,16 @@ class StateStore:
             return staged
         stored = await self._lookup(sql_queries.DEAD_LETTER_ONE, (log_index, position))
         return DeadLetterRow(*self._verify_row("dead_letters", stored[0])) if stored else None
+
+    async def audit_records(self, first: int, last: int) -> dict[int, bytes]:
+        """Return the audit records from `first` to `last` by sequence number, oldest first.
+
+        Records not yet written to SQLite are included. Checksums are not checked, so that the
+        verification of the hash chain can name a damaged record.
+        """
+        staged = {at: row for at, row in self._buffer.audit_records.items() if first <= at <= last}
+        stored = await self._scan(audit_sql.RANGE, (audit_sql.key(first), audit_sql.key(last)))
+        return dict(sorted(({int.from_bytes(key): row for key, row in stored} | staged).items()))
 
     def snapshot(self) -> AbstractAsyncContextManager[SnapshotReader]:
         """Open a consistent copy of the store as of the last flush. Flushes may continue.

@@ -32,6 +32,7 @@ class WriteBuffer:
         self._timeline: dict[str, deque[TimelineRow]] = {}
         self._history: dict[str, HistoryRow] = {}
         self._dead_letters: dict[tuple[int, int], DeadLetterRow] = {}
+        self.audit_records: dict[int, bytes] = {}
         self.deleted_dead_letters: set[tuple[int, int]] = set()
         """The keys of dead letters that the next flush deletes. Reads already treat them as
         deleted.
@@ -65,6 +66,7 @@ class WriteBuffer:
         for dead_letter in batch.dead_letters:
             self._dead_letters[dead_letter.log_index, dead_letter.position] = dead_letter
         self.deleted_dead_letters.update(batch.letters_gone)
+        self.audit_records.update(batch.audit_records)
 
     def ready(self) -> tuple[Batch, ...]:
         """Return the batches that can be flushed, oldest first.
@@ -102,6 +104,8 @@ class WriteBuffer:
             if self._dead_letters.get((dead_letter.log_index, dead_letter.position)) is dead_letter:
                 del self._dead_letters[dead_letter.log_index, dead_letter.position]
         self.deleted_dead_letters.difference_update(batch.letters_gone)
+        for sequence, _ in batch.audit_records:
+            self.audit_records.pop(sequence, None)
 
     def payload(self, execution: str, slot: str) -> PayloadRow | None:
         """Return the latest buffered row for an execution's payload named `slot`, or None.

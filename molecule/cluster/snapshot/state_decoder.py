@@ -11,7 +11,13 @@ from typing import Final
 
 from molecule.cluster.lifecycle import deadline_breaches, dedup_window, subscriptions
 from molecule.cluster.node_handlers import upgrade_commands
-from molecule.cluster.rules import connection_gates, listener_routes, retention, run_queues
+from molecule.cluster.rules import (
+    audit_log,
+    connection_gates,
+    listener_routes,
+    retention,
+    run_queues,
+)
 from molecule.cluster.snapshot import (
     access_rows,
     alert_rows,
@@ -320,6 +326,7 @@ READERS: Final[Mapping[str, Callable[[ClusterState, str, bytes], None]]] = {
     "baselines": baseline_rows.restore,
     "credentials": credential_rows.restore,
     "access": access_rows.restore,
+    "audit_chain": audit_log.restore,
     **override_rows.READERS,
     "upgrades": upgrade_commands.restore,
     **alert_rows.READERS,

@@ -10,7 +10,7 @@ from typing import Final
 
 from molecule.cluster.lifecycle import deadline_breaches, subscriptions
 from molecule.cluster.node_handlers import upgrade_commands
-from molecule.cluster.rules import listener_routes, retention
+from molecule.cluster.rules import audit_log, listener_routes, retention
 from molecule.cluster.snapshot import (
     access_rows,
     alert_rows,
@@ -70,6 +70,7 @@ def all_rows(state: ClusterState) -> Iterator[Row]:
         ("letters", list(state.letters)),
         ("credentials", [row_codec.join_row_key(name) for name in state.credentials]),
         ("access", access_rows.keys(state)),
+        ("audit_chain", [""] if state.audit.last else []),
         ("upgrades", [str(rules) for rules in state.upgrades]),
         ("alerts", list(state.alerts.fired)),
         ("silences", list(state.alerts.silences)),
@@ -368,6 +369,7 @@ _ENCODERS: Final[Mapping[str, Callable[[ClusterState, str], bytes | None]]] = {
     "baselines": baseline_rows.encode,
     "credentials": credential_rows.encode,
     "access": access_rows.encode,
+    "audit_chain": audit_log.encode,
     **override_rows.ENCODERS,
     "upgrades": upgrade_commands.encode,
     **alert_rows.ENCODERS,

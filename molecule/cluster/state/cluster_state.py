@@ -46,6 +46,7 @@ from molecule.cluster.state.restore_records import (
 from molecule.cluster.state.retained_documents import DocumentUse, RetainedExecution
 from molecule.cluster.state.upgrade import Upgrade
 from molecule.model.alerting.deadline import Breaches, Deadline
+from molecule.model.encoding.audit_chain import AuditChain
 from molecule.model.naming.ids import (
     Digest,
     Epoch,
@@ -389,6 +390,7 @@ class ClusterState:
 
     credentials: dict[CredentialName, Credential] = field(default_factory=dict)
     access: AccessRecords = field(default_factory=AccessRecords)
+    audit: AuditChain = field(default_factory=AuditChain)
     credentials_version: int = 0
     """Counter of credential changes. The next credential that is set gets the next number."""
 

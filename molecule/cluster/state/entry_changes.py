@@ -144,6 +144,10 @@ class Changes:
     dead_letters: list[DeadLetterRow] = field(default_factory=list)
     purged_dead_letters: list[tuple[int, int]] = field(default_factory=list)
     """The (index, number) keys of purged dead letters, whose rows must be deleted."""
+    audit_records: list[tuple[int, bytes]] = field(default_factory=list)
+    """New records of the audit log, with their sequence numbers."""
+    audit_expired: int = 0
+    """The sequence number up to which audit records must be deleted, or 0."""
     transitions: list[Transition] = field(default_factory=list)
     documents: dict[Digest, int] = field(default_factory=dict)
     """The new reference count of each document whose count this entry changed."""

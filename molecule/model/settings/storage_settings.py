@@ -72,6 +72,12 @@ class Retention(Settings):
     failed_documents_ms: int = _retention_field(30)
     timelines_ms: int = _retention_field(30)
     history_ms: int = _retention_field(90)
+    audit_ms: int = Field(
+        365 * _DAY_MS,
+        ge=1_000,
+        le=_TEN_YEARS_MS,
+        description="How long audit records are kept. They are never purged early.",
+    )
     completed_documents_bytes_max: int = _size_limit_field(20 * _GB)
     failed_documents_bytes_max: int = _size_limit_field(20 * _GB)
     timelines_bytes_max: int = _size_limit_field(10 * _GB)

@@ -16,6 +16,8 @@ def entry_batch(changes: cluster.Changes) -> storage.Batch:
         payloads=tuple(_payload_row(row) for row in changes.payloads),
         dead_letters=tuple(_dead_letter_row(row) for row in changes.dead_letters),
         letters_gone=tuple(changes.purged_dead_letters),
+        audit_records=tuple(changes.audit_records),
+        audit_expired=changes.audit_expired,
     )
 
 
