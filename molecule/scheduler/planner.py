@@ -8,7 +8,7 @@ that it plans, not on the size of the backlog.
 
 import heapq
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import groupby, islice
 
@@ -20,7 +20,13 @@ from molecule.cluster.state.cluster_state import ClusterState, Lane
 from molecule.cluster.state.execution import NO_NODE, Execution
 from molecule.config import Limits, Timing
 from molecule.model.naming.ids import ExecutionId
-from molecule.scheduler import fair_share, gate_releases, node_cleanup, trigger_placement
+from molecule.scheduler import (
+    fair_share,
+    gate_releases,
+    node_cleanup,
+    tenant_share,
+    trigger_placement,
+)
 from molecule.scheduler import liveness as judging
 from molecule.scheduler.fair_share import Claim
 from molecule.scheduler.liveness import Liveness
@@ -208,11 +214,7 @@ def _failure_command(state: ClusterState, execution: ExecutionId, code: str) -> 
 def _assignments(
     state: ClusterState, selector: NodeSelector, moment: Moment, *, limits: Limits
 ) -> Iterator[PlannedCommand]:
-    """Yield assignments by priority, then by fair share between processes.
-
-    Within a process, executions that have already started go first. They do not go ahead of other
-    processes, because an execution that waits often would return again and again and starve them.
-    """
+    """Yield assignments by fair share between tenants."""
     if not selector.has_free_slot():
         return
     open_ = [
@@ -220,6 +222,24 @@ def _assignments(
         for lane in state.lanes
         if not run_queues.is_paused(state, lane.environment, lane.process)
     ]
+    yield from tenant_share.interleave(
+        state, open_, lambda own: _tenant_assignments(state, own, selector, moment, limits=limits)
+    )
+
+
+def _tenant_assignments(
+    state: ClusterState,
+    open_: Sequence[Lane],
+    selector: NodeSelector,
+    moment: Moment,
+    *,
+    limits: Limits,
+) -> Iterator[PlannedCommand]:
+    """Yield assignments by priority, then by fair share between processes.
+
+    Within a process, executions that have already started go first. They do not go ahead of other
+    processes, because an execution that waits often would return again and again and starve them.
+    """
     order = sorted(open_, key=lambda lane: (-lane.priority, lane))
     for _, lanes in groupby(order, key=lambda lane: lane.priority):
         turns = fair_share.build_claims(state, lanes, slots=selector.total_slots())

@@ -11,7 +11,13 @@ from dataclasses import dataclass, field
 from itertools import islice, takewhile
 from typing import Any, Final
 
-from molecule.cluster.rules import child_executions, connection_gates, rate_limiter, run_queues
+from molecule.cluster.rules import (
+    child_executions,
+    connection_gates,
+    quotas,
+    rate_limiter,
+    run_queues,
+)
 from molecule.cluster.state.cluster_state import ClusterState, Node
 from molecule.cluster.state.concurrency_key import Straggler
 from molecule.cluster.state.connection import Connection
@@ -71,6 +77,11 @@ def pending_causes(
     if paused is not None:
         yield paused
     if paused is not None or not execution.ready_serial:
+        return
+    if quotas.is_at_running_quota(state, execution.environment):
+        running = quotas.usage_of(state, execution.environment).running
+        text = f"environment {execution.environment} is at its quota of running executions"
+        yield Cause(f"{text}, with {running} running", facts={"reason": "quota"})
         return
     choice = node_selection.explain(
         state, execution, Liveness(), now_ms=0, timing=_TIMING, slow_start=slow_start
@@ -266,10 +277,12 @@ def _work_ahead(state: ClusterState, execution: Execution) -> tuple[dict[str, in
     share of the slots.
     """
     mine = run_queues.lane_of(execution)
+    tenant = quotas.tenant_of(state, mine.environment)
     lanes = [
         lane
         for lane in state.lanes
         if not run_queues.is_paused(state, lane.environment, lane.process)
+        and quotas.tenant_of(state, lane.environment) == tenant
     ]
     higher = sum(len(state.lanes[lane]) for lane in lanes if lane.priority > mine.priority)
     lane = islice(state.lanes.get(mine, {}), _COUNTED_MAX)

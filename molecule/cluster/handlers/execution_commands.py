@@ -30,6 +30,7 @@ from molecule.cluster.rules import (
     http_responses,
     notification_outbox,
     placement,
+    quotas,
     run_queues,
     step_records,
     stragglers,
@@ -95,6 +96,8 @@ def _assignment_blocker(state: ClusterState, execution: Execution, node: Node) -
         return "key_held"
     if run_queues.is_paused(state, execution.environment, execution.process):
         return "paused"
+    if quotas.is_at_running_quota(state, execution.environment):
+        return "quota"
     if not execution.started_at_ms and 0 < execution.expires_at_ms <= state.time_ms:
         return "expired"
     if execution.progress is not None and execution.progress.held_for not in (NO_NODE, node.id):

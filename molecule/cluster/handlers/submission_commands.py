@@ -24,6 +24,7 @@ from molecule.cluster.rules import (
     maintenance_mode,
     overlap_policy,
     placement,
+    quotas,
     retention,
     run_queues,
 )
@@ -53,10 +54,10 @@ _RESERVED_ID_CHARACTERS: Final = frozenset({part_ids.SEPARATOR, "/"})
 def submit_external(
     state: ClusterState, command: wire.SubmitExecution, changes: Changes
 ) -> Outcome:
-    """Submit new external work, which maintenance mode or a deleted process may reject.
+    """Submit new external work, which maintenance mode, a quota or a deleted process may reject.
 
-    Maintenance never rejects work started by an accepted execution, and a known idempotency key
-    still gets its original outcome.
+    Maintenance and quotas never reject work started by an accepted execution, and a known
+    idempotency key still gets its original outcome.
     """
     rejection = maintenance_mode.rejection(state)
     deployment = state.deployments.get((command.environment, ProcessName(command.process)))
@@ -66,7 +67,7 @@ def submit_external(
         rejection = Rejected("process_deleted")
     if rejection is not None and _repeat_outcome(state, command) is None:
         return rejection
-    return submit_execution(state, command, changes)
+    return submit_execution(state, command, changes, is_external=True)
 
 
 def submit_execution(
@@ -75,6 +76,7 @@ def submit_execution(
     changes: Changes,
     *,
     ignore_overlap: bool = False,
+    is_external: bool = False,
 ) -> Outcome:
     """Accept an execution, once per idempotency key.
 
@@ -101,11 +103,15 @@ def submit_execution(
         refusal = refusal or event_reruns.check_redrive(state, command)
     elif not ignore_overlap:
         refusal = refusal or overlap_policy.check_skip(state, version, command)
+    if is_external:
+        refusal = refusal or _quota_rejection(state, command, state.time_ms)
     if refusal is not None:
         if refusal.reason == "overloaded":
             changes.overloaded_triggers.add(command.trigger_token)
         return refusal
 
+    if is_external:
+        quotas.charge_rate(state, command.environment, changes)
     for older in (
         ()
         if is_redrive or ignore_overlap
@@ -242,15 +248,32 @@ def limit_reached(state: ClusterState, name: DeploymentName) -> str:
     open_ = len(state.executions) + len(state.key_holds) + len(state.stragglers)
     if open_ >= state.bounds.pending_executions_max:
         return "pending_executions_max"
+    if quotas.exceeds_tenant_share(
+        state, name[0], free=state.bounds.pending_executions_max - open_
+    ):
+        return quotas.TENANT_SHARE
     share = state.shares.get(name)
     is_full = share is not None and share.open >= state.bounds.pending_per_process_max
     return "pending_per_process_max" if is_full else ""
 
 
-def is_overloaded(state: ClusterState, command: wire.SubmitExecution) -> bool:
-    """Return whether the submission would be rejected because too many executions are open."""
+def _quota_rejection(
+    state: ClusterState, command: wire.SubmitExecution, time_ms: int | None
+) -> Rejected | None:
+    is_stored = bool(command.item.queue) or command.HasField("redrive")
+    return quotas.rejection(state, command.environment, time_ms=time_ms, is_stored=is_stored)
+
+
+def is_overloaded(
+    state: ClusterState, command: wire.SubmitExecution, *, time_ms: int | None = None
+) -> bool:
+    """Return whether the submission would be rejected for a limit on open executions or a quota.
+
+    The rate quota is checked only if the current time is given, because the state's own time
+    stands still while no entry commits.
+    """
     name = (command.environment, ProcessName(command.process))
-    if not limit_reached(state, name):
+    if not limit_reached(state, name) and _quota_rejection(state, command, time_ms) is None:
         return False
     return _repeat_outcome(state, event_reruns.as_rerun(state, command)) is None
 

@@ -8,7 +8,7 @@ Invariant: each index and counter matches the tables.
 from collections import Counter
 from collections.abc import Iterator
 
-from molecule.cluster.invariants import override_checks, queue_checks
+from molecule.cluster.invariants import override_checks, queue_checks, usage_checks
 from molecule.cluster.lifecycle import transitions
 from molecule.cluster.rules import (
     dead_letter_resolution,
@@ -112,6 +112,7 @@ def _check_owners(state: ClusterState) -> Iterator[str]:
             yield f"open executions of {name}: counted {share.open}, recounted {live[name]}"
         if share.held != held[name]:
             yield f"slots used by {name}: counted {share.held}, recounted {held[name]}"
+    yield from usage_checks.check(state)
 
 
 def _check_lanes(state: ClusterState) -> Iterator[str]:

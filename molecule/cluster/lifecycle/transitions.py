@@ -53,7 +53,7 @@ def accept(state: ClusterState, execution: Execution, changes: Changes) -> None:
     state.keys[execution.idempotency_key] = execution.id
     state.totals["accepted"] += 1
     state.counts[_S.PENDING] += 1
-    run_queues.share_of(state, execution).open += 1
+    run_queues.count_open(state, execution, 1)
     execution.changed_at_ms = state.time_ms
     if execution.deadline_at_ms:
         state.deadlines.add(execution.deadline_at_ms, execution.id)
@@ -341,7 +341,7 @@ def _remove_finished(
     run_queues.leave_key(state, execution, changes)
     child_executions.detach(state, execution, changes)
     del state.executions[execution.id]
-    run_queues.share_of(state, execution).open -= 1
+    run_queues.count_open(state, execution, -1)
     dedup_window.remember(state, execution, run_queues.version_of(state, execution), changes)
     retention.retain(state, execution, changes, result=result, serial=state.serial_last)
     group = state.groups.get(execution.group)

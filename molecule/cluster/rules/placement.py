@@ -4,12 +4,12 @@ A hint is the node on which a submission asks to start immediately. Otherwise th
 among the eligible nodes.
 
 Invariant: a hint is honoured only if it overtakes no waiting execution of equal or higher priority
-that could run on that node.
+that could run on that node, and none of another tenant.
 """
 
 from collections.abc import Iterable
 
-from molecule.cluster.rules import overlap_policy, run_queues
+from molecule.cluster.rules import overlap_policy, quotas, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Node, Version
 from molecule.cluster.state.concurrency_key import KeyName
 from molecule.model.naming.ids import NodeId
@@ -82,6 +82,8 @@ def immediate_start_blocker(
         return "zone" if is_outside_zone(version, node) else "labels"
     if run_queues.is_paused(state, command.environment, version.process):
         return "paused"
+    if quotas.is_at_running_quota(state, command.environment):
+        return "quota"
     key = overlap_policy.effective_key(version, command)
     if key:
         # A key is known to be free only if no execution holds or awaits it.
@@ -89,9 +91,19 @@ def immediate_start_blocker(
         if name in state.key_queues or name in state.key_holds or name in state.key_stragglers:
             return "key_held"
     priority = overlap_policy.priority_of(version, command)
+    return "others_wait" if _overtakes(state, command.environment, priority, node) else ""
+
+
+def _overtakes(state: ClusterState, environment: str, priority: int, node: Node) -> bool:
+    """Return whether a waiting execution has a better claim to a slot of `node`."""
+    tenant = quotas.tenant_of(state, environment)
     for lane in state.lanes:
-        if lane.priority < priority or run_queues.is_paused(state, lane.environment, lane.process):
+        if lane.priority < priority and quotas.tenant_of(state, lane.environment) == tenant:
+            continue
+        if run_queues.is_paused(state, lane.environment, lane.process):
+            continue
+        if quotas.is_at_running_quota(state, lane.environment):
             continue
         if fits(state, lane.environment, state.versions[lane.process, lane.version], node):
-            return "others_wait"
-    return ""
+            return True
+    return False

@@ -9,7 +9,7 @@ Invariant: only finished executions are tracked, in completion order.
 from collections import OrderedDict
 from typing import Final
 
-from molecule.cluster.rules import document_refs
+from molecule.cluster.rules import document_refs, quotas
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, PayloadSummary
@@ -25,6 +25,8 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 RULES: Final = 5
 """First rules version with per-process retention cutoffs."""
+_ENVIRONMENT_RULES: Final = 7
+"""First rules version that records the environment of every retained execution."""
 
 
 def retain_ms(state: ClusterState, options: wire.VersionOptions) -> int:
@@ -74,11 +76,22 @@ def retain(
         else None
     )
     changes.dirty.mark("retained", execution.id)
-    state.retained[name][execution.id] = RetainedExecution(
-        execution.id, name, state.time_ms, serial, digests, owner
+    environment = (
+        execution.environment if owner or state.rules_version >= _ENVIRONMENT_RULES else ""
     )
+    record = RetainedExecution(
+        execution.id, name, state.time_ms, serial, digests, owner, environment
+    )
+    state.retained[name][execution.id] = record
+    _count_storage(state, record, 1)
     if owner is not None:
         state.retained_of.setdefault(owner, OrderedDict())[execution.id] = None
+
+
+def _count_storage(state: ClusterState, record: RetainedExecution, change: int) -> None:
+    if record.environment:
+        size_bytes = quotas.documents_bytes(state, record.digests)
+        quotas.counters(state, record.environment).documents_bytes += change * size_bytes
 
 
 def _uses_process_cutoff(state: ClusterState, execution: Execution) -> bool:
@@ -88,10 +101,11 @@ def _uses_process_cutoff(state: ClusterState, execution: Execution) -> bool:
 
 
 def rebuild_index(state: ClusterState) -> None:
-    """Rebuild the per-process index of retained executions."""
+    """Rebuild the per-process index of retained executions, and count their storage."""
     state.retained_of.clear()
     every = [record for table in state.retained.values() for record in table.values()]
     for record in sorted(every, key=lambda record: record.serial):
+        _count_storage(state, record, 1)
         if record.owner is not None:
             state.retained_of.setdefault(record.owner, OrderedDict())[record.id] = None
 
@@ -150,4 +164,5 @@ def _release(state: ClusterState, changes: Changes, record: RetainedExecution) -
         del process_ids[record.id]
         if not process_ids:
             del state.retained_of[record.owner]
+    _count_storage(state, record, -1)
     document_refs.release(state, changes, record.digests)

@@ -10,6 +10,7 @@ from collections import OrderedDict
 from itertools import islice, takewhile
 from typing import Final
 
+from molecule.cluster.rules import quotas
 from molecule.cluster.state.cluster_state import ClusterState, Lane, Share, Version
 from molecule.cluster.state.concurrency_key import KeyName
 from molecule.cluster.state.entry_changes import Changes
@@ -148,6 +149,12 @@ def share_of(state: ClusterState, execution: Execution) -> Share:
     return state.shares.setdefault((execution.environment, execution.process), Share())
 
 
+def count_open(state: ClusterState, execution: Execution, change: int) -> None:
+    """Count an accepted (1) or finished (-1) execution for its process and its environment."""
+    share_of(state, execution).open += change
+    quotas.count_unfinished(state, execution, change)
+
+
 def charge_share(state: ClusterState, execution: Execution) -> None:
     """Count a new assignment in the fair-share accounting of the execution's process.
 
@@ -156,6 +163,9 @@ def charge_share(state: ClusterState, execution: Execution) -> None:
     share = share_of(state, execution)
     share.held += 1
     share.token_last = max(share.token_last, execution.token)
+    usage = quotas.counters(state, execution.environment)
+    usage.running += 1
+    usage.token_last = execution.token
     # An idle process resumes at the current virtual time, so idling earns no credit.
     state.turn = max(share.virtual_time, state.turn)
     share.virtual_time = state.turn + TURN // weight_of(
@@ -203,6 +213,7 @@ def is_held_by_restore(state: ClusterState, execution: Execution) -> bool:
 def release_share(state: ClusterState, execution: Execution) -> None:
     """Decrement the slots held by the execution's process, for fair-share scheduling."""
     state.shares[execution.environment, execution.process].held -= 1
+    state.usage[execution.environment].running -= 1
 
 
 def leave_lane(state: ClusterState, execution: Execution) -> None:

@@ -264,6 +264,7 @@ def _load_retained(state: ClusterState, key: str, value: bytes) -> None:
         row.serial,
         tuple(Digest(digest) for digest in row.digests),
         (row.environment, ProcessName(row.process)) if row.process else None,
+        row.environment,
     )
 
 
@@ -348,7 +349,7 @@ def _rebuild_indexes(state: ClusterState) -> None:
         _share_strings(state, execution)
         state.keys[execution.idempotency_key] = execution.id
         state.counts[execution.state] += 1
-        run_queues.share_of(state, execution).open += 1
+        run_queues.count_open(state, execution, 1)
         if execution.deadline_at_ms and execution.state not in PARKED:
             state.deadlines.add(execution.deadline_at_ms, execution.id)
         never_began = execution.state is _S.PENDING and not execution.started_at_ms

@@ -282,7 +282,7 @@ def _encode_retained(state: ClusterState, key: str) -> bytes | None:
     record = retention.find(state, ExecutionId(key))
     if record is None:
         return None
-    environment, process = record.owner or ("", "")
+    environment, process = record.owner or (record.environment, "")
     return state_pb2.RetainedRow(
         id=record.id,
         retention_class=record.retention_class,

@@ -33,6 +33,7 @@ from molecule.cluster.state.listener import Listener
 from molecule.cluster.state.node_admission import Admission, JoinToken
 from molecule.cluster.state.operator_controls import OperatorControls
 from molecule.cluster.state.queue_item import ItemQueue, QueueName
+from molecule.cluster.state.quota import Usage
 from molecule.cluster.state.replicated_limits import Bounds
 from molecule.cluster.state.restore_records import (
     FIRST_GENERATION,
@@ -412,6 +413,8 @@ class ClusterState:
     in flight.
     """
     shares: dict[DeploymentName, Share] = field(default_factory=dict)
+    usage: dict[str, Usage] = field(default_factory=dict)
+    """The counters for quotas, by environment."""
     turn: int = 0
     """The fair-share virtual time of the last scheduled process. A process that was idle resumes
     from this value, so idling earns no credit.

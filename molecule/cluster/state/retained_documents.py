@@ -31,3 +31,5 @@ class RetainedExecution:
     """The (environment, process) whose `retain` option also limits how long the documents are kept;
     None if only cluster-wide retention applies.
     """
+    environment: str = ""
+    """The environment whose storage the documents count toward; empty if it was not recorded."""

@@ -52,6 +52,7 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
         "the concurrency key is held by a finished execution whose worker may still be running"
     ),
     "paused": "an operator paused the process",
+    "quota": "the environment is at its quota of running executions",
     "others_wait": "other executions that this node could run are already waiting",
     # Why a node was assigned
     "hint": ("started immediately on the accepting node, because no other execution was ahead"),

@@ -9,6 +9,7 @@ the same error at every entry point.
 from collections.abc import Mapping
 from typing import Any, Final
 
+from molecule.cluster.rules import quotas
 from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.model.errors import (
     AlreadyExists,
@@ -56,6 +57,31 @@ ERRORS: Final[Mapping[str, tuple[type[MoleculeError], str]]] = {
         "another execution already has the ID {execution}: submit again",
     ),
     "overloaded": (Overloaded, "the number of open executions has reached the limit {limit}"),
+    "quota_tenant_share": (
+        Overloaded,
+        (
+            "environment {environment} has used up its share of the cluster's backlog "
+            "(tenant_share): retry when some of its executions have finished"
+        ),
+    ),
+    "quota_backlog": (
+        Overloaded,
+        (
+            "environment {environment} has reached its backlog quota of {allowed} unfinished "
+            "executions: retry when some have finished"
+        ),
+    ),
+    "quota_rate": (
+        Overloaded,
+        "environment {environment} has reached its rate quota: retry in {retry_after_ms} ms",
+    ),
+    "quota_storage": (
+        Overloaded,
+        (
+            "environment {environment} has reached its storage quota of {allowed} bytes: empty "
+            "its queues or tables, shorten `retain`, or ask a cluster administrator to raise it"
+        ),
+    ),
     "overlap": (
         Overlap,
         "{process} skips overlapping executions, and {execution} has not finished",
@@ -249,6 +275,10 @@ def rejection_error(
     reason = rejected.reason
     if reason == "invalid" and "made_at_ms" in facts:
         reason = _KEY_IN_FUTURE
+    if facts.get("limit") == quotas.TENANT_SHARE:
+        facts["quota"] = quotas.TENANT_SHARE
+    if reason == "overloaded" and "quota" in facts:
+        reason = f"quota_{facts['quota']}"
     error_type, template = ERRORS.get(
         reason, (default_error, "the cluster rejected the request: {reason}")
     )
