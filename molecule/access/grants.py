@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
+from functools import lru_cache
 from typing import Final
 
 ANY: Final = "*"
@@ -52,13 +53,17 @@ class Right:
 
     def includes(self, permission: str) -> bool:
         """Return whether the right gives this permission for any resource."""
-        return any(fnmatchcase(permission, pattern) for pattern in self.permissions)
+        return _includes(self.permissions, permission)
 
     def covers(self, resource: Resource) -> bool:
         """Return whether all of `resource` is within the right's environment and processes."""
         return _covers(self.environment, resource.environment) and _covers(
             self.process, resource.process
         )
+
+    def overlaps(self, environment: str) -> bool:
+        """Return whether the right applies to at least a part of the environment."""
+        return _covers(self.environment, environment)
 
 
 def resolve(grants: Iterable[Grant], roles: Mapping[str, Role]) -> tuple[Right, ...]:
@@ -68,6 +73,11 @@ def resolve(grants: Iterable[Grant], roles: Mapping[str, Role]) -> tuple[Right, 
         for grant in grants
         if grant.role in roles
     )
+
+
+@lru_cache(maxsize=4096)
+def _includes(patterns: tuple[str, ...], permission: str) -> bool:
+    return any(fnmatchcase(permission, pattern) for pattern in patterns)
 
 
 def _covers(pattern: str, name: str) -> bool:

@@ -1,7 +1,7 @@
-"""Decide whether an actor may perform an action.
+"""Decide whether an actor has a permission for a resource.
 
 Entry points identify the actor and call this policy. They make no authorization decisions
-themselves. There are no roles: the admin token may do everything.
+themselves.
 
 Invariant: anything not explicitly allowed here is denied.
 """
@@ -12,34 +12,6 @@ from typing import Final
 
 from molecule.access.grants import CLUSTER, Resource, Right
 from molecule.model.errors import Denied, Forbidden, Unauthenticated
-
-
-class Action(StrEnum):
-    """An operation that an actor can request from the cluster."""
-
-    SUBMIT = "execution.submit"
-    CANCEL = "execution.cancel"
-    RESOLVE = "execution.resolve"
-    RELEASE = "execution.release"
-    FAIL = "execution.fail"
-    SIGNAL = "execution.signal"
-    DECIDE = "approval.decide"
-    APPLY = "process.apply"
-    DRAIN = "node.drain"
-    PAUSE = "process.pause"
-    STEER = "connection.steer"
-    STEER_TRIGGER = "trigger.steer"
-    STEER_QUEUE = "queue.steer"
-    MAINTAIN = "cluster.maintain"
-    SETTLE = "deadletter.settle"
-    EDIT_TABLE = "table.edit"
-    SET_CREDENTIAL = "credential.set"
-    PURGE = "retention.purge"
-    HANDLE_ALERT = "alert.handle"
-    BACKUP = "cluster.backup"
-    MEMBERS = "cluster.members"
-    READ = "read"
-    READ_HEALTH = "health.read"
 
 
 class ActorKind(StrEnum):
@@ -79,9 +51,6 @@ class Actor:
 ADMIN: Final = Actor(ActorKind.TOKEN, "admin", rights=(Right(("*",)),))
 ANONYMOUS: Final = Actor(ActorKind.ANONYMOUS, "")
 
-_PUBLIC_ACTIONS: Final = frozenset({Action.READ_HEALTH})
-_SUBMITTERS: Final = frozenset({ActorKind.TRIGGER, ActorKind.EXECUTION})
-
 
 def allows(actor: Actor, permission: str, resource: Resource = CLUSTER) -> bool:
     """Return whether `actor` has the permission for all of `resource`."""
@@ -90,38 +59,46 @@ def allows(actor: Actor, permission: str, resource: Resource = CLUSTER) -> bool:
     ) and (actor.owner is None or allows(actor.owner, permission, resource))
 
 
+def allows_somewhere(actor: Actor, permission: str, environment: str | None = None) -> bool:
+    """Return whether `actor` has the permission for anything, in `environment` if it is given."""
+    return any(
+        right.includes(permission) and (environment is None or right.overlaps(environment))
+        for right in actor.rights
+    ) and (actor.owner is None or allows_somewhere(actor.owner, permission, environment))
+
+
 def require(actor: Actor, permission: str, resource: Resource = CLUSTER) -> None:
     """Raise `Denied`, naming the permission, unless `actor` has it for all of `resource`."""
-    if allows(actor, permission, resource):
-        return
+    if not allows(actor, permission, resource):
+        raise denial(actor, permission, describe(resource))
+
+
+def require_somewhere(actor: Actor, permission: str, environment: str | None = None) -> None:
+    """Raise `Denied` unless `allows_somewhere` is true."""
+    if not allows_somewhere(actor, permission, environment):
+        where = "in any environment" if environment is None else describe(Resource(environment))
+        raise denial(actor, permission, where)
+
+
+def require_signed_in(actor: Actor) -> None:
+    """Raise `Unauthenticated` if the caller has sent no credentials."""
     if actor.kind is ActorKind.ANONYMOUS:
-        raise Unauthenticated(
+        raise denial(actor, "this request", "")
+
+
+def describe(resource: Resource) -> str:
+    """Return the words that name a resource in a denial."""
+    where = f"in environment {resource.environment}" if resource.environment else "on the cluster"
+    return f"for process {resource.process} {where}" if resource.process else where
+
+
+def denial(actor: Actor, permission: str, where: str) -> Denied:
+    """Return the error for an actor who lacks a permission."""
+    if actor.kind is ActorKind.ANONYMOUS:
+        return Unauthenticated(
             f"{permission} requires an API token: send it as 'Authorization: Bearer …'"
         )
-    where = f"in environment {resource.environment}" if resource.environment else "on the cluster"
-    if resource.process:
-        where = f"for process {resource.process} {where}"
-    raise Forbidden(
+    return Forbidden(
         f"{actor.kind.value} {actor.name} does not have the permission {permission} {where}",
         permission=permission,
     )
-
-
-def check(actor: Actor, action: Action) -> None:
-    """Raise `Denied` if `actor` may not perform `action`."""
-    error = denial(actor, action)
-    if error is not None:
-        raise error
-
-
-def denial(actor: Actor, action: Action) -> Denied | None:
-    """Return the error to report if `actor` may not perform `action`, otherwise None."""
-    if action in _PUBLIC_ACTIONS or actor == ADMIN:
-        return None
-    if actor.kind in _SUBMITTERS and action is Action.SUBMIT:
-        return None
-    if actor.kind is ActorKind.ANONYMOUS:
-        return Unauthenticated(
-            f"{action.value} requires an API token: send it as 'Authorization: Bearer …'"
-        )
-    return Forbidden(f"{actor.kind.value} {actor.name} does not have the permission {action.value}")

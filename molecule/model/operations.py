@@ -10,12 +10,19 @@ which may run different releases. Never rename or reuse one.
 from dataclasses import KW_ONLY, dataclass
 from typing import Any, Final, Generic, NotRequired, TypedDict, TypeVar
 
+from molecule.model.operation_scopes import Scope
+
 ArgumentsT = TypeVar("ArgumentsT")
 
 PUBLIC: Final = "public"
 """Marks an operation that needs no credentials, such as signing in."""
 SIGNED_IN: Final = "signed-in"
 """Marks an operation that any authenticated caller may request. Its handler checks the rest."""
+
+SUBMIT: Final = "execution.submit"
+"""The permission to start or retry an execution, which has its own call and no `Operation`."""
+USE_CONNECTION: Final = "connection.use"
+"""The permission to deploy or dry-run a process that uses a connection, or to change it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,8 +32,10 @@ class Operation:
     name: str
     """The name on the wire: `ReadRequest.resource` or `ActRequest.action`."""
     _: KW_ONLY
-    permission: str = ""
+    permission: str
     """The permission that the caller needs, such as `execution.cancel`; `PUBLIC`; `SIGNED_IN`."""
+    scope: Scope = Scope.CLUSTER
+    """The resource for which the caller needs the permission."""
     needs_worker: bool = False
     """Whether a worker must process files for the operation, which extends its timeout."""
     internal: bool = False
@@ -79,11 +88,11 @@ class ListenerRequestArguments(TypedDict):
     headers: dict[str, str]
 
 
-GET_HEALTH = ReadOperation("health", internal=True)
-GET_METRICS = ReadOperation("metrics", internal=True)
-LIST_LISTENERS = ReadOperation("listeners", internal=True)
+GET_HEALTH = ReadOperation("health", internal=True, permission=PUBLIC)
+GET_METRICS = ReadOperation("metrics", internal=True, permission="metrics.read")
+LIST_LISTENERS = ReadOperation("listeners", internal=True, permission=PUBLIC)
 AUTHENTICATE_LISTENER_REQUEST = ActionOperation(
-    "admit", ListenerRequestArguments, idempotent=True, internal=True
+    "admit", ListenerRequestArguments, idempotent=True, internal=True, permission=PUBLIC
 )
 
 # Deployments and versions
@@ -116,13 +125,41 @@ class RollbackArguments(ActivationArguments, total=False):
     environment: str
 
 
-GET_VERSION = ReadOperation("version")
-EXPORT_FILES = ReadOperation("sources", needs_worker=True)
+GET_VERSION = ReadOperation("version", permission="version.read", scope=Scope.ANY_DEPLOYMENT)
+EXPORT_FILES = ReadOperation(
+    "sources", needs_worker=True, permission="process.export", scope=Scope.ENVIRONMENT
+)
 # Versions are identified by content, so applying is idempotent.
-APPLY = ActionOperation("apply", ApplyArguments, idempotent=True, needs_worker=True)
-PLAN_APPLY = ActionOperation("plan_apply", ApplyArguments, idempotent=True, needs_worker=True)
-PROMOTE = ActionOperation("promote", PromoteArguments, idempotent=False)
-ROLL_BACK = ActionOperation("rollback", RollbackArguments, idempotent=False)
+APPLY = ActionOperation(
+    "apply",
+    ApplyArguments,
+    idempotent=True,
+    needs_worker=True,
+    permission="process.apply",
+    scope=Scope.PART_OF_ENVIRONMENT,
+)
+PLAN_APPLY = ActionOperation(
+    "plan_apply",
+    ApplyArguments,
+    idempotent=True,
+    needs_worker=True,
+    permission="process.plan",
+    scope=Scope.PART_OF_ENVIRONMENT,
+)
+PROMOTE = ActionOperation(
+    "promote",
+    PromoteArguments,
+    idempotent=False,
+    permission="process.promote",
+    scope=Scope.PROMOTION,
+)
+ROLL_BACK = ActionOperation(
+    "rollback",
+    RollbackArguments,
+    idempotent=False,
+    permission="process.rollback",
+    scope=Scope.PROCESS,
+)
 
 # Processes
 
@@ -165,22 +202,56 @@ class DryRunArguments(TypedDict, total=False):
     at: str | int | None
 
 
-LIST_PROCESSES = ReadOperation("processes", whole_list=True)
-GET_PROCESS = ReadOperation("process")
-PAUSE_PROCESS = ActionOperation("pause", PauseArguments, idempotent=True)
-FREEZE_PROCESS = ActionOperation("freeze", PauseArguments, idempotent=True)
-STOP_PROCESS = ActionOperation("stop", PauseArguments, idempotent=False)
-RESUME_PROCESS = ActionOperation("resume", PauseArguments, idempotent=True)
-SET_LOG_LEVEL = ActionOperation("log_level", LogLevelArguments, idempotent=True)
-SETTLE_KEY = ActionOperation("settle_key", SettleKeyArguments, idempotent=False)
+LIST_PROCESSES = ReadOperation(
+    "processes", whole_list=True, permission="process.list", scope=Scope.FILTERED
+)
+GET_PROCESS = ReadOperation("process", permission="process.read", scope=Scope.ANY_DEPLOYMENT)
+PAUSE_PROCESS = ActionOperation(
+    "pause", PauseArguments, idempotent=True, permission="process.pause", scope=Scope.PROCESS
+)
+FREEZE_PROCESS = ActionOperation(
+    "freeze", PauseArguments, idempotent=True, permission="process.freeze", scope=Scope.PROCESS
+)
+STOP_PROCESS = ActionOperation(
+    "stop", PauseArguments, idempotent=False, permission="process.stop", scope=Scope.PROCESS
+)
+RESUME_PROCESS = ActionOperation(
+    "resume", PauseArguments, idempotent=True, permission="process.resume", scope=Scope.PROCESS
+)
+SET_LOG_LEVEL = ActionOperation(
+    "log_level",
+    LogLevelArguments,
+    idempotent=True,
+    permission="process.log_level",
+    scope=Scope.PROCESS,
+)
+SETTLE_KEY = ActionOperation(
+    "settle_key",
+    SettleKeyArguments,
+    idempotent=False,
+    permission="process.settle_key",
+    scope=Scope.PROCESS,
+)
 DELETE_PROCESS = ActionOperation(
-    "delete_process", ProcessArguments, idempotent=True, needs_worker=True
+    "delete_process",
+    ProcessArguments,
+    idempotent=True,
+    needs_worker=True,
+    permission="process.delete",
+    scope=Scope.PROCESS,
 )
 PLAN_DELETE_PROCESS = ActionOperation(
-    "plan_delete_process", ProcessArguments, idempotent=True, needs_worker=True
+    "plan_delete_process",
+    ProcessArguments,
+    idempotent=True,
+    needs_worker=True,
+    permission="process.plan_delete",
+    scope=Scope.PROCESS,
 )
 # A dry run sends no effects.
-DRY_RUN = ActionOperation("dry_run", DryRunArguments, idempotent=True)
+DRY_RUN = ActionOperation(
+    "dry_run", DryRunArguments, idempotent=True, permission="process.dry_run", scope=Scope.PROCESS
+)
 
 # Executions and approvals
 
@@ -215,18 +286,42 @@ class DecisionArguments(TypedDict):
     comment: NotRequired[str]
 
 
-LIST_EXECUTIONS = ReadOperation("executions")
-GET_EXECUTION = ReadOperation("execution")
-GET_TIMELINE = ReadOperation("timeline")
-EXPLAIN_EXECUTION = ReadOperation("why")
-LIST_APPROVALS = ReadOperation("approvals")
-GET_APPROVAL = ReadOperation("approval")
-CANCEL_EXECUTION = ActionOperation("cancel", ReasonArguments, idempotent=False)
-RELEASE_EXECUTION = ActionOperation("release", ReasonArguments, idempotent=False)
-FAIL_EXECUTION = ActionOperation("fail", ReasonArguments, idempotent=False)
-RESOLVE_EXECUTION = ActionOperation("resolve", ResolveArguments, idempotent=False)
-SEND_SIGNAL = ActionOperation("signal", SignalArguments, idempotent=True)
-DECIDE_APPROVAL = ActionOperation("decide", DecisionArguments, idempotent=True)
+LIST_EXECUTIONS = ReadOperation("executions", permission="execution.list", scope=Scope.FILTERED)
+GET_EXECUTION = ReadOperation("execution", permission="execution.read", scope=Scope.EXECUTION)
+GET_TIMELINE = ReadOperation("timeline", permission="execution.timeline", scope=Scope.EXECUTION)
+EXPLAIN_EXECUTION = ReadOperation("why", permission="execution.explain", scope=Scope.EXECUTION)
+LIST_APPROVALS = ReadOperation("approvals", permission="approval.list", scope=Scope.FILTERED)
+GET_APPROVAL = ReadOperation("approval", permission="approval.read", scope=Scope.APPROVAL)
+CANCEL_EXECUTION = ActionOperation(
+    "cancel",
+    ReasonArguments,
+    idempotent=False,
+    permission="execution.cancel",
+    scope=Scope.EXECUTION,
+)
+RELEASE_EXECUTION = ActionOperation(
+    "release",
+    ReasonArguments,
+    idempotent=False,
+    permission="execution.release",
+    scope=Scope.EXECUTION,
+)
+FAIL_EXECUTION = ActionOperation(
+    "fail", ReasonArguments, idempotent=False, permission="execution.fail", scope=Scope.EXECUTION
+)
+RESOLVE_EXECUTION = ActionOperation(
+    "resolve",
+    ResolveArguments,
+    idempotent=False,
+    permission="execution.resolve",
+    scope=Scope.EXECUTION,
+)
+SEND_SIGNAL = ActionOperation(
+    "signal", SignalArguments, idempotent=True, permission="execution.signal", scope=Scope.EXECUTION
+)
+DECIDE_APPROVAL = ActionOperation(
+    "decide", DecisionArguments, idempotent=True, permission="approval.decide", scope=Scope.APPROVAL
+)
 
 # Dead letters and bulk actions
 
@@ -256,18 +351,39 @@ class BulkArguments(ReasonArguments, total=False):
     id: str
 
 
-LIST_DEAD_LETTERS = ReadOperation("deadletters")
-GET_DEAD_LETTER = ReadOperation("deadletter")
-LIST_BULK_ACTIONS = ReadOperation("bulks", whole_list=True)
-GET_BULK_ACTION = ReadOperation("bulk")
-LIST_BULK_ITEMS = ReadOperation("bulk_items")
-DISCARD_DEAD_LETTER = ActionOperation("discard", ReasonArguments, idempotent=True)
-REDRIVE_DEAD_LETTER = ActionOperation("redrive", RedriveArguments, idempotent=True)
+LIST_DEAD_LETTERS = ReadOperation("deadletters", permission="deadletter.list", scope=Scope.FILTERED)
+GET_DEAD_LETTER = ReadOperation("deadletter", permission="deadletter.read", scope=Scope.DEAD_LETTER)
+LIST_BULK_ACTIONS = ReadOperation(
+    "bulks", whole_list=True, permission="bulk.list", scope=Scope.FILTERED
+)
+GET_BULK_ACTION = ReadOperation("bulk", permission="bulk.read", scope=Scope.BULK_ACTION)
+LIST_BULK_ITEMS = ReadOperation("bulk_items", permission="bulk.items", scope=Scope.BULK_ACTION)
+DISCARD_DEAD_LETTER = ActionOperation(
+    "discard",
+    ReasonArguments,
+    idempotent=True,
+    permission="deadletter.discard",
+    scope=Scope.DEAD_LETTER,
+)
+REDRIVE_DEAD_LETTER = ActionOperation(
+    "redrive",
+    RedriveArguments,
+    idempotent=True,
+    permission="deadletter.redrive",
+    scope=Scope.DEAD_LETTER,
+)
 # Without a client-supplied id, a retry would start a second bulk action.
 START_BULK_ACTION = ActionOperation(
-    "begin_bulk", BulkArguments, idempotent=False, idempotent_with="id"
+    "begin_bulk",
+    BulkArguments,
+    idempotent=False,
+    idempotent_with="id",
+    permission="bulk.start",
+    scope=Scope.BULK_SELECTION,
 )
-STOP_BULK_ACTION = ActionOperation("stop_bulk", ReasonArguments, idempotent=True)
+STOP_BULK_ACTION = ActionOperation(
+    "stop_bulk", ReasonArguments, idempotent=True, permission="bulk.stop", scope=Scope.BULK_ACTION
+)
 
 # Connections and credentials
 
@@ -282,14 +398,46 @@ class OverrideArguments(ReasonArguments, total=False):
 
 CredentialArguments = TypedDict("CredentialArguments", {"value": str, "if": NotRequired[str]})
 
-LIST_CONNECTIONS = ReadOperation("connections", whole_list=True)
-GET_CONNECTION = ReadOperation("connection")
-LIST_CREDENTIALS = ReadOperation("credentials")
-OVERRIDE_CONNECTION = ActionOperation("steer", OverrideArguments, idempotent=True)
-TEST_CONNECTION = ActionOperation("test_connection", NoArguments, idempotent=True)
-SET_CREDENTIAL = ActionOperation("credential_set", CredentialArguments, idempotent=False)
-DELETE_CREDENTIAL = ActionOperation("credential_delete", NoArguments, idempotent=False)
-REWRAP_CREDENTIALS = ActionOperation("credential_wrap", NoArguments, idempotent=True)
+LIST_CONNECTIONS = ReadOperation(
+    "connections", whole_list=True, permission="connection.list", scope=Scope.FILTERED
+)
+GET_CONNECTION = ReadOperation("connection", permission="connection.read", scope=Scope.ENVIRONMENT)
+LIST_CREDENTIALS = ReadOperation("credentials", permission="credential.list", scope=Scope.FILTERED)
+OVERRIDE_CONNECTION = ActionOperation(
+    "steer",
+    OverrideArguments,
+    idempotent=True,
+    permission="connection.override",
+    scope=Scope.ENVIRONMENT,
+)
+TEST_CONNECTION = ActionOperation(
+    "test_connection",
+    NoArguments,
+    idempotent=True,
+    permission="connection.test",
+    scope=Scope.ENVIRONMENT,
+)
+SET_CREDENTIAL = ActionOperation(
+    "credential_set",
+    CredentialArguments,
+    idempotent=False,
+    permission="credential.set",
+    scope=Scope.ENVIRONMENT,
+)
+DELETE_CREDENTIAL = ActionOperation(
+    "credential_delete",
+    NoArguments,
+    idempotent=False,
+    permission="credential.delete",
+    scope=Scope.ENVIRONMENT,
+)
+REWRAP_CREDENTIALS = ActionOperation(
+    "credential_wrap",
+    NoArguments,
+    idempotent=True,
+    permission="credential.rewrap",
+    scope=Scope.ENVIRONMENT,
+)
 
 # Key tables, queues and triggers
 
@@ -304,22 +452,74 @@ class RewindArguments(ReasonArguments, total=False):
     to: str
 
 
-LIST_TABLES = ReadOperation("tables", whole_list=True)
-LIST_ROWS = ReadOperation("rows")
-GET_ROW = ReadOperation("row")
-LIST_QUEUES = ReadOperation("queues", whole_list=True)
-LIST_QUEUE_ITEMS = ReadOperation("items")
-LIST_TRIGGERS = ReadOperation("triggers", whole_list=True)
-GET_TRIGGER = ReadOperation("trigger")
-PUT_ROW = ActionOperation("table_put", RowArguments, idempotent=False)
-DELETE_ROW = ActionOperation("table_delete", NoArguments, idempotent=False)
-PAUSE_QUEUE = ActionOperation("pause_queue", ReasonArguments, idempotent=True)
-RESUME_QUEUE = ActionOperation("resume_queue", ReasonArguments, idempotent=True)
-PURGE_QUEUE = ActionOperation("purge_queue", ReasonArguments, idempotent=False)
-PAUSE_TRIGGER = ActionOperation("pause_trigger", ReasonArguments, idempotent=True)
-RESUME_TRIGGER = ActionOperation("resume_trigger", ReasonArguments, idempotent=True)
-FIRE_TRIGGER = ActionOperation("fire_trigger", ReasonArguments, idempotent=False)
-REWIND_TRIGGER = ActionOperation("rewind_trigger", RewindArguments, idempotent=False)
+LIST_TABLES = ReadOperation(
+    "tables", whole_list=True, permission="table.list", scope=Scope.FILTERED
+)
+LIST_ROWS = ReadOperation("rows", permission="row.list", scope=Scope.ENVIRONMENT)
+GET_ROW = ReadOperation("row", permission="row.read", scope=Scope.ENVIRONMENT)
+LIST_QUEUES = ReadOperation(
+    "queues", whole_list=True, permission="queue.list", scope=Scope.FILTERED
+)
+LIST_QUEUE_ITEMS = ReadOperation("items", permission="queue.items", scope=Scope.ENVIRONMENT)
+LIST_TRIGGERS = ReadOperation(
+    "triggers", whole_list=True, permission="trigger.list", scope=Scope.FILTERED
+)
+GET_TRIGGER = ReadOperation("trigger", permission="trigger.read", scope=Scope.DEPLOYMENT)
+PUT_ROW = ActionOperation(
+    "table_put", RowArguments, idempotent=False, permission="row.put", scope=Scope.ENVIRONMENT
+)
+DELETE_ROW = ActionOperation(
+    "table_delete", NoArguments, idempotent=False, permission="row.delete", scope=Scope.ENVIRONMENT
+)
+PAUSE_QUEUE = ActionOperation(
+    "pause_queue",
+    ReasonArguments,
+    idempotent=True,
+    permission="queue.pause",
+    scope=Scope.ENVIRONMENT,
+)
+RESUME_QUEUE = ActionOperation(
+    "resume_queue",
+    ReasonArguments,
+    idempotent=True,
+    permission="queue.resume",
+    scope=Scope.ENVIRONMENT,
+)
+PURGE_QUEUE = ActionOperation(
+    "purge_queue",
+    ReasonArguments,
+    idempotent=False,
+    permission="queue.purge",
+    scope=Scope.ENVIRONMENT,
+)
+PAUSE_TRIGGER = ActionOperation(
+    "pause_trigger",
+    ReasonArguments,
+    idempotent=True,
+    permission="trigger.pause",
+    scope=Scope.DEPLOYMENT,
+)
+RESUME_TRIGGER = ActionOperation(
+    "resume_trigger",
+    ReasonArguments,
+    idempotent=True,
+    permission="trigger.resume",
+    scope=Scope.DEPLOYMENT,
+)
+FIRE_TRIGGER = ActionOperation(
+    "fire_trigger",
+    ReasonArguments,
+    idempotent=False,
+    permission="trigger.fire",
+    scope=Scope.DEPLOYMENT,
+)
+REWIND_TRIGGER = ActionOperation(
+    "rewind_trigger",
+    RewindArguments,
+    idempotent=False,
+    permission="trigger.rewind",
+    scope=Scope.DEPLOYMENT,
+)
 
 # Alerts and notifications
 
@@ -337,16 +537,30 @@ class AlertTestArguments(ReasonArguments, total=False):
     severity: str
 
 
-LIST_ALERTS = ReadOperation("alerts")
-GET_ALERT = ReadOperation("alert")
-LIST_NOTIFICATION_ROUTES = ReadOperation("routes")
-GET_NOTIFICATION_ROUTE = ReadOperation("route")
-ACKNOWLEDGE_ALERT = ActionOperation("alert_acknowledge", ReasonArguments, idempotent=True)
+LIST_ALERTS = ReadOperation("alerts", permission="alert.list", scope=Scope.FILTERED)
+GET_ALERT = ReadOperation("alert", permission="alert.read", scope=Scope.ALERT)
+LIST_NOTIFICATION_ROUTES = ReadOperation("routes", permission="route.list", scope=Scope.FILTERED)
+GET_NOTIFICATION_ROUTE = ReadOperation("route", permission="route.read", scope=Scope.ENVIRONMENT)
+ACKNOWLEDGE_ALERT = ActionOperation(
+    "alert_acknowledge",
+    ReasonArguments,
+    idempotent=True,
+    permission="alert.acknowledge",
+    scope=Scope.ALERT,
+)
 # A retry would create a second silence. The same applies to test alerts.
-SILENCE_ALERTS = ActionOperation("alert_silence", SilenceArguments, idempotent=False)
-END_SILENCE = ActionOperation("alert_unsilence", NoArguments, idempotent=False)
-TEST_ALERT = ActionOperation("alert_test", AlertTestArguments, idempotent=False)
-TEST_NOTIFICATION_ROUTE = ActionOperation("test_route", NoArguments, idempotent=False)
+SILENCE_ALERTS = ActionOperation(
+    "alert_silence", SilenceArguments, idempotent=False, permission="alert.silence"
+)
+END_SILENCE = ActionOperation(
+    "alert_unsilence", NoArguments, idempotent=False, permission="alert.unsilence"
+)
+TEST_ALERT = ActionOperation(
+    "alert_test", AlertTestArguments, idempotent=False, permission="alert.test"
+)
+TEST_NOTIFICATION_ROUTE = ActionOperation(
+    "test_route", NoArguments, idempotent=False, permission="route.test", scope=Scope.ENVIRONMENT
+)
 
 # Nodes and membership
 
@@ -393,20 +607,28 @@ class TransferArguments(TypedDict, total=False):
     to: str
 
 
-LIST_NODES = ReadOperation("nodes", whole_list=True)
-GET_NODE = ReadOperation("node")
-GET_CHECKUP = ReadOperation("checkup")
-LIST_CERTIFICATES = ReadOperation("certificates")
-PLAN_DRAIN = ActionOperation("plan_drain", NoArguments, idempotent=True)
-DRAIN_NODE = ActionOperation("drain", DrainArguments, idempotent=True)
-UNDRAIN_NODE = ActionOperation("undrain", ReasonArguments, idempotent=True)
-GET_CA_CERTIFICATE = ActionOperation("authority", NoArguments, idempotent=True)
+LIST_NODES = ReadOperation("nodes", whole_list=True, permission="node.list", scope=Scope.FILTERED)
+GET_NODE = ReadOperation("node", permission="node.read", scope=Scope.FILTERED)
+GET_CHECKUP = ReadOperation("checkup", permission="node.checkup")
+LIST_CERTIFICATES = ReadOperation("certificates", permission="certificate.list")
+PLAN_DRAIN = ActionOperation(
+    "plan_drain", NoArguments, idempotent=True, permission="node.plan_drain"
+)
+DRAIN_NODE = ActionOperation("drain", DrainArguments, idempotent=True, permission="node.drain")
+UNDRAIN_NODE = ActionOperation(
+    "undrain", ReasonArguments, idempotent=True, permission="node.undrain"
+)
+GET_CA_CERTIFICATE = ActionOperation("authority", NoArguments, idempotent=True, permission=PUBLIC)
 # Each membership change carries a unique name or digest, so it is idempotent.
-CREATE_JOIN_TOKEN = ActionOperation("token", JoinTokenArguments, idempotent=True)
-ADMIT_NODE = ActionOperation("admit_node", AdmitArguments, idempotent=True)
-JOIN_CLUSTER = ActionOperation("join", JoinArguments, idempotent=True)
-LEAVE_CLUSTER = ActionOperation("leave", LeaveArguments, idempotent=True)
-TRANSFER_LEADERSHIP = ActionOperation("transfer", TransferArguments, idempotent=True)
+CREATE_JOIN_TOKEN = ActionOperation(
+    "token", JoinTokenArguments, idempotent=True, permission="node.invite"
+)
+ADMIT_NODE = ActionOperation("admit_node", AdmitArguments, idempotent=True, permission="node.admit")
+JOIN_CLUSTER = ActionOperation("join", JoinArguments, idempotent=True, permission=PUBLIC)
+LEAVE_CLUSTER = ActionOperation("leave", LeaveArguments, idempotent=True, permission="node.remove")
+TRANSFER_LEADERSHIP = ActionOperation(
+    "transfer", TransferArguments, idempotent=True, permission="cluster.transfer"
+)
 
 # Cluster status, maintenance, retention, backups and upgrades
 
@@ -437,20 +659,38 @@ class ReleaseProcessArguments(ProcessArguments):
     triggers: NotRequired[bool]
 
 
-GET_CLUSTER = ReadOperation("cluster")
-LIST_CHANGES = ReadOperation("changes")
-LIST_POSTMORTEMS = ReadOperation("postmortems")
-GET_POSTMORTEM = ReadOperation("postmortem")
-GET_RETENTION = ReadOperation("retention")
-SET_MAINTENANCE = ActionOperation("maintenance", MaintenanceArguments, idempotent=True)
-# A retention cutoff never moves backwards, so purging is idempotent.
-PURGE_HISTORY = ActionOperation("purge", PurgeArguments, idempotent=True)
-START_BACKUP = ActionOperation("backup", NoArguments, idempotent=False)
-GET_LAST_BACKUP = ActionOperation("last_backup", NoArguments, idempotent=True)
-LIST_HELD_PROCESSES = ActionOperation("held", NoArguments, idempotent=True)
-RELEASE_PROCESS = ActionOperation("release_process", ReleaseProcessArguments, idempotent=True)
-GET_UPGRADE_STATUS = ActionOperation("upgrade_status", NoArguments, idempotent=True)
-CHECK_UPGRADE = ActionOperation(
-    "upgrade_preflight", NoArguments, idempotent=True, needs_worker=True
+GET_CLUSTER = ReadOperation("cluster", permission="cluster.read", scope=Scope.FILTERED)
+LIST_CHANGES = ReadOperation("changes", permission="change.list", scope=Scope.FILTERED)
+LIST_POSTMORTEMS = ReadOperation("postmortems", permission="postmortem.list", scope=Scope.FILTERED)
+GET_POSTMORTEM = ReadOperation("postmortem", permission="postmortem.read", scope=Scope.FILTERED)
+GET_RETENTION = ReadOperation("retention", permission="retention.read")
+SET_MAINTENANCE = ActionOperation(
+    "maintenance", MaintenanceArguments, idempotent=True, permission="cluster.maintain"
 )
-FINALIZE_UPGRADE = ActionOperation("upgrade_finalize", ReasonArguments, idempotent=True)
+# A retention cutoff never moves backwards, so purging is idempotent.
+PURGE_HISTORY = ActionOperation(
+    "purge", PurgeArguments, idempotent=True, permission="retention.purge"
+)
+START_BACKUP = ActionOperation("backup", NoArguments, idempotent=False, permission="backup.start")
+GET_LAST_BACKUP = ActionOperation(
+    "last_backup", NoArguments, idempotent=True, permission="backup.read"
+)
+LIST_HELD_PROCESSES = ActionOperation(
+    "held", NoArguments, idempotent=True, permission="process.list_held", scope=Scope.FILTERED
+)
+RELEASE_PROCESS = ActionOperation(
+    "release_process",
+    ReleaseProcessArguments,
+    idempotent=True,
+    permission="process.release",
+    scope=Scope.PROCESS,
+)
+GET_UPGRADE_STATUS = ActionOperation(
+    "upgrade_status", NoArguments, idempotent=True, permission="upgrade.read"
+)
+CHECK_UPGRADE = ActionOperation(
+    "upgrade_preflight", NoArguments, idempotent=True, needs_worker=True, permission="upgrade.check"
+)
+FINALIZE_UPGRADE = ActionOperation(
+    "upgrade_finalize", ReasonArguments, idempotent=True, permission="upgrade.finalize"
+)

@@ -15,14 +15,15 @@ import orjson
 import structlog
 
 from molecule import __version__
-from molecule.access import policy
-from molecule.access.policy import Action
 from molecule.config import NodeConfig
 from molecule.model import operations
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import Conflict, InvalidConfig, NoLeader, ReadOnly
 from molecule.model.naming.ids import Digest
+from molecule.node.access.api_call import ApiCall
 from molecule.node.access.authentication import Authenticator
+from molecule.node.access.authorizer import Authorizer
+from molecule.node.access.request_guard import RequestGuard
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.leader.trigger_health import TriggerHealthClient
@@ -89,7 +90,7 @@ class ReadOnlyGatewayService(door_pb2_grpc.DoorServicer):
     def __init__(self, config: NodeConfig, opened: OpenedData) -> None:
         self._config = config
         self._state = opened.machine.state
-        self._authenticator = Authenticator.from_file(Path(config.admin_token_file))
+        authenticator = Authenticator.from_file(Path(config.admin_token_file))
         self._metrics = NodeMetrics(software=__version__, limits=config.limits)
         payloads = PayloadStore(
             me=config.id,
@@ -112,6 +113,7 @@ class ReadOnlyGatewayService(door_pb2_grpc.DoorServicer):
             ),
             age_s=lambda: None,
         )
+        self._guard = RequestGuard(authenticator, Authorizer(self._queries.locator))
         self._completions = CompletionWaiter(
             replica=Replica(opened.machine, opened.store, config.limits),
             reads=self._queries,
@@ -130,7 +132,9 @@ class ReadOnlyGatewayService(door_pb2_grpc.DoorServicer):
 
     async def Await(self, request: d.AwaitRequest, _context: Any) -> d.AwaitReply:  # noqa: N802
         """Return the executions' status immediately, since they make no progress here."""
-        policy.check(self._authenticator.actor(request.credentials.bearer), Action.READ)
+        await self._guard.check_executions(
+            request.credentials, operations.GET_EXECUTION.permission, request.executions
+        )
         results = [d.SubmitResult(execution=execution) for execution in request.executions]
         await self._completions.wait(results, 0, accepted=False)
         return d.AwaitReply(results=results)
@@ -144,15 +148,19 @@ class ReadOnlyGatewayService(door_pb2_grpc.DoorServicer):
         }
         if request.resource in open_to_all:
             return d.ReadReply(json=orjson.dumps(open_to_all[request.resource]))
-        policy.check(self._authenticator.actor(request.credentials.bearer), Action.READ)
+        operation = self._queries.operation(request.resource)
+        call = ApiCall(operation, request.id, dict(request.query), request.credentials)
+        view = await self._guard.run(call, lambda _actor: self._read(request))
+        age_ms = max(0, wall_ms() - self._state.time_ms)
+        return d.ReadReply(json=lossless_json.dumps(view), age_ms=age_ms)
+
+    async def _read(self, request: d.ReadRequest) -> Mapping[str, Any]:
         if request.fresh:
             raise Conflict(
                 "a fresh read needs a leader, which recovery mode does not have; omit "
                 "`fresh` to read this node's stored data"
             )
-        view = await self._queries.read_resource(request.resource, request.id, dict(request.query))
-        age_ms = max(0, wall_ms() - self._state.time_ms)
-        return d.ReadReply(json=lossless_json.dumps(view), age_ms=age_ms)
+        return await self._queries.read_resource(request.resource, request.id, dict(request.query))
 
     def _health(self) -> Mapping[str, Any]:
         return {

@@ -1,14 +1,16 @@
 """Pass every read and action through authentication and authorization."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from contextvars import ContextVar
 from typing import Final
 
 from molecule.access.policy import ANONYMOUS, Actor
+from molecule.node.access import visibility
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.authentication import Authenticator
 from molecule.node.access.authorizer import Authorizer
 from molecule.node.operation_handlers import View
+from molecule.wire.v1 import door_pb2 as d
 
 _CALLER: Final[ContextVar[Actor]] = ContextVar("caller", default=ANONYMOUS)
 
@@ -30,6 +32,15 @@ class RequestGuard:
         await self.authorizer.authorize(actor, call)
         token = _CALLER.set(actor)
         try:
-            return await handle(actor)
+            with visibility.limited_to(actor, call.operation.permission):
+                return await handle(actor)
         finally:
             _CALLER.reset(token)
+
+    async def check_executions(
+        self, credentials: d.Credentials, permission: str, executions: Iterable[str]
+    ) -> Actor:
+        """Return the caller, who has the permission for each execution. Raises `Denied`."""
+        actor = await self.authenticator.authenticate(credentials)
+        await self.authorizer.authorize_executions(actor, permission, executions)
+        return actor

@@ -6,8 +6,6 @@ Invariant: these actions never affect executions, and a silenced alert is still 
 import secrets
 from collections.abc import Callable
 
-from molecule.access import policy
-from molecule.access.policy import Action
 from molecule.cluster.handlers.alert_commands import SILENCE_MS_MAX
 from molecule.cluster.state.alert import ALL, TEST
 from molecule.cluster.state.cluster_state import ClusterState
@@ -30,7 +28,6 @@ class AlertActions:
 
     @handles_action(operations.ACKNOWLEDGE_ALERT)
     async def _handle_acknowledge(self, call: ActionCall[operations.ReasonArguments]) -> View:
-        policy.check(call.actor, Action.HANDLE_ALERT)
         id_ = resolve_alert_id(self._state(), call.name)
         acknowledge = c.AcknowledgeAlert(
             id=id_,
@@ -44,7 +41,6 @@ class AlertActions:
 
     @handles_action(operations.END_SILENCE)
     async def _handle_end_silence(self, call: ActionCall[operations.NoArguments]) -> View:
-        policy.check(call.actor, Action.HANDLE_ALERT)
         existed = call.name in self._state().alerts.silences
         end_silence = c.EndSilence(id=call.name, actor=wire_conversion.actor_to_wire(call.actor))
         try:
@@ -59,7 +55,6 @@ class AlertActions:
 
     @handles_action(operations.TEST_ALERT)
     async def _handle_test(self, call: ActionCall[operations.AlertTestArguments]) -> View:
-        policy.check(call.actor, Action.HANDLE_ALERT)
         severity = str(call.arguments.get("severity", "ticket"))
         command = c.TestAlert(
             id=_new_id(),
@@ -72,7 +67,6 @@ class AlertActions:
 
     @handles_action(operations.SILENCE_ALERTS)
     async def _handle_silence(self, call: ActionCall[operations.SilenceArguments]) -> View:
-        policy.check(call.actor, Action.HANDLE_ALERT)
         by = wire_conversion.actor_to_wire(call.actor)
         return await self._silence(call.name, call.arguments, by, within_s=call.within_s)
 

@@ -66,7 +66,7 @@ class ApplyPlanner:
         Raises the errors that `apply` would raise.
         """
         reply = await self._deployer.build(
-            actor, environment, files, settings_only=settings_only, prune=prune
+            environment, files, settings_only=settings_only, prune=prune
         )
         pruned = await self._deployer.pruned(actor, environment, reply) if prune else []
         state = self._state()

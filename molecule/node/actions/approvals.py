@@ -7,8 +7,7 @@ gets an error that names who decided.
 import hashlib
 from typing import Any, Final
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.handlers.deployment_commands import actor_text
 from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.config import Limits
@@ -47,7 +46,6 @@ class ApprovalActions:
         pending or running, for example after a decision on another document; a retry may then
         succeed.
         """
-        policy.check(actor, Action.DECIDE)
         choice, comment = str(fields["choice"]), str(fields.get("comment", ""))
         allowed = self._limits.approval_comment_length_max
         if len(comment) > allowed:

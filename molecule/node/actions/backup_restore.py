@@ -6,14 +6,14 @@ from itertools import islice
 from typing import Final
 from zoneinfo import ZoneInfo
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import restore_views
 from molecule.config import Limits
 from molecule.model import operations
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import ProcessName
+from molecule.node.access import visibility
 from molecule.node.actions import change_reason
 from molecule.node.backup.runner import BackupRunner
 from molecule.node.operation_handlers import ActionCall, View, handles_action
@@ -44,23 +44,21 @@ class BackupRestoreActions:
 
     @handles_action(operations.START_BACKUP)
     async def _handle_backup(self, call: ActionCall[operations.NoArguments]) -> View:
-        await self.backup(call.actor)
+        await self.backup()
         await call.barrier.catch_up_if_possible()
-        return self.last_backup(call.actor)
+        return self.last_backup()
 
-    async def backup(self, actor: Actor) -> View:
+    async def backup(self) -> View:
         """Start a backup on this node. A small backup is complete by the time this returns."""
-        policy.check(actor, Action.BACKUP)
         await self._backups.request_backup(within_s=_RESPOND_WITHIN_S)
         return self._backup_status()
 
     @handles_action(operations.GET_LAST_BACKUP)
-    async def _handle_last_backup(self, call: ActionCall[operations.NoArguments]) -> View:
-        return self.last_backup(call.actor)
+    async def _handle_last_backup(self, _call: ActionCall[operations.NoArguments]) -> View:
+        return self.last_backup()
 
-    def last_backup(self, actor: Actor) -> View:
+    def last_backup(self) -> View:
         """Return the last completed backup."""
-        policy.check(actor, Action.READ)
         return self._backup_status()
 
     def _backup_status(self) -> View:
@@ -71,17 +69,16 @@ class BackupRestoreActions:
         }
 
     @handles_action(operations.LIST_HELD_PROCESSES)
-    async def _handle_held(self, call: ActionCall[operations.NoArguments]) -> View:
-        return self.held(call.actor)
+    async def _handle_held(self, _call: ActionCall[operations.NoArguments]) -> View:
+        return self.held()
 
-    def held(self, actor: Actor) -> View:
+    def held(self) -> View:
         """Return the processes on hold after a restore, with the scheduled times they missed."""
-        policy.check(actor, Action.READ)
         state = self._state()
         generation = state.generation
         items = [
             {**view, "missed": missed_schedule_times(state, view["environment"], view["process"])}
-            for view in restore_views.list_held_processes(state)
+            for view in visibility.filter_views(restore_views.list_held_processes(state))
         ]
         return {
             "generation": generation.number,
@@ -107,7 +104,6 @@ class BackupRestoreActions:
 
         The field `assume` says how to treat its `once` effects from the data-loss window.
         """
-        policy.check(actor, Action.RELEASE)
         environment = find_deployment(
             self._state(), ProcessName(process), str(fields.get("environment", "")), or_deleted=True
         ).environment

@@ -6,12 +6,15 @@ from typing import Any, Final
 import orjson
 
 from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.grants import Resource
+from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
 from molecule.model import operations
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.runtime import bulk_actions
+from molecule.node.access import version_checks
+from molecule.node.access.authorizer import BULK_PERMISSIONS
 from molecule.node.actions import bulk_selection, change_reason
 from molecule.node.operation_handlers import ActionCall, Read, View, handles_action
 from molecule.node.replication import rejections, wire_conversion
@@ -19,15 +22,6 @@ from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.submitter import new_execution_id
 from molecule.wire.v1 import commands_pb2 as c
 
-REQUIRED_PERMISSIONS: Final = {
-    "cancel": Action.CANCEL,
-    "retry": Action.SUBMIT,
-    "resolve": Action.RESOLVE,
-    "release": Action.RELEASE,
-    "fail": Action.FAIL,
-    "redrive": Action.SETTLE,
-    "discard": Action.SETTLE,
-}
 _ANSWERS: Final = ("done", "not_done", "fail", "ask")
 
 
@@ -65,10 +59,8 @@ class BulkActions:
         empty.
         """
         action, options = str(fields.get("action", "")), dict(fields.get("options") or {})
-        policy.check(
-            actor,
-            Action.READ if fields.get("plan") else REQUIRED_PERMISSIONS.get(action, Action.READ),
-        )
+        if action in BULK_PERMISSIONS:
+            policy.require_somewhere(actor, BULK_PERMISSIONS[action])
         filters = {name: str(value) for name, value in (fields.get("filter") or {}).items()}
         rate_count, rate_ms = bulk_selection.parse_rate(str(fields.get("rate") or ""))
         if action == "resolve" and options.get("answer") not in _ANSWERS:
@@ -85,6 +77,11 @@ class BulkActions:
             items_max=min(int(fields.get("max") or bulk_actions.ITEMS_MAX), bulk_actions.ITEMS_MAX),
             page_size=self._limits.page_size_max,
         )
+        for process, environment, *_ in selection.kinds:
+            target = Resource(environment, process)
+            policy.require(actor, BULK_PERMISSIONS[action], target)
+            if version := options.get("version"):
+                version_checks.require_version_choice(actor, self._state(), target, str(version))
         planned = bulk_selection.plan_view(action, selection, options)
         if fields.get("plan"):
             return "", planned
@@ -113,11 +110,6 @@ class BulkActions:
         self, actor: Actor, name: str, fields: operations.ReasonArguments, *, within_s: float
     ) -> None:
         """Stop a bulk action. Items that were already processed are not undone."""
-        bulk_action = self._state().controls.bulks.get(name)
-        policy.check(
-            actor,
-            REQUIRED_PERMISSIONS.get(bulk_action.action if bulk_action else "", Action.CANCEL),
-        )
         command = c.StopBulk(
             bulk=name,
             actor=wire_conversion.actor_to_wire(actor),

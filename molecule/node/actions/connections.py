@@ -3,8 +3,7 @@
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
 from molecule.model import operations
@@ -49,7 +48,6 @@ class ConnectionActions:
         self, actor: Actor, name: str, fields: operations.OverrideArguments, *, within_s: float
     ) -> None:
         """Set an override on the connection `ENVIRONMENT/NAME`. This is idempotent."""
-        policy.check(actor, Action.STEER)
         environment, _, connection = name.partition("/")
         override = c.SteerConnection(
             environment=environment,
@@ -66,11 +64,10 @@ class ConnectionActions:
 
     @handles_action(operations.TEST_CONNECTION)
     async def _handle_test(self, call: ActionCall[operations.NoArguments]) -> View:
-        return await self.test(call.actor, call.name)
+        return await self.test(call.name)
 
-    async def test(self, actor: Actor, name: str) -> Mapping[str, Any]:
+    async def test(self, name: str) -> Mapping[str, Any]:
         """Test the connection `ENVIRONMENT/NAME` from every node, listing unreachable nodes too."""
-        policy.check(actor, Action.STEER)
         environment, _, connection = name.partition("/")
         state = self._state()
         reply = await self._test(_test_request(state, environment, connection))
@@ -88,7 +85,6 @@ class ConnectionActions:
 
     async def test_route(self, actor: Actor, name: str) -> Mapping[str, Any]:
         """Send a test notification through `ENVIRONMENT/ROUTE`, and return the results."""
-        policy.check(actor, Action.STEER)
         route = await self._routes.by_key(name)
         at_ms = wall_ms()
         notice = Notification(

@@ -8,8 +8,7 @@ decrypts one.
 
 from collections.abc import Callable
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.handlers import credential_commands
 from molecule.cluster.snapshot import credential_rows
 from molecule.cluster.state.cluster_state import ClusterState
@@ -45,23 +44,22 @@ class CredentialActions:
 
     @handles_action(operations.SET_CREDENTIAL)
     async def _handle_set(self, call: ActionCall[operations.CredentialArguments]) -> View:
-        self._check_allowed(call.actor)
+        self._check_rules()
         name = _parse_name(call.name)
         return await self._set(call.actor, name, call.arguments, within_s=call.within_s)
 
     @handles_action(operations.DELETE_CREDENTIAL)
     async def _handle_delete(self, call: ActionCall[operations.NoArguments]) -> View:
-        self._check_allowed(call.actor)
+        self._check_rules()
         return await self._delete(call.actor, _parse_name(call.name), within_s=call.within_s)
 
     @handles_action(operations.REWRAP_CREDENTIALS)
     async def _handle_wrap(self, call: ActionCall[operations.NoArguments]) -> View:
         """Rewrap the credentials of the named environment, or of all if the name is empty."""
-        self._check_allowed(call.actor)
+        self._check_rules()
         return await self._wrap(call.actor, call.name, within_s=call.within_s)
 
-    def _check_allowed(self, actor: Actor) -> None:
-        policy.check(actor, Action.SET_CREDENTIAL)
+    def _check_rules(self) -> None:
         if self._state().rules_version < credential_commands.RULES:
             # A node running the previous version would halt on this command.
             raise rejections.rejection_error(Rejected("older_rules"))

@@ -12,8 +12,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.grants import Resource
+from molecule.access.policy import Actor
 from molecule.cluster.handlers import dead_letter_commands
 from molecule.cluster.rules import dead_letter_resolution, event_reruns
 from molecule.cluster.state.cluster_state import ClusterState
@@ -30,6 +30,7 @@ from molecule.model.errors import (
     Unavailable,
     WrongState,
 )
+from molecule.node.access import version_checks
 from molecule.node.actions import change_reason
 from molecule.node.actions.execution_retry import LONG_AGO_MS
 from molecule.node.clocks.cluster_clock import wall_ms
@@ -94,7 +95,6 @@ class DeadLetterActions:
         self, actor: Actor, name: str, fields: operations.ReasonArguments
     ) -> c.DiscardLetter:
         """Build the command that discards a dead letter."""
-        policy.check(actor, Action.SETTLE)
         reason = change_reason.read(fields, self._limits)
         return c.DiscardLetter(
             letter=self._ref(name, await self._reads.dead_letters.row(name)),
@@ -104,8 +104,12 @@ class DeadLetterActions:
 
     @handles_action(operations.REDRIVE_DEAD_LETTER)
     async def _handle_redrive(self, call: ActionCall[operations.RedriveArguments]) -> View:
+        if version := call.arguments.get("version"):
+            row = await self._reads.dead_letters.row(call.name)
+            target = Resource(row.environment, row.process)
+            version_checks.require_version_choice(call.actor, self._state(), target, version)
         if call.arguments.get("plan"):
-            planned = await self.plan(call.actor, call.name, call.arguments)
+            planned = await self.plan(call.name, call.arguments)
             return {**await call.read(operations.GET_DEAD_LETTER, call.name, {}), "plan": planned}
         await self.redrive(call.actor, call.name, call.arguments, within_s=call.within_s)
         return await call.read_back(operations.GET_DEAD_LETTER, call.name)
@@ -135,7 +139,6 @@ class DeadLetterActions:
 
         If the dead letter is already resolved, the version and the starting step are left out.
         """
-        policy.check(actor, Action.SETTLE)
         reason = change_reason.read(fields, self._limits)
         row = await self._reads.dead_letters.row(name)
         content = await self._content(name, row, fields)
@@ -153,11 +156,8 @@ class DeadLetterActions:
             command.input.CopyFrom(await self._payloads.payload(content))
         return command
 
-    async def plan(
-        self, actor: Actor, name: str, fields: operations.RedriveArguments
-    ) -> Mapping[str, Any]:
+    async def plan(self, name: str, fields: operations.RedriveArguments) -> Mapping[str, Any]:
         """Return where a redrive would resume, or why it would be rejected. Changes nothing."""
-        policy.check(actor, Action.READ)
         row = await self._reads.dead_letters.row(name)
         command = c.SubmitExecution(redrive=c.Redrive(letter=self._ref(name, row)))
         try:

@@ -10,8 +10,7 @@ from typing import Any
 
 import orjson
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.rules import feature_gates, listener_routes, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.cluster.state.command_outcome import Rejected
@@ -87,9 +86,7 @@ class Deployer:
         Raises `InvalidProcess` with all validation errors, in which case the active versions do not
         change.
         """
-        reply = await self.build(
-            actor, environment, files, settings_only=settings_only, prune=prune
-        )
+        reply = await self.build(environment, files, settings_only=settings_only, prune=prune)
         pruned = await self.pruned(actor, environment, reply) if prune else []
         deleted = [undeploy.deletion_view(self._state(), deployment) for deployment in pruned]
         commands = await self._commands(actor, environment, reply, settings_only=settings_only)
@@ -125,7 +122,6 @@ class Deployer:
 
     async def build(
         self,
-        actor: Actor,
         environment: str,
         files: Mapping[str, bytes],
         *,
@@ -137,7 +133,6 @@ class Deployer:
         With `settings_only`, the reply contains the currently active versions instead of the new
         ones.
         """
-        policy.check(actor, Action.APPLY)
         if not environment:
             raise InvalidInput("specify the environment to apply to", field="environment")
         if prune and settings_only:

@@ -3,8 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Node
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import Limits
@@ -40,11 +39,10 @@ class DrainActions:
     # The effect of a drain depends on the current load of the other nodes.
     @handles_action(operations.PLAN_DRAIN)
     async def _handle_plan(self, call: ActionCall[operations.NoArguments]) -> View:
-        return await self.plan(call.actor, call.name)
+        return await self.plan(call.name)
 
-    async def plan(self, actor: Actor, name: str) -> View:
+    async def plan(self, name: str) -> View:
         """Return what draining the node would do, without changing anything."""
-        policy.check(actor, Action.READ)
         node = self._node(name)
         planned = drain_preview.plan_drain(self._state(), node)
         holdings = await self._replica_locator.query()
@@ -62,7 +60,6 @@ class DrainActions:
 
         The drain is rejected if it would endanger documents or if the work has nowhere to go.
         """
-        policy.check(actor, Action.DRAIN)
         timeout_ms = self._timeout_ms(fields)
         node = self._node(name)
         if node.is_up:
@@ -90,7 +87,6 @@ class DrainActions:
         self, actor: Actor, name: str, fields: operations.ReasonArguments, *, within_s: float
     ) -> None:
         """Let the node accept work again."""
-        policy.check(actor, Action.DRAIN)
         command = c.UndrainNode(
             node=name,
             actor=wire_conversion.actor_to_wire(actor),

@@ -2,8 +2,7 @@
 
 from collections.abc import Callable, Sequence
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
 from molecule.model import operations
@@ -34,7 +33,6 @@ class ExecutionActions:
         self, actor: Actor, execution: str, fields: operations.ReasonArguments, *, within_s: float
     ) -> None:
         """Cancel the execution. Raises `WrongState` if it has already finished in another state."""
-        policy.check(actor, Action.CANCEL)
         command = c.CancelExecution(
             execution=execution,
             actor=wire_conversion.actor_to_wire(actor),
@@ -55,7 +53,6 @@ class ExecutionActions:
 
         Raises `WrongState` if the execution is in any other state.
         """
-        policy.check(actor, Action.RELEASE)
         command = c.ReleaseParked(
             execution=execution,
             actor=wire_conversion.actor_to_wire(actor),
@@ -72,7 +69,6 @@ class ExecutionActions:
         self, actor: Actor, execution: str, fields: operations.ReasonArguments, *, within_s: float
     ) -> None:
         """Fail a parked execution. Raises `WrongState` if it is not parked."""
-        policy.check(actor, Action.FAIL)
         command = c.FailParked(
             execution=execution,
             actor=wire_conversion.actor_to_wire(actor),
@@ -93,7 +89,6 @@ class ExecutionActions:
 
         Raises `Conflict` if it is too early to declare that an effect did not happen.
         """
-        policy.check(actor, Action.RESOLVE)
         command = c.ResolveEffects(
             execution=execution,
             answers=self._answers(execution, fields),

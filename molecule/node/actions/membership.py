@@ -11,8 +11,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import NodeConfig
@@ -85,7 +84,6 @@ class MembershipActions:
 
         It is only returned here; the cluster stores its digest.
         """
-        policy.check(actor, Action.MEMBERS)
         limits = self._config.limits
         lifetime_ms = int(fields.get("lifetime_ms") or limits.join_token_ms_default)
         if not 0 < lifetime_ms <= limits.join_token_ms_max:
@@ -120,7 +118,6 @@ class MembershipActions:
         A join token is created and consumed internally, so the log looks the same as for any other
         join.
         """
-        policy.check(actor, Action.MEMBERS)
         role = str(fields.get("role", "voter"))
         digest = _digest(secrets.token_urlsafe(32))
         create_token = c.CreateJoinToken(
@@ -226,7 +223,6 @@ class MembershipActions:
         self, actor: Actor, name: str, fields: operations.LeaveArguments, *, within_s: float
     ) -> View:
         """Permanently remove a drained node, or a lost one if the field `dead` is set."""
-        policy.check(actor, Action.MEMBERS)
         is_member = name in (*self._addresses.voters, *self._addresses.learners)
         self._check_may_leave(name, is_member=is_member, is_dead=bool(fields.get("dead")))
         if name in self._addresses.voters:
@@ -303,11 +299,10 @@ class MembershipActions:
     @handles_action(operations.TRANSFER_LEADERSHIP, catch_up=CatchUp.SKIP)
     async def _handle_transfer(self, call: ActionCall[operations.TransferArguments]) -> View:
         target = str(call.arguments.get("to", ""))
-        return await self.transfer(call.actor, target, within_s=call.within_s)
+        return await self.transfer(target, within_s=call.within_s)
 
-    async def transfer(self, actor: Actor, name: str, *, within_s: float) -> View:
+    async def transfer(self, name: str, *, within_s: float) -> View:
         """Transfer leadership to the named voter, or by default to the most up-to-date one."""
-        policy.check(actor, Action.MEMBERS)
         if name and name not in self._addresses.voters:
             raise NotFound(
                 f"{name} is not a voter; the voters are {', '.join(self._addresses.voters)}"

@@ -7,8 +7,7 @@ what to do instead.
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Group
 from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits
@@ -71,7 +70,6 @@ class OperatorControls:
         within_s: float,
     ) -> None:
         """Pause or resume the trigger `ENVIRONMENT/PROCESS`."""
-        policy.check(actor, Action.STEER_TRIGGER)
         environment, _, process = name.partition("/")
         body = c.PauseTrigger(
             environment=environment,
@@ -101,7 +99,6 @@ class OperatorControls:
         self, actor: Actor, name: str, fields: operations.ReasonArguments, *, within_s: float
     ) -> None:
         """Fire a schedule once now, without changing its regular times."""
-        policy.check(actor, Action.STEER_TRIGGER)
         environment, _, process = name.partition("/")
         kind = await self._trigger_type(environment, process)
         trigger_offsets.check_can_fire(process, kind)
@@ -120,7 +117,6 @@ class OperatorControls:
         self, actor: Actor, name: str, fields: operations.RewindArguments, *, within_s: float
     ) -> None:
         """Move a trigger back to an earlier position. Raises `Conflict` if it cannot rewind."""
-        policy.check(actor, Action.STEER_TRIGGER)
         environment, _, process = name.partition("/")
         kind = await self._trigger_type(environment, process)
         body = self._trigger_command(actor, name, kind, fields)
@@ -156,7 +152,6 @@ class OperatorControls:
         within_s: float,
     ) -> None:
         """Pause or resume delivery from the queue `ENVIRONMENT/NAME`."""
-        policy.check(actor, Action.STEER_QUEUE)
         environment, _, queue = name.partition("/")
         body = c.PauseQueue(
             environment=environment,
@@ -180,7 +175,6 @@ class OperatorControls:
 
         Once some items have been removed, any error is raised as `OutcomeUnknown`.
         """
-        policy.check(actor, Action.STEER_QUEUE)
         environment, _, queue = name.partition("/")
         body = c.PurgeQueue(
             environment=environment,
@@ -218,7 +212,6 @@ class OperatorControls:
 
         In maintenance no execution starts. Depending on `mode`, submissions are rejected too.
         """
-        policy.check(actor, Action.MAINTAIN)
         mode = str(fields.get("mode", ""))
         body = c.SetMaintenance(
             mode="" if mode == "off" else mode,

@@ -2,8 +2,7 @@
 
 from collections.abc import Callable
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.operator_controls import RULES
@@ -61,7 +60,6 @@ class ProcessActions:
         them before their next step, and `stop` stops them immediately, cancelling them if the field
         `cancel` is set. `resume` lifts all three.
         """
-        policy.check(actor, Action.PAUSE)
         mode = how if how in ("freeze", "stop") else ""
         if mode and self._state().rules_version < RULES:
             # Under older rules the mode would be ignored, and running executions would continue.
@@ -87,7 +85,6 @@ class ProcessActions:
         self, actor: Actor, process: str, fields: operations.LogLevelArguments, *, within_s: float
     ) -> None:
         """Temporarily change the log level that workers use for a process."""
-        policy.check(actor, Action.PAUSE)
         level = str(fields.get("level", ""))
         command = c.SetLogLevel(
             environment=self._environment(process, fields),
@@ -108,7 +105,6 @@ class ProcessActions:
         self, actor: Actor, process: str, fields: operations.SettleKeyArguments, *, within_s: float
     ) -> None:
         """Release a concurrency key that dead letters block, so that its executions run."""
-        policy.check(actor, Action.SETTLE)
         command = c.SettleKey(
             environment=self._environment(process, fields),
             process=process,

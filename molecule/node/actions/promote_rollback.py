@@ -12,8 +12,7 @@ from dataclasses import dataclass
 
 import orjson
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.rules import placement
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.config import Limits
@@ -72,7 +71,6 @@ class VersionActions:
         self, actor: Actor, process: str, fields: operations.PromoteArguments, *, within_s: float
     ) -> JsonObject:
         """Activate in one environment the version that is active in another."""
-        policy.check(actor, Action.APPLY)
         state, name = self._state(), ProcessName(process)
         source, target = str(fields["from_environment"]), str(fields["environment"])
         source_deployment = find_deployment(state, name, source)
@@ -120,7 +118,6 @@ class VersionActions:
         self, actor: Actor, process: str, fields: operations.RollbackArguments, *, within_s: float
     ) -> JsonObject:
         """Activate the previously active version, or the one named in `fields`."""
-        policy.check(actor, Action.APPLY)
         state, name = self._state(), ProcessName(process)
         active = find_deployment(state, name, str(fields.get("environment") or ""))
         target = str(fields.get("version") or "")

@@ -3,8 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.cluster.state.key_table import TableName
@@ -40,7 +39,6 @@ class TableActions:
 
         `OutcomeUnknown` is passed to the caller without a retry.
         """
-        policy.check(actor, Action.EDIT_TABLE)
         environment, table, key = name.split("/", 2)
         condition = str(fields.get("if", "always"))
         change = c.TableChange(
@@ -74,7 +72,6 @@ class TableActions:
     @handles_action(operations.DELETE_ROW, catch_up=CatchUp.SKIP)
     async def _handle_delete(self, call: ActionCall[operations.NoArguments]) -> View:
         # Authorize before reading, so that an unauthorized caller learns nothing about the row.
-        policy.check(call.actor, Action.EDIT_TABLE)
         await call.barrier.catch_up()
         deleted_row = await call.read(operations.GET_ROW, call.name, {})
         await self.delete(call.actor, call.name, within_s=call.within_s)
@@ -82,7 +79,6 @@ class TableActions:
 
     async def delete(self, actor: Actor, name: str, *, within_s: float) -> None:
         """Delete a row. Raises `NotFound` if it is not in this node's replica."""
-        policy.check(actor, Action.EDIT_TABLE)
         environment, table, key = name.split("/", 2)
         key_table = self._state().key_tables.get(TableName(environment, table))
         if key_table is None or key not in key_table.rows:

@@ -2,8 +2,7 @@
 
 from collections.abc import Callable, Collection, Mapping
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.rules import listener_routes, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.config import Limits
@@ -53,7 +52,6 @@ class ProcessDeleter:
 
     async def _check(self, call: ActionCall[operations.ProcessArguments]) -> Deployment:
         """Return the deployment to delete, or raise the reason why it cannot be deleted."""
-        policy.check(call.actor, Action.APPLY)
         state = self._state()
         environment = str(call.arguments.get("environment", ""))
         target = find_deployment(state, ProcessName(call.name), environment, or_deleted=True)

@@ -10,8 +10,7 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import asdict, dataclass
 from typing import Final
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.commands import kinds_newer_than
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
@@ -82,12 +81,11 @@ class UpgradeActions:
     # ---- status and preflight
 
     @handles_action(operations.GET_UPGRADE_STATUS)
-    async def _handle_status(self, call: ActionCall[operations.NoArguments]) -> View:
-        return self.status(call.actor)
+    async def _handle_status(self, _call: ActionCall[operations.NoArguments]) -> View:
+        return self.status()
 
-    def status(self, actor: Actor) -> View:
+    def status(self) -> View:
         """Return the node versions, the rules version, and what `finalize` would enable."""
-        policy.check(actor, Action.READ)
         state = self._state()
         waiting = self._blocking_nodes(RULES_VERSION)
         return {
@@ -126,7 +124,6 @@ class UpgradeActions:
 
     async def preflight(self, actor: Actor) -> View:
         """Check whether the next version can be installed now, without changing anything."""
-        policy.check(actor, Action.MEMBERS)
         checks = [
             *self._check_versions(),
             self._check_voters(),
@@ -290,7 +287,6 @@ class UpgradeActions:
         self, actor: Actor, fields: operations.ReasonArguments, *, within_s: float
     ) -> View:
         """Enable the features of the new version. This cannot be undone."""
-        policy.check(actor, Action.MEMBERS)
         waiting = self._blocking_nodes(RULES_VERSION)
         if waiting:
             raise upgrade_guard.needs_finalize_error("activate_rules", waiting)

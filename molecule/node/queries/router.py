@@ -8,7 +8,8 @@ from collections.abc import Callable, Iterable, Mapping
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import NodeConfig
 from molecule.model.errors import NotFound
-from molecule.model.operations import ReadOperation
+from molecule.model.operations import SIGNED_IN, Operation, ReadOperation
+from molecule.node.access.resource_locator import ResourceLocator
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.leader.trigger_health import TriggerHealthClient
 from molecule.node.operation_handlers import (
@@ -53,6 +54,7 @@ class QueryRouter:
     ) -> None:
         self._age_s, self._config, self._leader = age_s, config, leader
         page_size_max = config.limits.page_size_max
+        self.locator = ResourceLocator(state, store)
         self.executions = ExecutionQueries(state=state, store=store, page_size_max=page_size_max)
         deployments = DeploymentQueries(
             state=state, triggers=triggers, confirmed_leader=self._confirmed_leader
@@ -93,6 +95,11 @@ class QueryRouter:
             *extra_owners,
         )
         self.handlers = find_handlers(ReadOperation, owners)
+
+    def operation(self, resource: str) -> Operation:
+        """Return the operation for a name from the wire. Reading an unknown one finds nothing."""
+        handler = self.handlers.get(resource)
+        return handler.operation if handler else ReadOperation(resource, permission=SIGNED_IN)
 
     async def read(self, operation: ReadOperation, name: str, query: Mapping[str, str]) -> View:
         """Return the resource as plain JSON. Raises `NotFound`, naming what is missing."""

@@ -10,8 +10,7 @@ from typing import Any
 
 import orjson
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.rules import listener_routes
 from molecule.config import Limits
 from molecule.model import operations
@@ -54,7 +53,7 @@ _STALE_REPLICA_ERRORS = (NotFound, InMaintenance, StorageFull)
 key.
 """
 
-SubmitVolatile = Callable[[d.SubmitRequest, int], Awaitable[d.SubmitReply | None]]
+SubmitVolatile = Callable[[Actor, d.SubmitRequest, int], Awaitable[d.SubmitReply | None]]
 """A callback that runs the submissions of a volatile process, given the longest wait in ms. It
 returns None if the process is durable.
 """
@@ -114,7 +113,9 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + left_s
         if request.retry_of:
-            policy.check(self._authenticator.actor(request.credentials.bearer), Action.SUBMIT)
+            await self._guard.check_executions(
+                request.credentials, operations.SUBMIT, [request.retry_of]
+            )
             # The original execution may have just finished on another node.
             await self._barrier.catch_up()
             keys = self._replica.state.keys
@@ -184,13 +185,14 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         For a durable process, return each submission's result and the log index from which the
         accepted executions are visible.
         """
-        if self._volatile is not None:
-            ended = await self._volatile(request, volatile_ms)
-            if ended is not None:
-                return ended
-        actor = listener_requests.submitting_actor(
+        actor = await listener_requests.submitting_actor(
             self._replica.state, request, self._authenticator
         )
+        self._guard.authorizer.authorize_submission(actor, request)
+        if self._volatile is not None:
+            ended = await self._volatile(actor, request, volatile_ms)
+            if ended is not None:
+                return ended
         await self._wait_for_majority(actor, request, volatile_ms)
         return await self._submitter.submit(actor, request, within_s=self._barrier.within_s)
 
@@ -202,9 +204,10 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         try:
             await self._majority.wait(wait_ms / 1000 if request.wait_ms else self._barrier.within_s)
         except NoLeader as error:
-            keys = self._replica.state.keys
+            state = self._replica.state
             if any(
-                listener_requests.effective_key(request, actor, item.idempotency_key) in keys
+                listener_requests.effective_key(state, request, actor, item.idempotency_key)
+                in state.keys
                 for item in request.submissions
             ):
                 # A definite error would tell the caller that its accepted submission never ran.
@@ -216,7 +219,9 @@ class GatewayService(door_pb2_grpc.DoorServicer):
 
     async def Await(self, request: d.AwaitRequest, context: Any) -> d.AwaitReply:  # noqa: N802
         """Wait for executions to finish, and return their status when the wait ends."""
-        policy.check(self._authenticator.actor(request.credentials.bearer), Action.READ)
+        await self._guard.check_executions(
+            request.credentials, operations.GET_EXECUTION.permission, request.executions
+        )
         if any(not self._is_known(execution) for execution in request.executions):
             # It was either just accepted through another node, or never existed.
             await self._barrier.catch_up()
@@ -242,8 +247,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
                     await self._barrier.catch_up()
                 listener_views = listener_routes.gateway_views(self._replica.state)
                 return d.ReadReply(json=orjson.dumps({"items": listener_views}))
-        handler = self._queries.handlers.get(request.resource)
-        operation = handler.operation if handler else operations.ReadOperation(request.resource)
+        operation = self._queries.operation(request.resource)
         call = ApiCall(operation, request.id, dict(request.query), request.credentials)
         reply = d.ReadReply()
         view = await self._guard.run(call, lambda _actor: self._read(request, reply))
@@ -291,7 +295,11 @@ class GatewayService(door_pb2_grpc.DoorServicer):
             await self._admit(request)
             return d.ReadReply()
         handler = self._actions.handlers.get(request.action)
-        operation = handler.operation if handler else operations.Operation(request.action)
+        operation = (
+            handler.operation
+            if handler
+            else operations.Operation(request.action, permission=operations.SIGNED_IN)
+        )
         arguments = lossless_json.loads_stored(request.json) if request.json else {}
         call = ApiCall(operation, request.id, arguments, request.credentials)
         view = await self._guard.run(call, lambda actor: self._actions.act(actor, request))

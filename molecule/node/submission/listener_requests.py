@@ -13,10 +13,12 @@ from typing import Final
 import orjson
 import structlog
 
+from molecule.access import policy
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.listener import Listener
 from molecule.component.listener_protocols import CHECKED_AUTHS
+from molecule.model import operations
 from molecule.model.errors import (
     InMaintenance,
     MoleculeError,
@@ -25,7 +27,7 @@ from molecule.model.errors import (
     Unavailable,
 )
 from molecule.model.naming.idempotency_keys import created_at_ms
-from molecule.model.naming.ids import ProcessName
+from molecule.model.naming.ids import IdempotencyKey, ProcessName
 from molecule.node.access.authentication import Authenticator
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w
@@ -73,13 +75,13 @@ def paused_error(state: ClusterState, request: d.SubmitRequest) -> InMaintenance
     return InMaintenance(f"the trigger of {request.process} is paused{because}")
 
 
-def submitting_actor(
+async def submitting_actor(
     state: ClusterState, request: d.SubmitRequest, authenticator: Authenticator
 ) -> Actor:
     """Return the submitting actor. For a listener without token auth, that is the trigger."""
     listener = find_listener(state, request)
     if listener is None or listener.auth == "token":
-        return authenticator.actor(request.credentials.bearer)
+        return await authenticator.authenticate(request.credentials)
     if listener.auth not in ("none", request.admitted):
         # The gateway applied the rules of an earlier version and must refresh its routes.
         raise NotFound(
@@ -128,17 +130,35 @@ async def authenticate_caller(
         )
 
 
-def effective_key(request: d.SubmitRequest, actor: Actor, key: str) -> str:
+def effective_key(state: ClusterState, request: d.SubmitRequest, actor: Actor, key: str) -> str:
     """Return the effective idempotency key of a submission.
 
     The key of a caller without an API token is scoped to the listener. Otherwise any caller could
-    use up the key of a scheduled run or of another caller's request in advance.
+    use up the key of a scheduled run or of another caller's request in advance. The key of
+    a caller with limited rights is scoped to the process, so that it cannot reveal or block an
+    execution elsewhere.
     """
-    lacks_token = bool(request.listener) and actor.kind is ActorKind.TRIGGER
     # Generated keys contain a timestamp and are too random to guess.
-    if not lacks_token or created_at_ms(key) is not None:
+    if created_at_ms(key) is not None:
         return key
-    return scoped_key(request.environment, request.process, key)
+    if actor.kind is ActorKind.TRIGGER:
+        return scoped_key(request.environment, request.process, key) if request.listener else key
+    # A caller's rights may change between two attempts, so a key that is in use takes precedence.
+    limited = limited_caller_key(request.environment, request.process, key)
+    if limited in state.keys:
+        return limited
+    if policy.allows(actor, operations.SUBMIT):
+        return key
+    execution = state.keys.get(IdempotencyKey(key))
+    known = execution and (state.executions.get(execution) or state.ended.get(execution))
+    if known and (known.environment, known.process) == (request.environment, request.process):
+        return key
+    return limited
+
+
+def limited_caller_key(environment: str, process: str, key: str) -> str:
+    """Return the key that is stored for a caller who may not submit to every process."""
+    return scoped_key(f"@{environment}", process, key)
 
 
 def scoped_key(environment: str, process: str, value: str) -> str:

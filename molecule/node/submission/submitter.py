@@ -12,8 +12,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor, ActorKind
+from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.rules import maintenance_mode
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -137,7 +136,6 @@ class Submitter:
         The accepted executions are visible from that index on. An error that applies to all
         submissions is raised.
         """
-        policy.check(actor, Action.SUBMIT)
         largest_bytes = self.check_sizes(request)
         await large_payloads.wait_turn(largest_bytes)
         blocking_error = self._admission_error(actor, request, largest_bytes)
@@ -160,7 +158,7 @@ class Submitter:
                     deployment.environment, version.process, stamp.idempotency_key
                 )
             key = derived_keys.get(position) or listener_requests.effective_key(
-                request, actor, submission.idempotency_key
+                self._state(), request, actor, submission.idempotency_key
             )
             # A known key keeps its original result, even if the current version would reject the
             # input.
@@ -207,7 +205,6 @@ class Submitter:
 
     async def prepare_command(self, actor: Actor, request: d.SubmitRequest) -> c.SubmitExecution:
         """Validate a request with a single submission and return its command, uncommitted."""
-        policy.check(actor, Action.SUBMIT)
         largest_bytes = self.check_sizes(request)
         if request.submissions[0].idempotency_key not in self._state().keys:
             self._check_disk_space(actor, largest_bytes)
@@ -326,7 +323,9 @@ class Submitter:
             return blocking_error
         for submission in request.submissions:
             if (
-                listener_requests.effective_key(request, actor, submission.idempotency_key)
+                listener_requests.effective_key(
+                    self._state(), request, actor, submission.idempotency_key
+                )
                 in state.keys
             ):
                 return blocking_error

@@ -13,8 +13,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Protocol
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.handlers import volatile_execution_commands
 from molecule.cluster.rules import maintenance_mode, placement, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
@@ -24,7 +23,6 @@ from molecule.model.errors import DeadlineExceeded, InvalidInput, MoleculeError,
 from molecule.model.naming.ids import NodeId, ProcessName, VersionId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.settings import node_software
-from molecule.node.access.authentication import Authenticator
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.submission import listener_requests
@@ -83,7 +81,6 @@ class VolatileDispatcher:
         state: Callable[[], ClusterState],
         cluster_time_ms: Callable[[], int],
         submitter: Submitter,
-        authenticator: Authenticator,
         host: VolatileHost,
         peers: PeerClient,
         voters: Callable[[], Sequence[str]],
@@ -95,7 +92,6 @@ class VolatileDispatcher:
         self._state = state
         self._cluster_time_ms = cluster_time_ms
         self._submitter = submitter
-        self._authenticator = authenticator
         self._host = host
         self._peers = peers
         self._voters = voters
@@ -124,7 +120,9 @@ class VolatileDispatcher:
                 for call_timeout in self._calls.pop(node, ()):
                     call_timeout.reschedule(now_s)
 
-    async def submit(self, request: d.SubmitRequest, wait_ms: int) -> d.SubmitReply | None:
+    async def submit(
+        self, actor: Actor, request: d.SubmitRequest, wait_ms: int
+    ) -> d.SubmitReply | None:
         """Run the submissions and return their results.
 
         If the process is not volatile, do nothing and return None.
@@ -132,12 +130,10 @@ class VolatileDispatcher:
         try:
             deployment, version = self._submitter.find_deployment(request)
         except MoleculeError:
-            # The durable path reports this error, after it has authorized the caller.
+            # The durable path reports this error.
             return None
         if version.durability != VOLATILE:
             return None
-        actor = listener_requests.submitting_actor(self._state(), request, self._authenticator)
-        policy.check(actor, Action.SUBMIT)
         self._submitter.check_sizes(request)
         self._validate(request, wait_ms)
         if (paused := listener_requests.paused_error(self._state(), request)) is not None:

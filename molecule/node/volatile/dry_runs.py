@@ -9,14 +9,14 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.handlers import volatile_execution_commands
 from molecule.model import operations
 from molecule.model.document import Document
 from molecule.model.encoding import lossless_json, payload
 from molecule.model.errors import InvalidInput, LimitExceeded, MoleculeError, NotFound, Unavailable
 from molecule.model.naming.ids import DocumentId
+from molecule.node.access import version_checks
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.replication import wire_conversion
@@ -58,13 +58,13 @@ class DryRuns:
         self, actor: Actor, process: str, fields: operations.DryRunArguments, *, wait_ms: int
     ) -> Mapping[str, Any]:
         """Run a dry run and return its report, including the node on which it ran."""
-        policy.check(actor, Action.SUBMIT)
         request = d.SubmitRequest(
             process=process,
             environment=str(fields.get("environment") or ""),
             version=str(fields.get("version") or ""),
         )
         deployment, version = self._submitter.find_deployment(request)
+        version_checks.require_version_connections(actor, deployment.environment, version)
         documents = [
             Document(DocumentId(str(at)), value) for at, value in enumerate(fields["documents"])
         ]

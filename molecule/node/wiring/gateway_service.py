@@ -117,8 +117,9 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
     routes = NotificationRoutes(state=deps.state, settings=sources.settings)
     queries = _build_queries(deps, sources, routes)
     dead_letters = _build_dead_letter_actions(deps, queries)
+    barrier = _build_barrier(deps)
     return GatewayService(
-        guard=RequestGuard(authenticator, Authorizer()),
+        guard=RequestGuard(authenticator, Authorizer(queries.locator, barrier.catch_up)),
         submitter=deps.submit,
         actions=_build_actions(deps, sources, routes, queries, dead_letters),
         queries=queries,
@@ -133,7 +134,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         limits=deps.config.limits,
         age_s=deps.age_s,
         majority=deps.majority,
-        volatile=deps.volatile.build_dispatcher(deps.submit, authenticator).submit,
+        volatile=deps.volatile.build_dispatcher(deps.submit).submit,
     )
 
 
@@ -180,8 +181,11 @@ def _build_actions(
             forwarder=forwarder, state=state, read=queries.read, limits=limits, now_ms=wall_ms
         ),
     )
-    barrier = ReadBarrier(deps.catch_up, limits.gateway_wait_for_leader_ms / 1000)
-    return ActionRouter(owners, barrier=barrier, read=queries.read)
+    return ActionRouter(owners, barrier=_build_barrier(deps), read=queries.read)
+
+
+def _build_barrier(deps: GatewayDependencies) -> ReadBarrier:
+    return ReadBarrier(deps.catch_up, deps.config.limits.gateway_wait_for_leader_ms / 1000)
 
 
 def _build_notifier(deps: GatewayDependencies, routes: NotificationRoutes) -> Notifier:
@@ -270,10 +274,10 @@ def _build_deployer(deps: GatewayDependencies, sources: SourceQueries) -> Deploy
 def _build_upgrade_actions(
     deps: GatewayDependencies, deploy: Deployer, sources: SourceQueries
 ) -> UpgradeActions:
-    async def recheck(actor: Actor, environment: str) -> Sequence[str]:
+    async def recheck(_actor: Actor, environment: str) -> Sequence[str]:
         exported = await sources.environment(environment, {})
         files = {path: text.encode() for path, text in exported["files"].items()}
-        return deploy.warnings(environment, await deploy.build(actor, environment, files))
+        return deploy.warnings(environment, await deploy.build(environment, files))
 
     return UpgradeActions(
         config=deps.config,

@@ -3,7 +3,6 @@
 import asyncio
 
 from molecule.config import NodeConfig
-from molecule.node.access.authentication import Authenticator
 from molecule.node.agent.service import Agent
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
@@ -54,16 +53,13 @@ class VolatileComponents:
             limits=config.limits,
         )
 
-    def build_dispatcher(
-        self, submitter: Submitter, authenticator: Authenticator
-    ) -> VolatileDispatcher:
+    def build_dispatcher(self, submitter: Submitter) -> VolatileDispatcher:
         """Construct the dispatcher for volatile submissions. Call this only once."""
         self._dispatcher = VolatileDispatcher(
             node=self._config.id,
             state=lambda: self._replica.state,
             cluster_time_ms=self._time_ms,
             submitter=submitter,
-            authenticator=authenticator,
             host=self._host,
             peers=self._clients,
             voters=lambda: self._addresses.voters,

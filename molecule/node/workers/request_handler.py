@@ -7,8 +7,7 @@ commands, the state machine checks this when it applies them.
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, Final
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor, ActorKind
+from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.handlers import submission_commands
 from molecule.cluster.rules import fencing, item_queues
 from molecule.cluster.state.cluster_state import ClusterState
@@ -271,7 +270,6 @@ class WorkerRequestHandler:
     async def trigger_submit(self, submit: w.TriggerSubmit) -> w.CallAnswer:
         """Commit a trigger's submissions and its progress atomically, in one entry."""
         actor = Actor(ActorKind.TRIGGER, f"{submit.environment}/{submit.process}")
-        policy.check(actor, Action.SUBMIT)
         limit = self._limits.submissions_per_batch_max
         if len(submit.submissions) > limit:
             raise LimitExceeded(

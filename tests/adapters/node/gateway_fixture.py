@@ -126,7 +126,8 @@ class GatewayFixture:
         )
         self.service = GatewayService(
             guard=RequestGuard(
-                Authenticator(hashlib.sha256(TOKEN.encode()).hexdigest()), Authorizer()
+                Authenticator(hashlib.sha256(TOKEN.encode()).hexdigest()),
+                Authorizer(reads.locator, self._catch_up),
             ),
             submitter=submit,
             actions=self._actions(node, reads, submit),

@@ -5,10 +5,9 @@ from typing import Any
 import pytest
 from pydantic import BaseModel
 
-from molecule.access.policy import ANONYMOUS
 from molecule.api.schemas import versions as shapes
-from molecule.model.errors import Conflict, InvalidProcess, NotFound, Unauthenticated
-from tests.adapters.node.deployment_site import DEV, GREET, ORDERS, Site, repository
+from molecule.model.errors import Conflict, InvalidProcess, NotFound
+from tests.adapters.node.deployment_site import DEV, GREET, ORDERS, Site
 from tests.adapters.node.one_node import OneNode
 
 
@@ -130,8 +129,6 @@ async def test_what_apply_refuses_its_plan_refuses(node: OneNode) -> None:
     on = DEV.replace("orders: on", "greet: on")
     with pytest.raises(Conflict, match="is already used by process orders"):
         await site.plan(orders="", greet=taken, settings=on)
-    with pytest.raises(Unauthenticated):
-        await site.apply_plan.plan(ANONYMOUS, "dev", repository("dev", {}))
 
 
 async def test_a_version_is_found_by_the_beginning_of_its_hash(node: OneNode) -> None:

@@ -3,7 +3,7 @@
 import orjson
 import pytest
 
-from molecule.access.policy import ADMIN, ANONYMOUS
+from molecule.access.policy import ADMIN
 from molecule.component.approval_pause import Question
 from molecule.engine.checkpoints import approval_codec
 from molecule.model.errors import (
@@ -11,7 +11,6 @@ from molecule.model.errors import (
     InvalidInput,
     LimitExceeded,
     NotFound,
-    Unauthenticated,
     Unavailable,
 )
 from molecule.model.naming.ids import ExecutionId
@@ -108,11 +107,8 @@ async def test_what_cannot_be_decided_is_refused_with_its_reason(node: OneNode) 
         await gateway.act("decide", "e2.c1", choice="approve")
 
 
-async def test_nobody_decides_without_the_right_nor_by_a_signal(node: OneNode) -> None:
-    gateway = GatewayFixture(node)
+async def test_a_signal_cannot_decide_an_approval(node: OneNode) -> None:
     await ask(node, "e1", "c1")
-    with pytest.raises(Unauthenticated):
-        await gateway.approvals.decide(ANONYMOUS, "e1.c1", {"choice": "approve"}, within_s=5)
     signals = SignalActions(forwarder=node.forwarder, payloads=node.payloads, limits=node.limits)
     for key, name in (("approval:c1", "go"), ("k1", "approval:ok")):
         fields = {"key": key, "name": name, "correlation": "c1"}

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 import orjson
 import pytest
 
-from molecule.access.policy import ADMIN, ANONYMOUS
+from molecule.access.policy import ADMIN
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.config import Limits
@@ -14,7 +14,6 @@ from molecule.model.errors import (
     InvalidProcess,
     LimitExceeded,
     NeedsFinalize,
-    Unauthenticated,
     Unavailable,
 )
 from molecule.model.naming.ids import ProcessName
@@ -131,11 +130,9 @@ async def test_apply_that_the_state_refuses_says_what_is_invalid(node: OneNode) 
         await make_deployer(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
 
 
-async def test_apply_needs_a_right_an_environment_and_files_within_the_limit(
+async def test_apply_needs_an_environment_and_files_within_the_limit(
     node: OneNode,
 ) -> None:
-    with pytest.raises(Unauthenticated):
-        await make_deployer(node).apply(ANONYMOUS, ENVIRONMENT, FILES, within_s=WITHIN_S)
     with pytest.raises(InvalidInput, match="environment"):
         await make_deployer(node).apply(ADMIN, "", FILES, within_s=WITHIN_S)
     narrow = make_deployer(node, Limits(package_bytes_max=3))

@@ -4,14 +4,13 @@ from collections.abc import Sequence
 
 import pytest
 
-from molecule.access.policy import ADMIN, ANONYMOUS
+from molecule.access.policy import ADMIN
 from molecule.cluster.state.command_outcome import Outcome
 from molecule.model.errors import (
     Conflict,
     InvalidInput,
     NotFound,
     OutcomeUnknown,
-    Unauthenticated,
     WrongState,
 )
 from molecule.model.naming.ids import ExecutionId
@@ -91,13 +90,6 @@ async def test_unknown_execution_is_not_found(node: OneNode) -> None:
         await resolve(node, "e9", all="done")
 
 
-async def test_nobody_may_act_without_a_token(node: OneNode) -> None:
-    with pytest.raises(Unauthenticated):
-        await actions(node).cancel(ANONYMOUS, "e1", {}, within_s=WITHIN_S)
-    with pytest.raises(Unauthenticated):
-        await actions(node).resolve(ANONYMOUS, "e1", {}, within_s=WITHIN_S)
-
-
 async def test_held_execution_is_released_or_given_up_by_a_person(node: OneNode) -> None:
     await node.deploy("stays", failover="hold")
     await node.start("e1", process="stays")
@@ -112,13 +104,6 @@ async def test_held_execution_is_released_or_given_up_by_a_person(node: OneNode)
         await actions(node).release(ADMIN, "e1", {}, within_s=WITHIN_S)
     with pytest.raises(WrongState, match="FAILED"):
         await actions(node).fail(ADMIN, "e2", {}, within_s=WITHIN_S)
-
-
-async def test_nobody_may_let_go_without_a_token(node: OneNode) -> None:
-    with pytest.raises(Unauthenticated):
-        await actions(node).release(ANONYMOUS, "e1", {}, within_s=WITHIN_S)
-    with pytest.raises(Unauthenticated):
-        await actions(node).fail(ANONYMOUS, "e1", {}, within_s=WITHIN_S)
 
 
 async def test_execution_goes_on_once_every_doubt_is_answered(node: OneNode) -> None:

@@ -4,14 +4,13 @@ from typing import Any
 
 import pytest
 
-from molecule.access.policy import ADMIN, ANONYMOUS
+from molecule.access.policy import ADMIN
 from molecule.api.schemas.versions import Activated
 from molecule.model.errors import (
     Conflict,
     InvalidProcess,
     NotFound,
     OutcomeUnknown,
-    Unauthenticated,
 )
 from molecule.model.naming.ids import ProcessName
 from molecule.node.replication.proposer import GroupResult
@@ -172,10 +171,6 @@ async def test_slips_are_told_with_what_there_is(node: OneNode) -> None:
         await site.roll_back("greed")
     with pytest.raises(Conflict, match="no record of a version of greet that was active in dev"):
         await site.roll_back()
-    with pytest.raises(Unauthenticated):
-        await site.versions.promote(ANONYMOUS, "greet", TO_PROD, within_s=WITHIN_S)
-    with pytest.raises(Unauthenticated):
-        await site.versions.roll_back(ANONYMOUS, "greet", {}, within_s=WITHIN_S)
 
 
 async def test_settings_alone_prepare_an_environment_for_what_is_promoted(node: OneNode) -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.access.policy import ADMIN, ANONYMOUS
+from molecule.access.policy import ADMIN
 from molecule.model.encoding import payload
 from molecule.model.errors import (
     Conflict,
@@ -10,7 +10,6 @@ from molecule.model.errors import (
     KeyConflict,
     LimitExceeded,
     NotFound,
-    Unauthenticated,
     WrongState,
 )
 from molecule.model.naming.ids import Digest, ExecutionId
@@ -86,10 +85,6 @@ async def test_what_cannot_be_told_is_refused_clearly(node: OneNode) -> None:
         await tell(node, value="x" * (node.limits.signal_body_bytes_max + 1))
     with pytest.raises(LimitExceeded, match="correlation"):
         await tell(node, correlation="x" * 257)
-    signals = SignalActions(forwarder=node.forwarder, payloads=node.payloads, limits=node.limits)
-    fields = {"key": "k1", "name": "go"}
-    with pytest.raises(Unauthenticated):
-        await signals.send(ANONYMOUS, "e1", fields, within_s=WITHIN_S)
 
 
 async def test_an_execution_that_has_ended_waits_for_nothing(node: OneNode) -> None:

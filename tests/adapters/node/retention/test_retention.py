@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 from structlog.testing import capture_logs
 
-from molecule.access.policy import ADMIN, Actor, ActorKind
+from molecule.access.policy import ADMIN
 from molecule.cluster.state.command_outcome import Outcome
 from molecule.model import operations
-from molecule.model.errors import Forbidden, InvalidInput, Purged, StorageFull
+from molecule.model.errors import InvalidInput, Purged, StorageFull
 from molecule.model.naming.ids import NodeId
 from molecule.model.runtime.disk_usage import DiskReport
 from molecule.model.runtime.retention_classes import RetentionClass
@@ -145,11 +145,6 @@ async def test_a_plan_counts_and_changes_nothing(retention: RetentionFixture) ->
 async def test_a_class_that_nobody_knows_is_refused_by_name(retention: RetentionFixture) -> None:
     with pytest.raises(InvalidInput, match="no retention class everything"):
         await retention.api.purge(ADMIN, {"classes": ["everything"]})
-
-
-async def test_a_trigger_may_not_purge(retention: RetentionFixture) -> None:
-    with pytest.raises(Forbidden):
-        await retention.api.purge(Actor(ActorKind.TRIGGER, "t"), {})
 
 
 async def test_a_purged_timeline_says_that_it_was_purged(retention: RetentionFixture) -> None:

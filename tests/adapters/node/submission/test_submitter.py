@@ -6,12 +6,11 @@ from types import NoneType
 
 import pytest
 
-from molecule.access.policy import ADMIN, ANONYMOUS, Actor, ActorKind
+from molecule.access.policy import ADMIN, Actor
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import Limits
 from molecule.model.errors import (
     Conflict,
-    Forbidden,
     InvalidInput,
     KeyConflict,
     LimitExceeded,
@@ -23,7 +22,6 @@ from molecule.model.errors import (
     StaleToken,
     StorageFull,
     TooOld,
-    Unauthenticated,
     Unavailable,
 )
 from molecule.model.naming.ids import ExecutionId
@@ -225,17 +223,6 @@ async def test_nothing_is_proposed_when_every_submission_is_refused(node: OneNod
     index = node.state.index
     await submitted(node, a_request("k1", process="keyed"))
     assert node.state.index == index
-
-
-@pytest.mark.parametrize(
-    ("actor", "error"),
-    [(ANONYMOUS, Unauthenticated), (Actor(ActorKind.TOKEN, "guest"), Forbidden)],
-)
-async def test_actor_without_the_right_is_refused_first(
-    node: OneNode, actor: Actor, error: type[MoleculeError]
-) -> None:
-    with pytest.raises(error):
-        await submitted(node, a_request(), actor)
 
 
 @pytest.mark.parametrize(

@@ -7,12 +7,12 @@ from typing import Any
 import orjson
 import pytest
 
-from molecule.access.policy import ADMIN, ANONYMOUS
+from molecule.access.policy import ADMIN
 from molecule.config import Limits
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.model.effect import ErrorClass
-from molecule.model.errors import InvalidInput, StepError, Unauthenticated, Unavailable
+from molecule.model.errors import InvalidInput, StepError, Unavailable
 from molecule.model.settings.gate_policy import GatePolicy
 from molecule.node.clocks.cluster_clock import boottime_us
 from molecule.node.submission.submitter import Submitter
@@ -294,8 +294,3 @@ async def test_rows_that_are_given_stand_for_the_real_ones(node: Node) -> None:
     assert (await node.run({"n": "A1"}))["documents"] == [{"left": 5}]
     given = {"stock": {"A1": {"left": 0}}}
     assert (await node.run({"n": "A1"}, tables=given))["documents"] == [{"left": 0}]
-
-
-async def test_only_who_may_submit_may_ask_for_one(node: Node) -> None:
-    with pytest.raises(Unauthenticated):
-        await node.dry_runs.run(ANONYMOUS, "orders", {"documents": []}, wait_ms=1)

@@ -6,9 +6,9 @@ from typing import Any, cast
 
 import pytest
 
-from molecule.access.policy import ADMIN, ANONYMOUS
+from molecule.access.policy import ADMIN
 from molecule.config import Limits
-from molecule.model.errors import Conflict, Unauthenticated
+from molecule.model.errors import Conflict
 from molecule.node.actions.backup_restore import BackupRestoreActions
 from molecule.node.backup.runner import BackupRunner
 from molecule.node.replication.forwarder import Forwarder
@@ -73,7 +73,7 @@ def test_it_lists_what_was_active_and_which_times_fell_into_the_gap(
     schedule: str, count: int
 ) -> None:
     _, actions = restored(schedule)
-    result = actions.held(ADMIN)
+    result = actions.held()
     assert result["gap_to_ms"] - result["gap_from_ms"] == 3 * HOUR_MS
     hourly, orders = result["items"]
     assert (hourly["process"], len(hourly["missed"]), hourly["trigger_on"]) == (
@@ -85,13 +85,11 @@ def test_it_lists_what_was_active_and_which_times_fell_into_the_gap(
     assert execution["in_doubt"] == [{"step": "tell", "target": "POST https://crm.example.com"}]
 
 
-async def test_who_may_not_release_learns_nothing_and_too_early_is_told() -> None:
+async def test_a_release_is_refused_while_effects_may_be_in_flight() -> None:
     replica, actions = restored("no calendar")
-    with pytest.raises(Unauthenticated):
-        await actions.release(ANONYMOUS, "orders", {"assume": "repeat"}, within_s=1)
     with pytest.raises(Conflict, match="may still be in flight"):
         await actions.release(ADMIN, "orders", {"assume": "repeat"}, within_s=1)
     replica.at_ms += HOUR_MS
     result = await actions.release(ADMIN, "orders", {"assume": "repeat"}, within_s=1)
     assert result["released"] == 1
-    assert actions.held(ADMIN)["items"][1]["count"] == 0
+    assert actions.held()["items"][1]["count"] == 0

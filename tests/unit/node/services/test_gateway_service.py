@@ -7,9 +7,10 @@ from typing import Any
 
 import pytest
 
-from molecule.access.policy import Actor, ActorKind
+from molecule.access.policy import ADMIN, Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.errors import (
     DeadlineExceeded,
     InMaintenance,
@@ -43,8 +44,11 @@ class Parts:
         self.state = ClusterState()
         self.is_behind = False
 
-    def actor(self, _bearer: str) -> Actor:
-        return Actor(ActorKind.TOKEN, "admin")
+    async def authenticate(self, _credentials: d.Credentials) -> Actor:
+        return ADMIN
+
+    def operation(self, _resource: str) -> operations.Operation:
+        return operations.GET_EXECUTION
 
     async def submit(self, *_request: Any, within_s: float) -> tuple[list[SubmissionResult], int]:
         self.said.append("submit")

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
-from molecule.access.policy import Actor, ActorKind
+from molecule.access.policy import ADMIN
 from molecule.config import Limits
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import NodeId
@@ -104,11 +104,6 @@ class Forwarder:
         self.commands.extend(commands)
 
 
-class Identifier:
-    def actor(self, _bearer: str) -> Actor:
-        return Actor(ActorKind.TOKEN, "admin")
-
-
 class Node:
     """Node n1 of a three-node cluster, with a volatile process and a listener."""
 
@@ -159,7 +154,6 @@ class Node:
             state=lambda: self.replica.state,
             cluster_time_ms=lambda: self.replica.state.time_ms,
             submitter=submits,
-            authenticator=Identifier(),  # type: ignore[arg-type]
             host=self.host,
             peers=self.others,
             voters=lambda: ("n1", "n2", "n3"),
@@ -197,7 +191,7 @@ class Node:
         running = asyncio.create_task(self.dispatcher.run())
         await asyncio.sleep(0)
         try:
-            reply = await self.dispatcher.submit(request, wait_ms)
+            reply = await self.dispatcher.submit(ADMIN, request, wait_ms)
             await asyncio.sleep(0)
         finally:
             running.cancel()

@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from molecule.access.policy import ADMIN
 from molecule.model.errors import InvalidInput, OutcomeUnknown, Overloaded, Unavailable
 from molecule.node.clocks.cluster_clock import boottime_us
 from molecule.wire.v1 import commands_pb2 as c
@@ -24,7 +25,7 @@ async def test_it_runs_on_the_node_that_was_asked_and_nothing_is_proposed() -> N
 async def test_a_durable_process_is_left_alone() -> None:
     node = Node()
     asked = d.SubmitRequest(environment="test", process="orders")
-    assert await node.dispatcher.submit(asked, 0) is None
+    assert await node.dispatcher.submit(ADMIN, asked, 0) is None
 
 
 async def test_without_a_place_here_the_least_loaded_other_node_runs_it() -> None:

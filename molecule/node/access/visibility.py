@@ -1,0 +1,53 @@
+"""Tell handlers which environments and processes the current request may see."""
+
+import contextlib
+from collections.abc import Iterable, Iterator, Mapping
+from contextvars import ContextVar
+from typing import Any, Final, TypeVar
+
+from molecule.access import policy
+from molecule.access.grants import Resource
+from molecule.access.policy import Actor
+from molecule.model import operations
+from molecule.node.access.resource_locator import labelled_resource
+
+_ViewT = TypeVar("_ViewT", bound=Mapping[str, Any])
+
+_LIMIT: Final[ContextVar[tuple[Actor, str] | None]] = ContextVar("visibility", default=None)
+"""The caller and the permission that limit what is visible. The node's own reads have no limit."""
+
+
+@contextlib.contextmanager
+def limited_to(actor: Actor, permission: str) -> Iterator[None]:
+    """Make only those resources visible for which `actor` has the permission."""
+    is_unlimited = policy.allows(actor, permission) or permission in (
+        operations.PUBLIC,
+        operations.SIGNED_IN,
+    )
+    token = _LIMIT.set(None if is_unlimited else (actor, permission))
+    try:
+        yield
+    finally:
+        _LIMIT.reset(token)
+
+
+def is_limited() -> bool:
+    """Return whether a part of the cluster is hidden from the current request."""
+    return _LIMIT.get() is not None
+
+
+def includes(environment: str, process: str = "") -> bool:
+    """Return whether a process is visible or, without a process, a whole environment."""
+    limit = _LIMIT.get()
+    return limit is None or policy.allows(*limit, Resource(environment, process))
+
+
+def includes_labels(labels: Mapping[str, Any]) -> bool:
+    """Return whether the `environment` and the `process` in `labels` are visible."""
+    resource = labelled_resource(labels)
+    return includes(resource.environment, resource.process)
+
+
+def filter_views(views: Iterable[_ViewT]) -> list[_ViewT]:
+    """Return the views whose `environment` and `process` are visible."""
+    return list(filter(includes_labels, views) if is_limited() else views)
