@@ -140,5 +140,5 @@ async def test_a_change_of_members_that_may_be_done_is_not_called_refused(
     gateway.change_fails = [OutcomeUnknown("the link broke"), NoLeader("none")]
     members, admin = gateway.membership, Actor(ActorKind.TOKEN, "admin")
     with pytest.raises(OutcomeUnknown, match="the last attempt failed with: none"):
-        await members.transfer(admin, "n1", within_s=0.2)
+        await members.transfer("n1", within_s=0.2)
     assert len(gateway.changes) > 1
