@@ -131,6 +131,9 @@ certificates:
   # Secret with the `tls.crt` and `tls.key` for HTTPS, issued by a CA that clients trust. Default: a
   # certificate from the cluster CA.
   gatewaySecret: ""
+  # ConfigMap with the `ca.crt` that issues client certificates for listeners with `auth: mtls`.
+  # Their callers must reach the pods without a proxy that terminates TLS.
+  clientCaConfigMap: ""
 masterKey:
   # Secret with the `master.key` that encrypts stored credentials. Default: generated on first
   # install and retained.
@@ -141,6 +144,22 @@ adminToken:
   existingSecret: ""
   # SHA-256 digest of the admin token (64 hex digits), as an alternative to a Secret.
   sha256: ""
+oidc:
+  # Issuer URL of the OpenID Connect provider. Setting it enables [single
+  # sign-on](../../docs/access/single-sign-on.md).
+  issuer: ""
+  # Client ID of Molecule at the provider.
+  clientId: ""
+  # Secret with the `client-secret`. Leave it empty for a public client.
+  existingSecret: ""
+  # Group of the first admins, whose members need no grant.
+  adminGroup: ""
+  # URL at which browsers reach the cluster. Default: `https://` and `ingress.host`.
+  publicUrl: ""
+  # ConfigMap with the `ca.crt` of the provider's CA, if the image does not trust that CA.
+  caConfigMap: ""
+  # Additional `oidc` settings, such as `username_claim`, `groups_claim`, `scopes` and `audience`.
+  settings: {}
 
 service:
   # Service type: `ClusterIP`, `NodePort` or `LoadBalancer`.

@@ -31,7 +31,15 @@ EVERYTHING: Final[dict[str, Any]] = {
     "env": [{"name": "SHOP_PASSWORD", "valueFrom": {"secretKeyRef": {"name": "s", "key": "k"}}}],
     "ipv6": True,
     "image": {"pullSecrets": [{"name": "registry"}]},
-    "certificates": {"gatewaySecret": "shop-tls"},
+    "certificates": {"gatewaySecret": "shop-tls", "clientCaConfigMap": "partners"},
+    "oidc": {
+        "issuer": "https://id.example.com",
+        "clientId": "12345",
+        "existingSecret": "sso",
+        "adminGroup": "platform: admins",
+        "caConfigMap": "company-ca",
+        "settings": {"username_claim": "email"},
+    },
     "adminToken": {"sha256": "0" * 64},
     "ingress": {"enabled": True, "host": "molecule.example.com", "tlsSecret": "shop-tls"},
     "networkPolicy": {
@@ -149,6 +157,26 @@ def test_every_node_accepts_its_settings(case: str) -> None:
     assert [voter.join for voter in voters] == [False] * min(3, len(voters)) + [True] * (
         len(voters) - 3
     )
+
+
+def test_voters_get_the_oidc_settings_and_their_files() -> None:
+    files = one(rendered("everything"), "ConfigMap", "molecule-nodes")["data"]
+    config = serve.node_config(yaml.safe_load(files["molecule-0.yaml"]), {}, source="voter")
+    oidc = config.oidc
+    assert (oidc.client_id, oidc.admin_group) == ("12345", "platform: admins")
+    assert (oidc.public_url, oidc.username_claim) == ("https://molecule.example.com", "email")
+    pod = one(rendered("everything"), "StatefulSet")["spec"]["template"]["spec"]
+    volumes = {each["name"]: json.dumps(each) for each in pod["volumes"]}
+    mounts = {each["mountPath"]: each["name"] for each in pod["containers"][0]["volumeMounts"]}
+    sources = {oidc.client_secret: "sso", oidc.ca: "company-ca", config.client_ca: "partners"}
+    for path, source in sources.items():
+        assert f'"{source}"' in volumes[mounts[str(Path(path.removeprefix("file:")).parent)]]
+    assert "oidc" not in yaml.safe_load(files["worker.yaml"])
+
+
+def test_incomplete_oidc_values_are_refused() -> None:
+    assert "oidc.issuer is missing" in refusal({"oidc": {"adminGroup": "platform"}})
+    assert "oidc.clientId is missing" in refusal({"oidc": {"issuer": "https://id.example.com"}})
 
 
 def test_pod_labels_reach_the_pods_but_not_the_selectors() -> None:

@@ -108,9 +108,34 @@ http_tls: {ca: /etc/molecule-secrets/ca/ca.pem, certificate: /run/molecule/gatew
 {{- if .Values.authority.onVoters }}
 ca_key: /etc/molecule-secrets/authority/tls.key
 {{- end }}
+{{- if .Values.certificates.clientCaConfigMap }}
+client_ca: /etc/molecule-secrets/client-ca/ca.crt
+{{- end }}
+{{- if (.Values.oidc).issuer }}
+oidc: {{ merge (include "molecule.settings.oidc" . | fromYaml) (.Values.oidc.settings | default dict) | toJson }}
+{{- end }}
 slots: {{ .Values.voters.slots }}
 workers: {{ .Values.voters.workers }}
 labels: {{ toJson .Values.voters.labels }}
+{{- end }}
+
+{{- define "molecule.settings.oidc" -}}
+issuer: {{ .Values.oidc.issuer | quote }}
+client_id: {{ required "oidc.clientId is missing: set it to Molecule's client ID at the provider" .Values.oidc.clientId | quote }}
+{{- if .Values.oidc.existingSecret }}
+client_secret: "file:/etc/molecule-secrets/oidc/client-secret"
+{{- end }}
+{{- with .Values.oidc.adminGroup }}
+admin_group: {{ quote . }}
+{{- end }}
+{{- if .Values.oidc.publicUrl }}
+public_url: {{ .Values.oidc.publicUrl | quote }}
+{{- else if .Values.ingress.host }}
+public_url: "https://{{ .Values.ingress.host }}"
+{{- end }}
+{{- if .Values.oidc.caConfigMap }}
+ca: /etc/molecule-secrets/oidc-ca/ca.crt
+{{- end }}
 {{- end }}
 
 {{- define "molecule.settings.worker" -}}

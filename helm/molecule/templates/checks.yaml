@@ -4,7 +4,7 @@
 {{- if gt $founders $voters }}
 {{- fail (printf "\n\nvoters.founders is %d and voters.replicas is %d: the cluster would wait forever for founders that never start.\nSet voters.founders to %d for a new cluster, or to 0 for an existing one.\n" $founders $voters $voters) }}
 {{- end }}
-{{- range $field := list "cluster" "id" "data" "rpc" "http" "rpc_listen" "http_listen" "peers" "role" "join" "tls" "http_tls" "ca_key" "master_key" "admin_token_file" "slots" "workers" "labels" }}
+{{- range $field := list "cluster" "id" "data" "rpc" "http" "rpc_listen" "http_listen" "peers" "role" "join" "tls" "http_tls" "ca_key" "master_key" "admin_token_file" "oidc" "client_ca" "slots" "workers" "labels" }}
 {{- if hasKey $.Values.settings $field }}
 {{- fail (printf "\n\nsettings.%s is managed by the chart, which derives it from other values. Remove it from settings.\n" $field) }}
 {{- end }}
@@ -31,4 +31,7 @@
 {{- end }}
 {{- if and .Values.adminToken.sha256 .Values.adminToken.existingSecret }}
 {{- fail "\n\nadminToken.sha256 and adminToken.existingSecret are mutually exclusive. Set only one of them.\n" }}
+{{- end }}
+{{- if and (or (.Values.oidc).clientId (.Values.oidc).adminGroup) (not .Values.oidc.issuer) }}
+{{- fail "\n\noidc.issuer is missing: set it to the provider's issuer URL, or remove the other oidc values.\n" }}
 {{- end }}

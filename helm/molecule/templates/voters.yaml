@@ -103,6 +103,15 @@ spec:
             {{- if .Values.certificates.gatewaySecret }}
             - {name: gateway, mountPath: /etc/molecule-secrets/gateway, readOnly: true}
             {{- end }}
+            {{- if .Values.certificates.clientCaConfigMap }}
+            - {name: client-ca, mountPath: /etc/molecule-secrets/client-ca, readOnly: true}
+            {{- end }}
+            {{- if (.Values.oidc).existingSecret }}
+            - {name: oidc, mountPath: /etc/molecule-secrets/oidc, readOnly: true}
+            {{- end }}
+            {{- if (.Values.oidc).caConfigMap }}
+            - {name: oidc-ca, mountPath: /etc/molecule-secrets/oidc-ca, readOnly: true}
+            {{- end }}
             {{- if .Values.authority.onVoters }}
             - {name: authority, mountPath: /etc/molecule-secrets/authority, readOnly: true}
             {{- end }}
@@ -111,6 +120,21 @@ spec:
         {{- with .Values.certificates.gatewaySecret }}
         - name: gateway
           secret: {secretName: {{ . }}, defaultMode: 0440}
+        {{- end }}
+        {{- with .Values.certificates.clientCaConfigMap }}
+        - name: client-ca
+          configMap: {name: {{ . }}}
+        {{- end }}
+        {{- with (.Values.oidc).existingSecret }}
+        - name: oidc
+          secret:
+            secretName: {{ . }}
+            defaultMode: 0440
+            items: [{key: client-secret, path: client-secret}]
+        {{- end }}
+        {{- with (.Values.oidc).caConfigMap }}
+        - name: oidc-ca
+          configMap: {name: {{ . }}}
         {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1
