@@ -1,14 +1,10 @@
 """The replicated records of users, API tokens and sessions. None of them holds a usable secret."""
 
-import hashlib
-import secrets
 from dataclasses import dataclass
 from typing import Final
 
 from molecule.node.access.record_store import RecordKind
 
-TOKEN_PREFIX: Final = "mol_token_"  # noqa: S105
-SESSION_PREFIX: Final = "mol_session_"
 LOCAL: Final = "local"
 """The provider of the users whose passwords the cluster stores."""
 
@@ -61,18 +57,3 @@ class Session:
 USERS: Final = RecordKind("user", User)
 TOKENS: Final = RecordKind("token", ApiToken)
 SESSIONS: Final = RecordKind("session", Session)
-
-
-def new_secret(prefix: str) -> str:
-    """Return a secret with 256 random bits, which makes a slow hash unnecessary."""
-    return prefix + secrets.token_urlsafe(32)
-
-
-def secret_digest(secret: str) -> str:
-    """Return the form in which the secret of a token or session is stored."""
-    return hashlib.sha256(secret.encode()).hexdigest()
-
-
-def session_id(digest: str) -> str:
-    """Return the public name of the session whose secret has this digest."""
-    return digest[:16]

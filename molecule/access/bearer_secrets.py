@@ -1,0 +1,23 @@
+"""The format of the secrets of API tokens and sessions."""
+
+import hashlib
+import secrets
+from typing import Final
+
+TOKEN_PREFIX: Final = "mol_token_"  # noqa: S105
+SESSION_PREFIX: Final = "mol_session_"
+
+
+def new_secret(prefix: str) -> str:
+    """Return a secret with 256 random bits, which makes a slow hash unnecessary."""
+    return prefix + secrets.token_urlsafe(32)
+
+
+def secret_digest(secret: str) -> str:
+    """Return the form in which the secret of a token or session is stored."""
+    return hashlib.sha256(secret.encode()).hexdigest()
+
+
+def session_id(digest: str) -> str:
+    """Return the public name of the session whose secret has this digest."""
+    return digest[:16]

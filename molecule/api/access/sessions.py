@@ -1,0 +1,136 @@
+"""Serve `/auth` and `/sessions`: sign in and out, identify the caller, and revoke sessions."""
+
+from typing import Final
+
+import orjson
+from fastapi import APIRouter, Request
+from pydantic import BaseModel, ConfigDict, Field
+from starlette.responses import Response
+
+from molecule.access.bearer_secrets import SESSION_PREFIX, secret_digest, session_id
+from molecule.api.access.session_cookie import csrf_token, set_session_cookie
+from molecule.api.access.tokens import Name
+from molecule.api.access.users import Password, RoleScopeShape, client_host
+from molecule.api.http import query_parameters
+from molecule.api.http.api_context import ApiContext, json_response, request_caller
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.http.query_parameters import PAGE, Parameter
+from molecule.model.access_operations import identity
+from molecule.model.errors import Forbidden, InvalidInput
+
+_LIST: Final = (Parameter("user", "Name of the user."), *PAGE)
+
+
+class SessionShape(BaseModel):
+    """A session, without its secret."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    session: str
+    user: str
+    provider: str
+    address: str
+    created_at_ms: int
+    expires_at_ms: int
+
+
+class NewSessionShape(SessionShape):
+    """A new session. It has a `csrf_token` if it is kept in a cookie, and otherwise a `token`."""
+
+    token: str | None = None
+    csrf_token: str | None = None
+
+
+class SessionPage(BaseModel):
+    """Sessions by id."""
+
+    items: list[SessionShape]
+    next: str | None
+
+
+class CallerShape(BaseModel):
+    """The caller. `session` and `csrf_token` are present if the credential is a session."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    subject: str
+    kind: str
+    name: str
+    groups: list[str]
+    owner: str | None
+    roles: list[RoleScopeShape]
+    session: str | None = None
+    csrf_token: str | None = None
+
+
+class SignInBody(BaseModel):
+    """A request to sign in as a local user."""
+
+    model_config = ConfigDict(defer_build=True, extra="forbid")
+
+    user: str = Field(min_length=1, max_length=128)
+    password: Password
+    cookie: bool = Field(
+        default=True, description="Whether to set a cookie instead of returning a bearer token."
+    )
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for sessions."""
+    routes = APIRouter(tags=["access"])
+
+    @routes.post(
+        "/auth/login", **response_docs(NewSessionShape), openapi_extra=request_body_docs(SignInBody)
+    )
+    async def sign_in(request: Request) -> Response:
+        """Sign in with a password. Needs no credentials."""
+        if request.headers.get("sec-fetch-site", "same-origin") not in ("same-origin", "none"):
+            raise Forbidden("a page on another origin cannot sign in to this cluster")
+        body = await api.small_body(request, SignInBody)
+        arguments = identity.SignInArguments(password=body.password, address=client_host(request))
+        response = await api.act(request, identity.SIGN_IN, body.user.lower(), arguments)
+        if not body.cookie:
+            return response
+        session = orjson.loads(response.body)
+        secret = session.pop("token")
+        response = json_response({**session, "csrf_token": csrf_token(secret)}, headers={})
+        lifetime_ms = session["expires_at_ms"] - session["created_at_ms"]
+        set_session_cookie(response, secret, lifetime_ms=lifetime_ms)
+        return response
+
+    @routes.post("/auth/logout", **response_docs(SessionShape), openapi_extra={})
+    async def sign_out(request: Request) -> Response:
+        """End the session that sends this request."""
+        secret = request_caller(request).bearer
+        if not secret.startswith(SESSION_PREFIX):
+            raise InvalidInput("the credential is not a session; revoke an API token instead")
+        name = session_id(secret_digest(secret))
+        response = await api.run_action(request, identity.SIGN_OUT, name)
+        set_session_cookie(response, "", lifetime_ms=0)
+        return response
+
+    @routes.get("/auth/whoami", **response_docs(CallerShape), openapi_extra={})
+    async def who_am_i(request: Request) -> Response:
+        """Return the caller's identity and roles."""
+        response = await api.read(request, identity.WHO_AM_I)
+        secret = request_caller(request).bearer
+        if not secret.startswith(SESSION_PREFIX):
+            return response
+        session = {"session": session_id(secret_digest(secret)), "csrf_token": csrf_token(secret)}
+        return json_response(orjson.loads(response.body) | session, headers={})
+
+    @routes.get(
+        "/sessions",
+        **response_docs(SessionPage),
+        openapi_extra=query_parameters.parameter_docs(_LIST),
+    )
+    async def list_sessions(request: Request) -> Response:
+        """List your own sessions, or all of them if you have `session.read`."""
+        return await api.read(request, identity.LIST_SESSIONS, query=_LIST)
+
+    @routes.delete("/sessions/{session}", **response_docs(SessionShape), openapi_extra={})
+    async def revoke_session(request: Request, session: Name) -> Response:
+        """End a session. Another user's session needs `session.revoke`."""
+        return await api.run_action(request, identity.REVOKE_SESSION, session)
+
+    return routes

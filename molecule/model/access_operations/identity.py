@@ -1,0 +1,72 @@
+"""The operations on API tokens, local users and sessions."""
+
+from typing import TypedDict
+
+from molecule.model.operations import PUBLIC, SIGNED_IN, ActionOperation, NoArguments, ReadOperation
+
+
+class TokenArguments(TypedDict):
+    """The scope and lifetime of a new API token."""
+
+    role: str
+    environment: str
+    process: str
+    lifetime_ms: int
+
+
+# The secret is returned once, so a retry could not return it.
+CREATE_API_TOKEN = ActionOperation(
+    "api_token_create", TokenArguments, idempotent=False, permission="token.create"
+)
+LIST_API_TOKENS = ReadOperation("api_tokens", whole_list=True, permission=SIGNED_IN)
+REVOKE_API_TOKEN = ActionOperation(
+    "api_token_revoke", NoArguments, idempotent=False, permission=SIGNED_IN
+)
+
+
+class UserArguments(TypedDict):
+    """The password of a new user, and their first grant unless `role` is empty."""
+
+    password: str
+    role: str
+    environment: str
+    process: str
+
+
+class SignInArguments(TypedDict):
+    """A password, and the client's IP address as the gateway sees it."""
+
+    password: str
+    address: str
+
+
+class PasswordArguments(SignInArguments):
+    """A new password. Users who change their own also send the current one."""
+
+    current_password: str
+
+
+LIST_USERS = ReadOperation("users", whole_list=True, permission="user.read")
+GET_USER = ReadOperation("user", permission="user.read")
+CREATE_USER = ActionOperation(
+    "user_create", UserArguments, idempotent=False, permission="user.create"
+)
+SET_PASSWORD = ActionOperation(
+    "user_password", PasswordArguments, idempotent=False, permission=SIGNED_IN
+)
+DISABLE_USER = ActionOperation(
+    "user_disable", NoArguments, idempotent=True, permission="user.update"
+)
+ENABLE_USER = ActionOperation("user_enable", NoArguments, idempotent=True, permission="user.update")
+DELETE_USER = ActionOperation(
+    "user_delete", NoArguments, idempotent=False, permission="user.delete"
+)
+
+# A retry leaves at most an unused session, whose secret no client has.
+SIGN_IN = ActionOperation("sign_in", SignInArguments, idempotent=True, permission=PUBLIC)
+SIGN_OUT = ActionOperation("sign_out", NoArguments, idempotent=False, permission=SIGNED_IN)
+WHO_AM_I = ReadOperation("whoami", permission=SIGNED_IN)
+LIST_SESSIONS = ReadOperation("sessions", whole_list=True, permission=SIGNED_IN)
+REVOKE_SESSION = ActionOperation(
+    "session_revoke", NoArguments, idempotent=False, permission=SIGNED_IN
+)

@@ -1,0 +1,96 @@
+"""Sign in and out, describe the caller, and list and revoke sessions."""
+
+from collections.abc import Mapping
+
+from molecule.access import policy
+from molecule.access.policy import Actor
+from molecule.model.access_operations import identity
+from molecule.model.errors import NotFound, Unauthenticated
+from molecule.model.operations import NoArguments
+from molecule.node.access.identity.password_check import PasswordCheck
+from molecule.node.access.identity.records import LOCAL, SESSIONS, Session
+from molecule.node.access.identity.session_store import SessionStore, session_view
+from molecule.node.access.record_store import RecordStore
+from molecule.node.access.request_guard import current_caller
+from molecule.node.access.rights_directory import GRANTS
+from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
+from molecule.node.access.identity.records import TOKENS
+
+
+class SessionApi:
+    """Handles the operations on sessions. Users always see and revoke their own."""
+
+    def __init__(self, records: RecordStore, store: SessionStore, check: PasswordCheck) -> None:
+        self._records, self._store, self._check = records, store, check
+
+    @handles_action(identity.SIGN_IN)
+    async def sign_in(self, call: ActionCall[identity.SignInArguments]) -> View:
+        """Start a session for a local user, and return its secret."""
+        address = call.arguments["address"]
+        user = await self._check.verify(call.name, call.arguments["password"], address)
+        if user is None:
+            raise Unauthenticated("the user name or password is wrong, or the user is disabled")
+        return await self._store.create(
+            call.name,
+            provider=LOCAL,
+            address=address,
+            user_stamp=user.session_stamp,
+            within_s=call.within_s,
+        )
+
+    @handles_read(identity.WHO_AM_I)
+    async def who_am_i(self, _name: str, _query: Mapping[str, str]) -> View:
+        """Describe the caller and their roles."""
+        actor = current_caller()
+        subjects = {actor.subject, *(f"group:{group}" for group in actor.groups)}
+        scopes = [
+            (grant.role, grant.environment, grant.process)
+            for grant in self._records.all(GRANTS).values()
+            if grant.subject in subjects
+        ]
+        if actor.kind is policy.ActorKind.TOKEN and (token := self._records.get(TOKENS, actor.name)):
+            scopes.append((token.role, token.environment, token.process))
+        if policy.allows(actor, "*"):
+            scopes.append(("admin", "*", "*"))
+        return {
+            "subject": actor.subject,
+            "kind": actor.kind.value,
+            "name": actor.name,
+            "groups": list(actor.groups),
+            "owner": actor.owner.subject if actor.owner else None,
+            "roles": [
+                {"role": role, "environment": environment, "process": process}
+                for role, environment, process in sorted(set(scopes))
+            ],
+        }
+
+    @handles_read(identity.LIST_SESSIONS)
+    async def page(self, _name: str, query: Mapping[str, str]) -> View:
+        """List the unexpired sessions that the caller may see."""
+        actor = current_caller()
+        sees_all = policy.allows(actor, "session.read")
+        items = [
+            session_view(name, session)
+            for name, session in self._records.all(SESSIONS).items()
+            if (sees_all or _belongs_to(actor, session))
+            and query.get("user", session.user) == session.user
+            and self._records.version(SESSIONS, name)
+        ]
+        return {"items": items, "next": None}
+
+    @handles_action(identity.SIGN_OUT)
+    @handles_action(identity.REVOKE_SESSION)
+    async def revoke(self, call: ActionCall[NoArguments]) -> View:
+        """End a session."""
+        session = self._records.get(SESSIONS, call.name)
+        if session is None or not _belongs_to(call.actor, session):
+            policy.require(call.actor, "session.revoke")
+        if session is None:
+            raise NotFound(f"there is no session {call.name}")
+        await self._records.commit(call.actor, [SESSIONS.delete(call.name)], within_s=call.within_s)
+        await call.wait_until_visible()
+        return session_view(call.name, session)
+
+
+def _belongs_to(actor: Actor, session: Session) -> bool:
+    return actor.subject == f"user:{session.user}"

@@ -1,0 +1,56 @@
+"""Construct the components that authenticate callers and manage their credentials."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.node.access.authentication import Authenticator
+from molecule.node.access.identity.directory import IdentityDirectory
+from molecule.node.access.identity.session_store import SessionStore
+from molecule.node.access.identity.tokens import TokenApi
+from molecule.node.access.identity.password_check import PasswordCheck
+from molecule.node.access.identity.passwords import PasswordHasher
+from molecule.node.access.identity.sessions import SessionApi
+from molecule.node.access.identity.users import UserApi
+from molecule.node.access.record_store import RecordStore
+from molecule.node.access.rights_directory import RightsDirectory
+from molecule.node.clocks.cluster_clock import wall_ms
+from molecule.node.replication.read_barrier import ReadBarrier
+
+
+@dataclass(frozen=True, slots=True)
+class IdentityComponents:
+    """The authenticator, and the objects that handle the operations on identities."""
+
+    authenticator: Authenticator
+    directory: IdentityDirectory
+    sessions: SessionStore
+    handlers: tuple[object, ...]
+
+
+def build_identity(
+    *,
+    admin_token_file: Path,
+    state: Callable[[], ClusterState],
+    records: RecordStore,
+    rights: RightsDirectory,
+    barrier: ReadBarrier,
+    age_s: Callable[[], float | None],
+) -> IdentityComponents:
+    """Construct this node's identity components."""
+    directory = IdentityDirectory(
+        state=state, records=records, rights=rights, barrier=barrier, age_s=age_s, now_ms=wall_ms
+    )
+    sessions = SessionStore(records, wall_ms)
+    hasher = PasswordHasher()
+    check = PasswordCheck(records, hasher, wall_ms)
+    users = UserApi(
+        records=records, rights=rights, sessions=sessions, hasher=hasher, check=check, now_ms=wall_ms
+    )
+    return IdentityComponents(
+        authenticator=Authenticator.from_file(admin_token_file, directory),
+        directory=directory,
+        sessions=sessions,
+        handlers=(TokenApi(records, rights, wall_ms), users, SessionApi(records, sessions, check)),
+    )
