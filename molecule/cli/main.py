@@ -151,6 +151,21 @@ _COMMANDS: Final = (
         "Manage the credentials that connections use.",
         _CLUSTER,
     ),
+    (
+        "login",
+        "molecule.cli.access.login:login",
+        (
+            "Sign in to a cluster.\n\n"
+            "The password comes from a prompt or from standard input. Without a context file, "
+            "pass --url and --ca. Later commands use the session instead of the token file."
+        ),
+        _CLUSTER,
+    ),
+    ("logout", "molecule.cli.access.login:logout", "End the stored session.", _CLUSTER),
+    ("whoami", "molecule.cli.access.login:whoami", "Show your identity and roles.", _CLUSTER),
+    ("user", "molecule.cli.access.user:app", "Manage local users and their passwords.", _CLUSTER),
+    ("token", "molecule.cli.access.token:app", "Create, list and revoke API tokens.", _CLUSTER),
+    ("session", "molecule.cli.access.session:app", "List and revoke sessions.", _CLUSTER),
     ("table", "molecule.cli.commands.table:app", "Read and edit the rows of key tables.", _CLUSTER),
     ("queue", "molecule.cli.commands.queue:app", "Inspect, pause and purge queues.", _CLUSTER),
     (

@@ -7,7 +7,7 @@ from fastapi import APIRouter, Request
 from pydantic import BaseModel, ConfigDict, Field
 from starlette.responses import Response
 
-from molecule.access.bearer_secrets import SESSION_PREFIX, secret_digest, session_id
+from molecule.model.naming.bearer_secrets import SESSION_PREFIX, secret_digest, session_id
 from molecule.api.access.session_cookie import csrf_token, set_session_cookie
 from molecule.api.access.tokens import Name
 from molecule.api.access.users import Password, RoleScopeShape, client_host

@@ -8,6 +8,7 @@ Invariant: this check never rejects a caller that the node process would accept.
 """
 
 import hashlib
+import time
 from typing import Final
 
 from starlette.requests import Request
@@ -22,8 +23,10 @@ from molecule.wire.v1.door_pb2 import AwaitRequest
 
 _LARGE_BYTES: Final = 16 * 1024
 _API: Final = "/api/v1/"
-_PUBLIC_PATHS: Final = frozenset({"/api/v1/cluster/join", "/api/v1/cluster/authority"})
-"""A joining node has no API token. Its join secret is in the request body."""
+_PUBLIC_PATHS: Final = frozenset({"/api/v1/cluster/join", "/api/v1/cluster/authority", "/api/v1/auth/login"})
+"""A joining node and a user who signs in have no API token. Their secret is in the request body."""
+_ACCEPTED_FOR_S: Final = 2.0
+"""How long a revoked token can still make the gateway read a body before the node refuses it."""
 _INVALID_REQUEST_STATUSES: Final = frozenset({400, 413, 415, 422})
 
 
@@ -33,10 +36,9 @@ class LargeBodyAuthenticator:
     def __init__(self, node_client: NodeClient, limits: Limits) -> None:
         self._node_client = node_client
         self._within_s = limits.probe_ms_max / 1000
-        self._accepted_digest = b""
-        """The digest of the last accepted token. The request itself is still authorized as
-        usual.
-        """
+        self._accepted: set[bytes] = set()
+        """The digests of recently accepted tokens. The node still authenticates each request."""
+        self._accepted_until_s = 0.0
 
     async def check(self, request: Request) -> None:
         """Raise `Unauthenticated` if the request has a large body and an invalid API token."""
@@ -47,7 +49,9 @@ class LargeBodyAuthenticator:
         """Raise `Unauthenticated` if the request has an invalid API token."""
         caller = request_caller(request)
         digest = hashlib.sha256(caller.bearer.encode()).digest()
-        if digest == self._accepted_digest:
+        if (now_s := time.monotonic()) >= self._accepted_until_s:
+            self._accepted, self._accepted_until_s = set(), now_s + _ACCEPTED_FOR_S
+        if digest in self._accepted:
             return
         # This request waits for no executions and returns nothing, so it checks only the token.
         probe = AwaitRequest(credentials=caller.credentials())
@@ -57,7 +61,7 @@ class LargeBodyAuthenticator:
             raise
         except MoleculeError:
             return  # The node process is down, or will report the missing permission itself.
-        self._accepted_digest = digest
+        self._accepted.add(digest)
 
 
 class LargeBodyAuthMiddleware:

@@ -4,7 +4,8 @@ import difflib
 import json
 import os
 import ssl
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import urlsplit
@@ -12,12 +13,15 @@ from urllib.parse import urlsplit
 from molecule.cli.client.failures import ExitCode, Failure
 
 CONTEXT_VARIABLE: Final = "MOLECULE_CONTEXT"
+TOKEN_VARIABLE: Final = "MOLECULE_TOKEN"  # noqa: S105
+URL_VARIABLE: Final = "MOLECULE_URL"
+CA_VARIABLE: Final = "MOLECULE_CA"
 DEFAULT_CONTEXT_PATH: Final = Path(".molecule") / "context.json"
 _NO_CHECK_TIME: Final = ssl.VerifyFlags(0x200000)
 """OpenSSL's X509_V_FLAG_NO_CHECK_TIME, which the `ssl` module does not export."""
 _NO_CONTEXT_HINT: Final = (
     "start a local cluster with: molecule up\nor select a context file with --context or "
-    f"{CONTEXT_VARIABLE}"
+    f"{CONTEXT_VARIABLE}\nor sign in to a cluster with: molecule login --url URL --ca FILE"
 )
 
 
@@ -35,15 +39,31 @@ class Context:
     """
     chaos: Any = None
     """The raw `chaos` section of the file, which only `molecule chaos` reads."""
+    login_file: Path | None = None
+    """The session that `molecule login` stored, which is used instead of `token_file`."""
+    bearer: str | None = field(default=None, repr=False)
+    """A token to use instead of any file, such as the value of `MOLECULE_TOKEN`."""
 
     def token(self) -> str:
-        """Return the API token, or an empty string if the context has no token file."""
-        if self.token_file is None:
+        """Return the credential to send, or an empty string if there is none."""
+        if self.bearer is None:
+            return self.stored_token()
+        if not _fits_header(self.bearer):
+            raise Failure(
+                f"{TOKEN_VARIABLE} is not a valid token",
+                hint="set it to the `token` that `molecule token create` printed, or unset it",
+                code=ExitCode.WRONG_USAGE,
+            )
+        return self.bearer
+
+    def stored_token(self) -> str:
+        """Return the stored session, or else the content of the token file."""
+        path = self.login_file or self.token_file
+        if path is None:
             return ""
         try:
-            token = self.token_file.read_text(encoding="ascii").strip()
-            if any(not "!" <= character <= "~" for character in token):
-                # Not valid in a header, and the HTTP library's error would print the token.
+            token = path.read_text(encoding="ascii").strip()
+            if not _fits_header(token):
                 raise ValueError
             return token  # noqa: TRY300
         except (OSError, ValueError) as error:
@@ -53,9 +73,9 @@ class Context:
                 else "the file does not contain a valid token"
             )
             raise Failure(
-                f"cannot read the token file {self.token_file}",
+                f"cannot read the token file {path}",
                 why=why or str(error),
-                hint=f"fix `token_file` in {self.source}",
+                hint="run: molecule login" if self.login_file else f"fix `token_file` in {self.source}",
             ) from None
 
     def ssl_context(self, *, allow_expired: bool = False) -> ssl.SSLContext:
@@ -83,22 +103,63 @@ class Context:
 def find(named: Path | None, *, start: Path) -> Context:
     """Find and load the context file that describes how to connect to a cluster.
 
-    Use the path `named` if it is given, and otherwise the path in `MOLECULE_CONTEXT`. If neither is
-    set, search the folder `start` and then its parents.
+    Use the path `named` if it is given. Otherwise use the cluster in `MOLECULE_URL` and
+    `MOLECULE_CA` if both are set and `MOLECULE_CONTEXT` is not, or the file that `locate` finds.
     """
-    if named is None and os.environ.get(CONTEXT_VARIABLE):
-        named = Path(os.environ[CONTEXT_VARIABLE])
-    if named is not None:
-        return load(named)
-    for folder in (start, *start.parents):
-        if (folder / DEFAULT_CONTEXT_PATH).is_file():
-            return load(folder / DEFAULT_CONTEXT_PATH)
+    urls, ca = os.environ.get(URL_VARIABLE), os.environ.get(CA_VARIABLE)
+    if urls and ca and named is None and not os.environ.get(CONTEXT_VARIABLE):
+        return from_urls(urls.split(","), Path(ca), source=f"{URL_VARIABLE} and {CA_VARIABLE}")
+    path = named or locate(start)
+    if path is not None:
+        return load(path)
     raise Failure(
         "no cluster context found",
         why=f"there is no {DEFAULT_CONTEXT_PATH} in {start} or any parent folder",
         hint=_NO_CONTEXT_HINT,
         code=ExitCode.WRONG_USAGE,
     )
+
+
+def locate(start: Path) -> Path | None:
+    """Return `MOLECULE_CONTEXT`, the nearest context file from `start` upwards, or the user's."""
+    if os.environ.get(CONTEXT_VARIABLE):
+        return Path(os.environ[CONTEXT_VARIABLE])
+    for folder in (start, *start.parents):
+        if (folder / DEFAULT_CONTEXT_PATH).is_file():
+            return folder / DEFAULT_CONTEXT_PATH
+    default = user_context_path()
+    return default.resolve() if os.path.isfile(default) else None  # noqa: PTH113 - never raises
+
+
+def user_context_path() -> Path:
+    """Return the link to the context of the user's last `molecule login --url`."""
+    folder = os.environ.get("XDG_CONFIG_HOME") or os.path.expanduser("~/.config")  # noqa: PTH111
+    return Path(folder) / "molecule" / DEFAULT_CONTEXT_PATH.name
+
+
+def login_path(context_path: Path) -> Path:
+    """Return the file in which `molecule login` stores the session for a context file."""
+    return context_path.with_name(f"{context_path.name}.session")
+
+
+def from_urls(urls: Sequence[str], ca: Path, *, source: str) -> Context:
+    """Return a context that has no file."""
+    problem = _validation_error({"urls": list(urls), "ca": str(ca)})
+    if problem:
+        raise Failure(f"cannot use {source}", why=problem, code=ExitCode.WRONG_USAGE)
+    trimmed = tuple(url.rstrip("/") for url in urls)
+    return Context(source, trimmed, ca, None, bearer=_environment_token())
+
+
+def _environment_token() -> str | None:
+    """Return `MOLECULE_TOKEN`. An empty value must not fall back to a more powerful token."""
+    token = os.environ.get(TOKEN_VARIABLE)
+    return None if token is None else token.strip()
+
+
+def _fits_header(token: str) -> bool:
+    """Return whether a token can be sent. If not, the HTTP library's error would print it."""
+    return all("!" <= character <= "~" for character in token)
 
 
 def load(path: Path) -> Context:
@@ -121,6 +182,8 @@ def load(path: Path) -> Context:
         token_file=_resolve_path(path.parent, token_file) if token_file else None,
         is_production=content.get("production", False),
         chaos=content.get("chaos"),
+        login_file=login_path(path) if login_path(path).is_file() else None,
+        bearer=_environment_token(),
     )
 
 

@@ -49,7 +49,10 @@ class Failure(Exception):
 
 
 _HINTS: Final = {
-    "unauthenticated": "check the token file configured in {context}",
+    "unauthenticated": (
+        "sign in with: molecule login\nor check MOLECULE_TOKEN and the token file configured in "
+        "{context}"
+    ),
     "forbidden": "ask an administrator for this permission, or use a token that has it",
     "not_found": "{elsewhere}see what exists with: {list}",
     "key_conflict": "use a new --key for different input, or send the original input again",
@@ -81,6 +84,9 @@ _NOUNS: Final = {
     "routes": "route",
     "alerts": "alert",
     "bulk-actions": "bulk",
+    "tokens": "token",
+    "users": "user",
+    "sessions": "session",
 }
 """The CLI command group for the first segment of each API path."""
 

@@ -9,7 +9,7 @@ from molecule.access.grants import Grant, Right
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import NoLeader, Unauthenticated
-from molecule.access.bearer_secrets import SESSION_PREFIX, secret_digest, session_id
+from molecule.model.naming.bearer_secrets import SESSION_PREFIX, secret_digest, session_id
 from molecule.node.access.identity.records import SESSIONS, TOKENS, USERS, ApiToken
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.rights_directory import GRANTS, ROLES, RightsDirectory

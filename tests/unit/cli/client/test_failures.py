@@ -120,7 +120,8 @@ def test_wrong_token_names_where_it_came_from(shell: Shell) -> None:
     assert result.stderr == (
         "error: show the cluster: unauthenticated\n"
         "  why:  send the admin token: Authorization: Bearer …\n"
-        "  next: check the token file configured in "
+        "  next: sign in with: molecule login\n"
+        "        or check MOLECULE_TOKEN and the token file configured in "
         f"{shell.folder}/.molecule/context.json\n"
     )
 

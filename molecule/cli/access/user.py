@@ -1,0 +1,107 @@
+"""The `molecule user` commands: manage local users."""
+
+from typing import Annotated, Final
+from urllib.parse import quote
+
+from cyclopts import App, Parameter
+
+from molecule.cli.access.login import WHO_AM_I
+from molecule.cli.access.password_input import read_new_password, read_password
+from molecule.cli.client import options, output
+from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.client.options import PAGE, SHARED, CommonOptions, PageOptions
+
+app = App(name="user", help="Manage local users and their passwords.")
+
+_PATH: Final = "/api/v1/users"
+_Name = Annotated[str, Parameter(help="Name of the user.")]
+
+
+@app.command
+def create(
+    name: _Name,
+    *,
+    role: Annotated[str, Parameter(help="Also grant this role, such as viewer.")] = "",
+    environment: Annotated[str, Parameter(help="Limit the role to this environment.")] = "*",
+    process: Annotated[str, Parameter(help="Limit the role to matching processes.")] = "*",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Create a user. The password comes from a prompt or from standard input."""
+    body = {"name": name, "role": role, "environment": environment, "process": process}
+    body["password"] = read_new_password()
+    shared.request_and_print(
+        ApiRequest(f"create the user {name}", "POST", _PATH, body=body, is_repeatable=False)
+    )
+
+
+@app.command(name="list")
+def list_(*, page: PageOptions = PAGE, shared: CommonOptions = SHARED) -> None:
+    """List local users."""
+    call = ApiRequest("list users", "GET", _PATH, query=page.query())
+    shared.request_and_print(call, columns=("user", "state", "created_at_ms"))
+
+
+@app.command
+def show(name: _Name, *, shared: CommonOptions = SHARED) -> None:
+    """Show a user and their roles."""
+    shared.request_and_print(ApiRequest(f"show the user {name}", "GET", _path(name)))
+
+
+@app.command
+def passwd(
+    name: Annotated[str | None, Parameter(help="Name of the user. Default: you.")] = None,
+    *,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Change a password and end the user's sessions.
+
+    To change your own, give the current password first and then the new one.
+    """
+    with shared.cluster() as cluster:
+        caller = cluster.request(WHO_AM_I).value
+        is_own = caller["kind"] == "user" and name in (None, caller["name"])
+        if name is None and not is_own:
+            raise Failure(
+                f"{caller['subject']} has no password",
+                hint="name the user: molecule user passwd NAME",
+                code=ExitCode.WRONG_USAGE,
+            )
+        user = caller["name"] if name is None else name
+        body = {"current_password": read_password("current password")} if is_own else {}
+        body["password"] = read_new_password()
+        path = f"{_path(user)}/password"
+        call = ApiRequest("change the password", "PUT", path, body=body, is_repeatable=False)
+        output.show(cluster.request(call).value, form=shared.output)
+    if is_own:
+        output.print_status(f"your sessions have ended; sign in with: molecule login {user}")
+
+
+@app.command
+def disable(name: _Name, *, shared: CommonOptions = SHARED) -> None:
+    """Refuse a user's sign-ins, and end their sessions and API tokens."""
+    shared.request_and_print(ApiRequest(f"disable {name}", "POST", f"{_path(name)}/disable"))
+
+
+@app.command
+def enable(name: _Name, *, shared: CommonOptions = SHARED) -> None:
+    """Let a disabled user sign in again."""
+    shared.request_and_print(ApiRequest(f"enable {name}", "POST", f"{_path(name)}/enable"))
+
+
+@app.command
+def delete(
+    name: _Name,
+    *,
+    yes: Annotated[bool, Parameter(help="Skip the confirmation prompt.")] = False,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Delete a user with their sessions, API tokens and grants."""
+    options.confirm(f"Delete the user {name} with their tokens and grants?", assume_yes=yes)
+    shared.request_and_print(
+        ApiRequest(f"delete {name}", "DELETE", _path(name), is_repeatable=False)
+    )
+
+
+def _path(name: str) -> str:
+    return f"{_PATH}/{quote(name, safe='')}"
