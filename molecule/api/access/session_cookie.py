@@ -12,9 +12,9 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.types import ASGIApp, Receive, Scope, Send
 
-from molecule.model.naming.bearer_secrets import SESSION_PREFIX
 from molecule.api.http.problems import problem_from_error
 from molecule.model.errors import Forbidden
+from molecule.model.naming.bearer_secrets import SESSION_PREFIX
 
 COOKIE: Final = "__Host-molecule-session"
 CSRF_HEADER: Final = "molecule-csrf-token"

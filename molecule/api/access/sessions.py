@@ -7,7 +7,6 @@ from fastapi import APIRouter, Request
 from pydantic import BaseModel, ConfigDict, Field
 from starlette.responses import Response
 
-from molecule.model.naming.bearer_secrets import SESSION_PREFIX, secret_digest, session_id
 from molecule.api.access.session_cookie import csrf_token, set_session_cookie
 from molecule.api.access.tokens import Name
 from molecule.api.access.users import Password, RoleScopeShape, client_host
@@ -17,6 +16,7 @@ from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import PAGE, Parameter
 from molecule.model.access_operations import identity
 from molecule.model.errors import Forbidden, InvalidInput
+from molecule.model.naming.bearer_secrets import SESSION_PREFIX, secret_digest, session_id
 
 _LIST: Final = (Parameter("user", "Name of the user."), *PAGE)
 

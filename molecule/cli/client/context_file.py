@@ -75,7 +75,9 @@ class Context:
             raise Failure(
                 f"cannot read the token file {path}",
                 why=why or str(error),
-                hint="run: molecule login" if self.login_file else f"fix `token_file` in {self.source}",
+                hint="run: molecule login"
+                if self.login_file
+                else f"fix `token_file` in {self.source}",
             ) from None
 
     def ssl_context(self, *, allow_expired: bool = False) -> ssl.SSLContext:

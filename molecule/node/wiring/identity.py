@@ -7,11 +7,11 @@ from pathlib import Path
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.node.access.authentication import Authenticator
 from molecule.node.access.identity.directory import IdentityDirectory
-from molecule.node.access.identity.session_store import SessionStore
-from molecule.node.access.identity.tokens import TokenApi
 from molecule.node.access.identity.password_check import PasswordCheck
 from molecule.node.access.identity.passwords import PasswordHasher
+from molecule.node.access.identity.session_store import SessionStore
 from molecule.node.access.identity.sessions import SessionApi
+from molecule.node.access.identity.tokens import TokenApi
 from molecule.node.access.identity.users import UserApi
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.rights_directory import RightsDirectory
@@ -46,7 +46,12 @@ def build_identity(
     hasher = PasswordHasher()
     check = PasswordCheck(records, hasher, wall_ms)
     users = UserApi(
-        records=records, rights=rights, sessions=sessions, hasher=hasher, check=check, now_ms=wall_ms
+        records=records,
+        rights=rights,
+        sessions=sessions,
+        hasher=hasher,
+        check=check,
+        now_ms=wall_ms,
     )
     return IdentityComponents(
         authenticator=Authenticator.from_file(admin_token_file, directory),

@@ -5,7 +5,12 @@ from typing import Final
 
 from molecule.access.policy import Actor, ActorKind
 from molecule.model.errors import Forbidden
-from molecule.model.naming.bearer_secrets import SESSION_PREFIX, new_secret, secret_digest, session_id
+from molecule.model.naming.bearer_secrets import (
+    SESSION_PREFIX,
+    new_secret,
+    secret_digest,
+    session_id,
+)
 from molecule.node.access.identity.records import LOCAL, SESSIONS, USERS, Session
 from molecule.node.access.record_store import RecordStore
 from molecule.node.operation_handlers import View

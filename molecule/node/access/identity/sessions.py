@@ -8,13 +8,12 @@ from molecule.model.access_operations import identity
 from molecule.model.errors import NotFound, Unauthenticated
 from molecule.model.operations import NoArguments
 from molecule.node.access.identity.password_check import PasswordCheck
-from molecule.node.access.identity.records import LOCAL, SESSIONS, Session
+from molecule.node.access.identity.records import LOCAL, SESSIONS, TOKENS, Session
 from molecule.node.access.identity.session_store import SessionStore, session_view
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.request_guard import current_caller
 from molecule.node.access.rights_directory import GRANTS
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
-from molecule.node.access.identity.records import TOKENS
 
 
 class SessionApi:
@@ -48,7 +47,9 @@ class SessionApi:
             for grant in self._records.all(GRANTS).values()
             if grant.subject in subjects
         ]
-        if actor.kind is policy.ActorKind.TOKEN and (token := self._records.get(TOKENS, actor.name)):
+        if actor.kind is policy.ActorKind.TOKEN and (
+            token := self._records.get(TOKENS, actor.name)
+        ):
             scopes.append((token.role, token.environment, token.process))
         if policy.allows(actor, "*"):
             scopes.append(("admin", "*", "*"))

@@ -8,9 +8,9 @@ from molecule.access.grants import Grant
 from molecule.access.policy import ADMIN, Actor, ActorKind
 from molecule.model.access_operations import identity
 from molecule.model.errors import AlreadyExists, Forbidden, NotFound
+from molecule.model.naming.bearer_secrets import TOKEN_PREFIX, new_secret, secret_digest
 from molecule.model.operations import NoArguments
 from molecule.node.access.identity import validation
-from molecule.model.naming.bearer_secrets import TOKEN_PREFIX, new_secret, secret_digest
 from molecule.node.access.identity.records import TOKENS, USERS, ApiToken
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.request_guard import current_caller

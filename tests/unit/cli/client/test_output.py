@@ -165,7 +165,11 @@ def test_column_of_instants_has_no_unit_in_its_heading(capsys: pytest.CaptureFix
             "create a join token for this node with: molecule cluster token",
         ),
         ("unauthenticated", "cluster/join", "molecule cluster token"),
-        ("unauthenticated", "nodes", "sign in with: molecule login\nor check MOLECULE_TOKEN and the token file configured in here"),
+        (
+            "unauthenticated",
+            "nodes",
+            "sign in with: molecule login\nor check MOLECULE_TOKEN and the token file configured in here",
+        ),
     ],
 )
 def test_advice_names_a_command_for_what_was_asked(code: str, path: str, then: str) -> None:
