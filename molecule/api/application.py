@@ -18,6 +18,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
+from molecule.api.access import outbound
 from molecule import __version__
 from molecule.api.access import environments
 from molecule.api.http.api_context import ApiContext
@@ -118,6 +119,7 @@ def build(
         dry_runs,
         deployments,
         environments,
+        outbound,
         dead_letters,
         connections,
         tables,

@@ -160,6 +160,9 @@ class WorkerHost:
                 logs.set_process_levels(
                     {entry.process: entry.level for entry in order.lease.log_levels}
                 )
+                for update in order.lease.outbound:
+                    guard = self._services.packages.credentials.outbound(update.environment)
+                    guard.update(update.version, update.outbound)
                 held, self._held_back = self._held_back, []
                 for waiting in held:
                     self.handle(waiting)

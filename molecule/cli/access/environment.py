@@ -13,6 +13,7 @@ app = App(name="environment", help="Inspect environments and set their policies.
 # Each policy has its own module, which is imported only when its command runs.
 _POLICIES: Final[tuple[tuple[str, str, str], ...]] = (
     # (command, "module:function or app", help)
+    ("outbound", "molecule.cli.access.outbound:app", "Restrict the hosts, ports and files in use."),
 )
 for _name, _place, _help in _POLICIES:
     app.command(_place, name=_name, help=_help)

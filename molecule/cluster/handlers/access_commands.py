@@ -6,6 +6,8 @@ the state machine lacks. It names the version of every record that its decision 
 Invariant: all changes of a command are applied, or none.
 """
 
+from molecule.cluster.handlers.credential_commands import restart_triggers
+from molecule.model.settings import outbound_list
 from molecule.cluster.handlers.deployment_commands import actor_text
 from molecule.cluster.state import access_record
 from molecule.cluster.state.access_record import AccessRecord
@@ -32,6 +34,10 @@ def change_access(state: ClusterState, command: wire.ChangeAccess, changes: Chan
             change.value, state.index, state.time_ms, actor, max(change.expires_at_ms, 0)
         )
         _store(state, change.kind, change.name, record if change.value else None, changes)
+        if change.kind == outbound_list.RECORD_KIND:
+            # Workers receive the list with the credentials, which they cache by this version.
+            state.credentials_version += 1
+            restart_triggers(state, change.name, changes)
     return Applied(state.index)
 
 

@@ -51,7 +51,7 @@ def set_credential(state: ClusterState, command: wire.SetCredential, changes: Ch
         return rejection
 
     _store(state, name, credential, changes)
-    _restart_triggers(state, name.environment, changes)
+    restart_triggers(state, name.environment, changes)
     return Applied()
 
 
@@ -90,7 +90,7 @@ def delete_credential(
     changes.dirty.mark("credentials", join_row_key(name))
     del state.credentials[name]
     state.credentials_version += 1
-    _restart_triggers(state, name.environment, changes)
+    restart_triggers(state, name.environment, changes)
     return Applied()
 
 
@@ -126,7 +126,7 @@ def _store(
     state.credentials_version += 1
 
 
-def _restart_triggers(state: ClusterState, environment: str, changes: Changes) -> None:
+def restart_triggers(state: ClusterState, environment: str, changes: Changes) -> None:
     """Restart the environment's triggers, because they keep their clients while they run."""
     for name in [name for name in state.triggers if name[0] == environment]:
         unassign_trigger(state, changes, name)

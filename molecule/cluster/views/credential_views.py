@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
+from molecule.cluster.views import outbound_views
 from molecule.cluster.snapshot import credential_rows
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.credential import Credential, CredentialName
@@ -36,6 +37,7 @@ def encrypted_for_workers(state: ClusterState, environment: str) -> w.SealedCred
     """Return the encrypted credentials that workers need to run work in this environment."""
     return w.SealedCredentials(
         version=state.credentials_version,
+        outbound=outbound_views.stored_list(state, environment),
         credentials=[
             w.SealedCredential(
                 environment=environment,

@@ -16,6 +16,7 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 from urllib.parse import urlsplit
 
+from molecule.model.settings import outbound_list
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
@@ -196,8 +197,8 @@ class Http:
         options = self._proxies.session_options()
         options["request_class"] = _fenced(options["request_class"])
         self._session = aiohttp.ClientSession(
-            connector=aiohttp.TCPConnector(
-                limit=self._pool, ssl=tls_context, keepalive_timeout=_KEEP_ALIVE_S
+            connector=self._proxies.connector(
+                tls_context, limit=self._pool, keepalive_timeout=_KEEP_ALIVE_S
             ),
             cookie_jar=aiohttp.DummyCookieJar(),
             headers=self._headers,
@@ -250,7 +251,7 @@ class Http:
         try:
             status, _, _ = await self.send(request, call)
         except StepError as error:
-            if error.error_code == "proxy":
+            if error.error_code in ("proxy", outbound_list.ERROR_CODE):
                 raise
             raise unreachable(error, host) from None
         if status == HTTPStatus.UNAUTHORIZED:
@@ -389,6 +390,10 @@ class Http:
                 if response.method != body["method"] and response.status not in range(200, 300):
                     raise _not_sent_error(f"a redirect led to {response.status}", state)
                 return await receive(response, _response_headers(response))
+        except StepError as error:
+            if error.error_code == outbound_list.ERROR_CODE and state.sent and not state.is_safe:
+                raise _not_sent_error(error.message, state) from None
+            raise
         except TimeoutError:
             raise _no_response_error("timed_out", "timed out", state) from None
         except (aiohttp.ClientConnectorCertificateError, aiohttp.ClientConnectorSSLError) as error:
@@ -468,6 +473,7 @@ def _fenced(request_class: type[Any]) -> type[Any]:
                 # On a cross-origin redirect, aiohttp removes only `Authorization`.
                 self.headers.popall(state.credential_header, None)
             check_outgoing_headers(self.headers, state.credential_header)
+            self.check_peer(args[0])
             state.before_send()
             state.sent = sending_now
             return await super().send(*args, **kwargs)

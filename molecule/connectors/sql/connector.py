@@ -12,6 +12,7 @@ from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlsplit
 
+from molecule.connectors.support.outbound_guard import guard_of
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
@@ -320,7 +321,7 @@ def _create_dialect(settings: Config, credential: Callable[[str], str]) -> Diale
         settings.duration_ms("busy_timeout"),
     )
     if match := _SQLITE.fullmatch(url):
-        return Sqlite(match["path"], pool=pool, busy_ms=busy_ms)
+        return Sqlite(match["path"], pool=pool, busy_ms=busy_ms, guard=guard_of(credential))
     server = _SERVER_DIALECTS.get(url.partition("://")[0])
     if server is not None:
         reference = settings.optional_text("password")

@@ -8,6 +8,8 @@ Invariant: no message contains a proxy's password.
 import base64
 import ipaddress
 import re
+import socket
+import ssl
 import urllib.request
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -15,6 +17,8 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote, unquote, urlsplit
 
+from molecule.connectors.support.outbound_guard import OutboundGuard, guard_of
+from molecule.model.settings.outbound_list import Destination
 from molecule.component.config import Config
 from molecule.component.spec import Field
 from molecule.connectors.support.unreachable import unreachable
@@ -22,7 +26,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
 if TYPE_CHECKING:
-    from aiohttp import ClientResponse
+    from aiohttp import ClientResponse, TCPConnector
     from yarl import URL
 
 FIELDS: Final = {
@@ -87,22 +91,24 @@ class Proxies:
     """The proxies of one connection. Without arguments, all requests are direct."""
 
     def __init__(
-        self, explicit: Proxy | None = None, variables: Mapping[str, str] | None = None
+        self, explicit: Proxy | None = None, variables: Mapping[str, str] | None = None,
+        *, guard: OutboundGuard | None = None,
     ) -> None:
         """`variables` maps `http`, `https` and `no` to the values of the `*_PROXY` variables."""
         self._explicit = explicit
+        self._guard = guard or OutboundGuard()
         self._variables = dict(variables or {})
 
     @classmethod
     def configured(cls, settings: Config, credential: Callable[[str], str]) -> "Proxies":
         """Return the proxy that the connection sets, or else those of this process's variables."""
-        address = settings.optional_text("proxy")
+        address, guard = settings.optional_text("proxy"), guard_of(credential)
         if address is None:
-            return cls(variables=urllib.request.getproxies_environment())
+            return cls(variables=urllib.request.getproxies_environment(), guard=guard)
         if address == DIRECT:
-            return cls()
+            return cls(guard=guard)
         reference = settings.optional_text("proxy_credential")
-        return cls(Proxy.parse(address, credential(reference) if reference else None))
+        return cls(Proxy.parse(address, credential(reference) if reference else None), guard=guard)
 
     def select(self, url: "URL") -> Proxy | None:
         """Return the proxy for `url`, or None. Raises `StepError` for a malformed variable."""
@@ -127,20 +133,39 @@ class Proxies:
         bypass = urllib.request.proxy_bypass_environment  # type: ignore[attr-defined]
         return bool(bypass(f"{host}:{url.port}", {"no": exempt.replace("*.", ".")}))
 
+    def connector(self, tls_context: ssl.SSLContext, **options: Any) -> "TCPConnector":
+        """Return an aiohttp connector that connects only to addresses that it has checked."""
+        import aiohttp
+
+        guard = self._guard
+
+        class CheckedResolver(aiohttp.ThreadedResolver):
+            async def resolve(
+                self, host: str, port: int = 0, family: socket.AddressFamily = socket.AF_INET
+            ) -> Any:
+                found = await super().resolve(host, port, family)
+                guard.check_resolved(host, (entry["host"] for entry in found))
+                return found
+
+        return aiohttp.TCPConnector(ssl=tls_context, resolver=CheckedResolver(), **options)
+
     def session_options(self) -> dict[str, Any]:
         """Return the arguments that make an aiohttp session use these proxies.
 
-        The proxy is chosen again for each redirect. A request raises `StepError` if a proxy demands
-        a login instead of forwarding it. Pass other errors to `proxy_error`.
+        The proxy is chosen again for each redirect. A request raises `StepError` if the outbound
+        allow list refuses its URL or proxy, or if a proxy demands a login instead of forwarding it.
+        Pass other errors to `proxy_error`.
         """
         import aiohttp
         from yarl import URL
 
-        select = self.select
+        select, guard = self.select, self._guard
 
         class ProxiedRequest(aiohttp.ClientRequest):
             def __init__(self, method: str, url: URL, **options: Any) -> None:
                 proxy = select(url)
+                for hop in (url, URL(proxy.url)) if proxy else (url,):
+                    guard.check(Destination("host", hop.raw_host or "", hop.port or 0))
                 login = {}
                 if proxy is not None:
                     if proxy.authorization:
@@ -149,6 +174,12 @@ class Proxies:
                 super().__init__(method, url, **options)
                 if not self.is_ssl():  # Headers inside a tunnel would reach the target.
                     self.headers.update(login)
+
+            def check_peer(self, conn: Any) -> None:
+                """Check a connection's address, since a pooled one may be older than the list."""
+                if guard.allowed and conn.transport:
+                    peer = conn.transport.get_extra_info("peername")
+                    guard.check_resolved((self.proxy or self.url).raw_host or "", peer[:1] if peer else ())
 
         return {"request_class": ProxiedRequest, "raise_for_status": self._check_response}
 

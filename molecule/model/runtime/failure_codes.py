@@ -203,6 +203,10 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         _RETRY,
     ),
     "timed_out": ("the target system did not respond within the step's timeout", _RETRY),
+    "outbound_refused": (
+        "the environment's outbound allow list does not include the host, port, file or secret",
+        "ask an administrator to run the command in the message",
+    ),
     "proxy": (
         "the forward proxy could not be reached, or it refused to forward the request",
         "check the connection's `proxy` and `proxy_credential`, or the node's proxy variables",

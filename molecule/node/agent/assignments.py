@@ -68,6 +68,7 @@ def lease_message(until_us: int, cluster_time_ms: int, reply: p.HeartbeatReply) 
         cluster_time_ms=cluster_time_ms,
         steered=reply.steered,
         log_levels=reply.log_levels,
+        outbound=reply.outbound,
     )
     return w.ToWorker(lease=renewal)
 

@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from molecule.cluster.views import outbound_views
 from molecule.cluster.handlers import log_level_commands
 from molecule.cluster.state import replicated_limits as cluster_bounds
 from molecule.cluster.state.cluster_state import ClusterState
@@ -168,6 +169,7 @@ class LeaderCore:
                 for entry in state.connections.values()
                 if entry.is_overridden_or_open
             ],
+            outbound=outbound_views.for_running_executions(state, record),
             log_levels=[
                 w.LogLevel(process=entry.process, level=entry.level)
                 for entry in log_level_commands.active_levels(state, time_ms=cluster_time_ms)

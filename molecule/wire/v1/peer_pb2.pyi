@@ -759,6 +759,7 @@ class HeartbeatReply(_message.Message):
     DRAIN_LEFT_MS_FIELD_NUMBER: _builtins.int
     STEERED_FIELD_NUMBER: _builtins.int
     LOG_LEVELS_FIELD_NUMBER: _builtins.int
+    OUTBOUND_FIELD_NUMBER: _builtins.int
     number: _builtins.int
     epoch: _builtins.int
     incarnation: _builtins.int
@@ -781,6 +782,8 @@ class HeartbeatReply(_message.Message):
     def steered(self) -> _containers.RepeatedCompositeFieldContainer[_worker_pb2.Steered]: ...
     @_builtins.property
     def log_levels(self) -> _containers.RepeatedCompositeFieldContainer[_worker_pb2.LogLevel]: ...
+    @_builtins.property
+    def outbound(self) -> _containers.RepeatedCompositeFieldContainer[_worker_pb2.OutboundUpdate]: ...
     def __init__(
         self,
         *,
@@ -797,10 +800,11 @@ class HeartbeatReply(_message.Message):
         drain_left_ms: _builtins.int = ...,
         steered: _abc.Iterable[_worker_pb2.Steered] | None = ...,
         log_levels: _abc.Iterable[_worker_pb2.LogLevel] | None = ...,
+        outbound: _abc.Iterable[_worker_pb2.OutboundUpdate] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "drain_left_ms", b"drain_left_ms", "draining", b"draining", "epoch", b"epoch", "fullest_node", b"fullest_node", "headroom_level", b"headroom_level", "incarnation", b"incarnation", "lease_ms", b"lease_ms", "log_levels", b"log_levels", "number", b"number", "set_forward_ms", b"set_forward_ms", "steered", b"steered", "superseded", b"superseded"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "drain_left_ms", b"drain_left_ms", "draining", b"draining", "epoch", b"epoch", "fullest_node", b"fullest_node", "headroom_level", b"headroom_level", "incarnation", b"incarnation", "lease_ms", b"lease_ms", "log_levels", b"log_levels", "number", b"number", "outbound", b"outbound", "set_forward_ms", b"set_forward_ms", "steered", b"steered", "superseded", b"superseded"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

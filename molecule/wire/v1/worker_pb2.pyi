@@ -974,6 +974,7 @@ class LeaseRenewal(_message.Message):
     CLUSTER_TIME_MS_FIELD_NUMBER: _builtins.int
     STEERED_FIELD_NUMBER: _builtins.int
     LOG_LEVELS_FIELD_NUMBER: _builtins.int
+    OUTBOUND_FIELD_NUMBER: _builtins.int
     until_boottime_us: _builtins.int
     cluster_time_ms: _builtins.int
     """Cluster time as reported by the leader with this renewal."""
@@ -981,6 +982,8 @@ class LeaseRenewal(_message.Message):
     def steered(self) -> _containers.RepeatedCompositeFieldContainer[Global___Steered]: ...
     @_builtins.property
     def log_levels(self) -> _containers.RepeatedCompositeFieldContainer[Global___LogLevel]: ...
+    @_builtins.property
+    def outbound(self) -> _containers.RepeatedCompositeFieldContainer[Global___OutboundUpdate]: ...
     def __init__(
         self,
         *,
@@ -988,14 +991,44 @@ class LeaseRenewal(_message.Message):
         cluster_time_ms: _builtins.int = ...,
         steered: _abc.Iterable[Global___Steered] | None = ...,
         log_levels: _abc.Iterable[Global___LogLevel] | None = ...,
+        outbound: _abc.Iterable[Global___OutboundUpdate] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "log_levels", b"log_levels", "steered", b"steered", "until_boottime_us", b"until_boottime_us"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "log_levels", b"log_levels", "outbound", b"outbound", "steered", b"steered", "until_boottime_us", b"until_boottime_us"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___LeaseRenewal: _TypeAlias = LeaseRenewal  # noqa: Y015
+
+@_typing.final
+class OutboundUpdate(_message.Message):
+    """The outbound allow list of an environment in which the node runs executions."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ENVIRONMENT_FIELD_NUMBER: _builtins.int
+    VERSION_FIELD_NUMBER: _builtins.int
+    OUTBOUND_FIELD_NUMBER: _builtins.int
+    environment: _builtins.str
+    version: _builtins.int
+    """Comparable with `SealedCredentials.version`."""
+    outbound: _builtins.bytes
+    """JSON"""
+    def __init__(
+        self,
+        *,
+        environment: _builtins.str = ...,
+        version: _builtins.int = ...,
+        outbound: _builtins.bytes = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment", b"environment", "outbound", b"outbound", "version", b"version"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___OutboundUpdate: _TypeAlias = OutboundUpdate  # noqa: Y015
 
 @_typing.final
 class LogLevel(_message.Message):
@@ -1079,8 +1112,11 @@ class SealedCredentials(_message.Message):
 
     VERSION_FIELD_NUMBER: _builtins.int
     CREDENTIALS_FIELD_NUMBER: _builtins.int
+    OUTBOUND_FIELD_NUMBER: _builtins.int
     version: _builtins.int
     """Version of the latest credential change when this package was built."""
+    outbound: _builtins.bytes
+    """The outbound allow list as JSON; empty: unrestricted."""
     @_builtins.property
     def credentials(self) -> _containers.RepeatedCompositeFieldContainer[Global___SealedCredential]: ...
     def __init__(
@@ -1088,10 +1124,11 @@ class SealedCredentials(_message.Message):
         *,
         version: _builtins.int = ...,
         credentials: _abc.Iterable[Global___SealedCredential] | None = ...,
+        outbound: _builtins.bytes = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["credentials", b"credentials", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["credentials", b"credentials", "outbound", b"outbound", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

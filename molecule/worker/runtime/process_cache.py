@@ -15,6 +15,7 @@ from typing import Any, Final
 
 import structlog
 
+from molecule.worker.security.outbound_check import RecentChecks
 from molecule.component.contract import Connector
 from molecule.component.registry import Registry
 from molecule.component.spec import ConnectorSpec
@@ -53,6 +54,7 @@ class OpenedProcess:
     """The version of each required cluster credential when the process was opened."""
     _clients: dict[str, Connector] = field(default_factory=dict)
     _opening: asyncio.Lock = field(default_factory=asyncio.Lock)
+    _checks: RecentChecks = field(default_factory=RecentChecks)
     users: int = 0
     """The number of executions and triggers that are using its clients."""
 
@@ -79,6 +81,7 @@ class OpenedProcess:
         if connection is None:
             return None
         if (existing := self._clients.get(connection)) is not None:
+            await self._check_outbound(connection)
             return existing
         async with self._opening:
             if (existing := self._clients.get(connection)) is not None:
@@ -90,11 +93,16 @@ class OpenedProcess:
 
     async def new_client(self, connection: str) -> Connector:
         """Return a new, unopened client. Raises `CredentialUnavailable` if a secret is missing."""
+        await self._check_outbound(connection)
         spec = self.process.connections[connection].connector.spec
         if isinstance(spec, ConnectorSpec):
             await library_loader.load(spec.libraries)
         secret = self.credentials.resolver(self.process.environment.name, connection)
         return self.process.connections[connection].client(secret)
+
+    async def _check_outbound(self, connection: str) -> None:
+        guard = self.credentials.outbound(self.process.environment.name)
+        await self._checks.require(guard, self.process.connections[connection])
 
     async def client_of(self, step: StepNode) -> Any:
         """Return the client for the step's `perform`, or a pair if it has two connections."""

@@ -10,6 +10,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, Protocol
 
+from molecule.connectors.support.outbound_guard import OutboundGuard
+from molecule.definition.resources import destinations
 from molecule.component.token_store import AccessToken, Refresh
 from molecule.model.errors import CredentialUnavailable
 from molecule.model.naming import credential_references
@@ -41,15 +43,24 @@ class NoVault:
 
 
 @dataclass(frozen=True, slots=True)
-class _Resolver:
-    """A `credential` function that is also a `TokenStore`."""
+class _GuardedResolver:
+    """A `credential` function that obeys the outbound allow list, and passes it to the client."""
 
     resolve: Callable[[str], str]
-    tokens: SharedTokens
-    environment: str
+    outbound: OutboundGuard
 
     def __call__(self, reference: str) -> str:
+        if (secret := destinations.of_secret(reference)) is not None:
+            self.outbound.check(secret)
         return self.resolve(reference)
+
+
+@dataclass(frozen=True, slots=True)
+class _Resolver(_GuardedResolver):
+    """A `credential` function that is also a `TokenStore`."""
+
+    tokens: SharedTokens
+    environment: str
 
     async def shared_token(
         self, name: str, purpose: str, refresh: Refresh, *, rejected: str
@@ -75,6 +86,7 @@ class Credentials:
         self.on_node = on_node or NodeSecrets()
         self._encrypted: dict[str, Mapping[str, w.SealedCredential]] = {}
         self._newest: dict[str, int] = {}
+        self._guards: dict[str, OutboundGuard] = {}
         self.expiries: dict[tuple[str, str], float | None] = {}
         """The expiry of each secret as Unix time, by environment and reference; None if unknown."""
 
@@ -84,6 +96,7 @@ class Credentials:
         Credentials arrive with orders, and an order may be delayed until after newer ones.
         """
         update = w.SealedCredentials.FromString(content)
+        self.outbound(environment).update(update.version, update.outbound)
         if update.version >= self._newest.get(environment, _MISSING):
             self._newest[environment] = update.version
             before = self._encrypted.get(environment, {})
@@ -95,6 +108,12 @@ class Credentials:
                     # This version is no longer used, so its expiry must not raise an alert.
                     self.expiries.pop((environment, name), None)
 
+    def outbound(self, environment: str) -> OutboundGuard:
+        """Return the guard with the environment's allow list, which arrives with credentials."""
+        if environment not in self._guards:
+            self._guards[environment] = OutboundGuard(environment)
+        return self._guards[environment]
+
     def versions(self, environment: str, names: Iterable[str]) -> tuple[int, ...]:
         """Return the version of each named credential, or 0 if it is not set."""
         available = self._encrypted.get(environment, {})
@@ -103,7 +122,10 @@ class Credentials:
     def resolver(self, environment: str, connection: str) -> Callable[[str], str]:
         """Return the `credential` function for a connection's client."""
         resolve = partial(self.value, environment, connection)
-        return _Resolver(resolve, self._tokens, environment) if self._tokens else resolve
+        guard = self.outbound(environment)
+        if self._tokens is None:
+            return _GuardedResolver(resolve, guard)
+        return _Resolver(resolve, guard, self._tokens, environment)
 
     def value(self, environment: str, connection: str, reference: str) -> str:
         """Return the secret that a connection's credential reference points to.

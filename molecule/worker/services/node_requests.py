@@ -13,6 +13,7 @@ from dataclasses import asdict
 
 import orjson
 
+from molecule.definition import deployment_destinations
 from molecule.component.listener_protocols import ListenerSettings, ListeningTrigger, RawRequest
 from molecule.component.registry import Registry
 from molecule.config import Limits
@@ -94,13 +95,14 @@ def _describe(
     """Describe a process version as JSON.
 
     If the request has environment settings, the key `fit` describes the version in that
-    environment, including its missing credentials.
+    environment, including its missing credentials, and `destinations` lists what it connects to.
     """
-    details = asdict(description.of_package(request.package, registry, limits))
-    if request.environment_settings:
-        fit = description.in_environment(
-            request.package, request.environment_settings, registry, limits
-        )
+    package, settings = request.package, request.environment_settings
+    details = asdict(description.of_package(package, registry, limits)) if package else {}
+    if settings:
+        details["destinations"] = deployment_destinations.collect(package, settings, registry, limits)
+    if package and settings:
+        fit = description.in_environment(package, settings, registry, limits)
         details["fit"] = asdict(fit) | {
             "credentials_missing": _missing_credentials(fit.credentials, on_node)
         }

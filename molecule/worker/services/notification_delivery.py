@@ -13,6 +13,7 @@ from urllib.parse import urlsplit
 
 import orjson
 
+from molecule.worker.security import outbound_check
 from molecule.cluster.rules import notification_codec
 from molecule.component.contract import CallContext
 from molecule.connectors.http.connector import Http
@@ -37,6 +38,7 @@ async def deliver(order: w.TestConnection, packages: ProcessCache, *, within_s: 
     delivery = order.delivery
     route, connection = packages.route(order.environment, delivery.route)
     credentials = packages.credentials
+    await outbound_check.require(credentials.outbound(order.environment), connection)
     secret = credentials.resolver(order.environment, connection.name)
     client: Any = connection.client(secret)
     notices = [notification_codec.decode_notification(notice) for notice in delivery.notices]

@@ -77,7 +77,7 @@ class TokenEndpoint:
             async with (
                 asyncio.timeout(timeout_s),
                 aiohttp.ClientSession(
-                    connector=aiohttp.TCPConnector(ssl=self._tls_context),
+                    connector=self._proxies.connector(self._tls_context),
                     **self._proxies.session_options(),
                 ) as session,
                 session.post(

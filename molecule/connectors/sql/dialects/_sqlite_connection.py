@@ -3,10 +3,13 @@
 import sqlite3
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import unquote, urlsplit
 
+from molecule.connectors.support.outbound_guard import OutboundGuard
+from molecule.model.settings.outbound_list import Destination
 from molecule.connectors.support.node_files import NODE
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
@@ -20,6 +23,13 @@ _POLL_INTERVAL_S: Final = 0.002
 class SqliteFile(sqlite3.Connection):
     """A SQLite connection that also checks the files of `ATTACH` and `VACUUM INTO`."""
 
+    guard = OutboundGuard()
+
+    @classmethod
+    def guarded_by(cls, guard: OutboundGuard | None) -> "type[SqliteFile]":
+        """Return a connection class that attaches only files that `guard` allows."""
+        return cls if guard is None else type(cls.__name__, (cls,), {"guard": guard})
+
     def __init__(self, database: str, *args: Any, **options: Any) -> None:
         try:
             NODE.checked(Path(database))
@@ -30,7 +40,7 @@ class SqliteFile(sqlite3.Connection):
                 error_code="not_allowed",
             ) from None
         super().__init__(database, *args, **options)
-        self.set_authorizer(_authorize)
+        self.set_authorizer(partial(_authorize, self.guard))
         self._busy_s = float(options.get("timeout", 0))
         self.pause: Callable[[float], None] = time.sleep
         self._should_abort: Callable[[], int | None] = bool
@@ -76,13 +86,15 @@ class _Cursor(sqlite3.Cursor):
         return self.connection.begin_writing(lambda: begin(statement))
 
 
-def _authorize(action: int, name: str | None, *_: str | None) -> int:
+def _authorize(guard: OutboundGuard, action: int, name: str | None, *_: str | None) -> int:
     if action != sqlite3.SQLITE_ATTACH or name in _NO_FILE:
         return sqlite3.SQLITE_OK
     if name is None:  # The file name is computed at run time, so it cannot be checked.
         return sqlite3.SQLITE_DENY
+    path = unquote(urlsplit(name).path) if name.startswith(_URI) else name
     try:
-        NODE.checked(Path(unquote(urlsplit(name).path) if name.startswith(_URI) else name))
-    except PermissionError:
+        NODE.checked(Path(path))
+        guard.check(Destination("file", path))
+    except (PermissionError, StepError):
         return sqlite3.SQLITE_DENY
     return sqlite3.SQLITE_OK

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
+from molecule.connectors.support.outbound_guard import OutboundGuard
 from molecule.connectors.sql.dialects.base import (
     EFFECTS_TABLE,
     WRITING_OPTION,
@@ -55,8 +56,9 @@ class Sqlite:
     text_type = "TEXT"
     read_only_query: str | None = None
 
-    def __init__(self, path: str, *, pool: int, busy_ms: int) -> None:
+    def __init__(self, path: str, *, pool: int, busy_ms: int, guard: OutboundGuard | None = None) -> None:
         self._path = path
+        self._guard = guard
         self._pool = pool
         self._busy_ms = busy_ms
         self._writer_lock = asyncio.Lock()
@@ -72,7 +74,7 @@ class Sqlite:
             URL.create("sqlite+aiosqlite", database=self._path),
             pool_size=self._pool,
             max_overflow=0,
-            connect_args={"timeout": self._busy_ms / 1000, "factory": SqliteFile},
+            connect_args={"timeout": self._busy_ms / 1000, "factory": SqliteFile.guarded_by(self._guard)},
         )
         # The driver starts transactions too late to keep writers apart, so start them here.
         event.listen(engine.sync_engine, "connect", _no_driver_transactions)

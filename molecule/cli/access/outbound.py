@@ -1,0 +1,78 @@
+"""The `molecule environment outbound` commands: restrict what an environment may connect to."""
+
+from dataclasses import asdict, dataclass
+from typing import Annotated, Final
+
+from cyclopts import App, Parameter
+
+from molecule.cli.access.environment import EnvironmentName, environment_path
+from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.options import SHARED, CommonOptions
+
+app = App(name="outbound", help="Restrict the hosts, ports and files that an environment may use.")
+
+
+def _option(name: str, description: str) -> Parameter:
+    return Parameter(name=name, help=f"{description} Can be repeated.", negative=())
+
+
+@Parameter(name="*")
+@dataclass(frozen=True, kw_only=True)
+class Entries:
+    """The options that name entries of a list."""
+
+    hosts: Annotated[
+        tuple[str, ...], _option("--host", "Host name, `*.DOMAIN`, IP address or CIDR range.")
+    ] = ()
+    ports: Annotated[
+        tuple[str, ...], _option("--port", "Port or range. A list without ports allows all.")
+    ] = ()
+    file_roots: Annotated[
+        tuple[str, ...], _option("--file-root", "Absolute path of a folder or file on the nodes.")
+    ] = ()
+    secrets: Annotated[
+        tuple[str, ...], _option("--secret", "Pattern of secret references, such as `env:SHOP_*`.")
+    ] = ()
+    connectors: Annotated[
+        tuple[str, ...], _option("--connector", "Extension connector to allow without checks.")
+    ] = ()
+
+
+_NO_ENTRIES: Final = Entries()
+
+
+def _path(environment: str) -> str:
+    return f"{environment_path(environment)}/outbound"
+
+
+@app.command
+def show(environment: EnvironmentName, *, shared: CommonOptions = SHARED) -> None:
+    """Show an environment's allow list."""
+    shared.request_and_print(ApiRequest("show the allow list", "GET", _path(environment)))
+
+
+@app.command(name="set")
+def set_(
+    environment: EnvironmentName, *, entries: Entries = _NO_ENTRIES, shared: CommonOptions = SHARED
+) -> None:
+    """Replace an environment's allow list. Everything that is not listed is refused."""
+    shared.request_and_print(
+        ApiRequest("set the allow list", "PUT", _path(environment), body=asdict(entries))
+    )
+
+
+@app.command
+def allow(
+    environment: EnvironmentName, *, entries: Entries = _NO_ENTRIES, shared: CommonOptions = SHARED
+) -> None:
+    """Add entries to an environment's allow list."""
+    path = f"{_path(environment)}/allow"
+    shared.request_and_print(
+        ApiRequest("extend the allow list", "POST", path, body=asdict(entries))
+    )
+
+
+@app.command
+def clear(environment: EnvironmentName, *, shared: CommonOptions = SHARED) -> None:
+    """Remove an environment's allow list, so that everything is allowed."""
+    shared.request_and_print(ApiRequest("clear the allow list", "DELETE", _path(environment)))

@@ -1,0 +1,126 @@
+"""List the hosts, files and secrets that a connection's settings name."""
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import Final
+from urllib.parse import urlsplit
+
+from molecule.component.config import Config
+from molecule.definition.resources.build_results import Connection
+from molecule.model.naming.credential_references import is_name
+from molecule.model.settings.outbound_list import MACHINE_IDENTITY, Destination
+
+_DEFAULT_PORTS: Final = {
+    "amqp": 5672,
+    "amqps": 5671,
+    "http": 80,
+    "https": 443,
+    "imap": 143,
+    "imaps": 993,
+    "mariadb": 3306,
+    "mqtt": 1883,
+    "mqtts": 8883,
+    "mysql": 3306,
+    "oracle": 2484,
+    "postgres": 5432,
+    "postgresql": 5432,
+    "redis": 6379,
+    "rediss": 6379,
+    "smtp": 587,
+    "smtps": 465,
+    "sqlserver": 1433,
+}
+_SQLITE: Final = "sqlite:///"
+_FILE: Final = "file:"
+
+
+def of_connection(connection: Connection) -> list[Destination]:
+    """Return the destinations of a connection. An extension's connector is itself the only one."""
+    config, type_ = connection.config, connection.connector.type
+    found = [secret for name in connection.credentials if (secret := of_secret(name))]
+    if type_ not in BY_CONNECTOR:
+        return [Destination("connector", type_), *found]
+    found += BY_CONNECTOR[type_](config)
+    found += _urls(config, "token_url")
+    if _text(config, "proxy") != "none":
+        found += _urls(config, "proxy")
+    found += (Destination("file", path) for ca in ("ca", "ca_file") if (path := _text(config, ca)))
+    return found
+
+
+def of_secret(reference: str) -> Destination | None:
+    """Return what a secret reference reads, or None for a credential of the environment."""
+    if is_name(reference):
+        return None
+    if reference.startswith(_FILE):
+        return Destination("file", reference.removeprefix(_FILE))
+    return Destination("secret", reference)
+
+
+def _text(config: Config, name: str) -> str:
+    return (config.optional_text(name) or "") if name in config else ""
+
+
+def _url(url: str) -> Destination:
+    try:
+        parts = urlsplit(url)
+        port = parts.port or _DEFAULT_PORTS.get(parts.scheme, 0)
+    except ValueError:
+        return Destination("host", "")
+    return Destination("host", parts.hostname or "", port)
+
+
+def _urls(config: Config, *names: str) -> Iterator[Destination]:
+    return (_url(url) for name in names if (url := _text(config, name)))
+
+
+def _servers(config: Config, name: str = "servers") -> Iterator[Destination]:
+    return (_url(f"//{server}") for server in config.texts(name))
+
+
+def _remote(config: Config) -> Iterator[Destination]:
+    yield Destination("host", config.text("host"), config.integer("port"))
+    if (known_hosts := _text(config, "known_hosts")).startswith("/"):
+        yield Destination("file", known_hosts)
+
+
+def _sql(config: Config) -> Iterator[Destination]:
+    url = config.text("url")
+    is_file = url.startswith(_SQLITE)
+    yield Destination("file", url.removeprefix(_SQLITE)) if is_file else _url(url)
+
+
+def _redis(config: Config) -> Iterator[Destination]:
+    return _servers(config, "sentinels") if config.texts("sentinels") else _urls(config, "url")
+
+
+def _object(config: Config) -> Iterator[Destination]:
+    if not config.has("credential") and not config.boolean("anonymous"):
+        yield Destination("secret", MACHINE_IDENTITY)
+    if config.has("endpoint"):
+        yield from _urls(config, "endpoint")
+        return
+    parts = urlsplit(config.text("url"))
+    hosts = {
+        "s3": f"s3.{_text(config, 'region') or 'us-east-1'}.amazonaws.com",
+        "gs": "storage.googleapis.com",
+        "az": f"{parts.netloc}.blob.core.windows.net",
+    }
+    yield Destination("host", hosts.get(parts.scheme, ""), _DEFAULT_PORTS["https"])
+
+
+BY_CONNECTOR: Final[Mapping[str, Callable[[Config], Iterator[Destination]]]] = {
+    "amqp": lambda config: _urls(config, "url"),
+    "data": lambda _: iter(()),
+    "file": lambda config: iter([Destination("file", config.text("root"))]),
+    "ftp": _remote,
+    "http": lambda config: _urls(config, "base_url"),
+    "kafka": _servers,
+    "mail": lambda config: _urls(config, "smtp", "imap"),
+    "mqtt": lambda config: _urls(config, "url"),
+    "nats": _servers,
+    "object": _object,
+    "redis": _redis,
+    "sftp": _remote,
+    "sql": _sql,
+}
+"""The destinations of each built-in connector, apart from the fields that connectors share."""

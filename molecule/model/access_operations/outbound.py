@@ -1,0 +1,26 @@
+"""Operations on the outbound allow list of an environment."""
+
+from typing import Final, TypedDict
+
+from molecule.model.operations import ActionOperation, NoArguments, ReadOperation
+
+_CHANGE: Final = "environment.outbound"
+"""Checked cluster-wide, so that a tenant cannot lift its own restrictions."""
+
+
+class OutboundEntries(TypedDict, total=False):
+    """Entries of an allow list."""
+
+    hosts: list[str]
+    ports: list[str]
+    file_roots: list[str]
+    secrets: list[str]
+    connectors: list[str]
+
+
+GET_OUTBOUND = ReadOperation("outbound", permission="environment.read")
+SET_OUTBOUND = ActionOperation("set_outbound", OutboundEntries, permission=_CHANGE, idempotent=True)
+ALLOW_OUTBOUND = ActionOperation(
+    "allow_outbound", OutboundEntries, permission=_CHANGE, idempotent=True
+)
+CLEAR_OUTBOUND = ActionOperation("clear_outbound", NoArguments, permission=_CHANGE, idempotent=True)

@@ -1,0 +1,97 @@
+"""Show and change outbound allow lists, and check deployments against them."""
+
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, Final, cast
+
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.views import outbound_views
+from molecule.model.access_operations import outbound
+from molecule.model.errors import Conflict, Finding, InvalidProcess, NotFound
+from molecule.model.operations import NoArguments
+from molecule.model.settings.outbound_list import RECORD_KIND, Destination, OutboundList
+from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
+from molecule.node.queries.source_files import SourceQueries
+
+_LISTS: Final = RecordKind(RECORD_KIND, OutboundList)
+
+
+class OutboundLists:
+    """Handles the operations on allow lists. A list may be set before its environment exists."""
+
+    def __init__(self, records: RecordStore, state: Callable[[], ClusterState]) -> None:
+        self._records, self._state = records, state
+
+    @handles_read(outbound.GET_OUTBOUND)
+    async def _handle_get(self, environment: str, _query: Mapping[str, str]) -> View:
+        allowed = self._records.get(_LISTS, environment)
+        if allowed is None and environment not in self._state().environments:
+            raise NotFound(f"there is no environment {environment}")
+        return self._view(environment, allowed)
+
+    @handles_action(outbound.SET_OUTBOUND)
+    async def _handle_set(self, call: ActionCall[outbound.OutboundEntries]) -> View:
+        return await self._store(call, OutboundList.parse(_entries(call)))
+
+    @handles_action(outbound.ALLOW_OUTBOUND)
+    async def _handle_allow(self, call: ActionCall[outbound.OutboundEntries]) -> View:
+        current, added = self._records.get(_LISTS, call.name), _entries(call)
+        if current is None:
+            raise Conflict(
+                f"{call.name} has no outbound allow list, so everything is allowed; to restrict "
+                f"it, run `molecule environment outbound set {call.name}`"
+            )
+        merged = {name: [*old, *added.get(name, ())] for name, old in current.entries().items()}
+        expected = self._records.version(_LISTS, call.name)
+        return await self._store(call, OutboundList.parse(merged), expected)
+
+    @handles_action(outbound.CLEAR_OUTBOUND)
+    async def _handle_clear(self, call: ActionCall[NoArguments]) -> View:
+        return await self._store(call, None)
+
+    async def _store(
+        self, call: ActionCall[Any], allowed: OutboundList | None, expected: int | None = None
+    ) -> View:
+        if allowed != self._records.get(_LISTS, call.name):
+            change = (
+                _LISTS.delete(call.name)
+                if allowed is None
+                else _LISTS.put(call.name, allowed, expected=expected)
+            )
+            await self._records.commit(call.actor, [change], within_s=call.within_s)
+            await call.wait_until_visible()
+        return self._view(call.name, allowed)
+
+    def _view(self, environment: str, allowed: OutboundList | None) -> View:
+        return {
+            "environment": environment,
+            "environment_exists": environment in self._state().environments,
+            "restricted": allowed is not None,
+            **(allowed or OutboundList()).entries(),
+        }
+
+
+def _entries(call: ActionCall[outbound.OutboundEntries]) -> Mapping[str, list[str]]:
+    return cast("Mapping[str, list[str]]", call.arguments)
+
+
+async def check_deployment(
+    state: ClusterState,
+    sources: SourceQueries,
+    environment: str,
+    packages: Iterable[bytes],
+    settings: bytes,
+) -> None:
+    """Raise `InvalidProcess` if a package or a notification route uses a refused destination."""
+    stored = outbound_views.stored_list(state, environment)
+    if not stored:
+        return
+    allowed = OutboundList.decode(stored)
+    findings: dict[Finding, None] = {}
+    for package in list(packages) or [b""]:
+        for where, used in (await sources.describe(package, settings))["destinations"]:
+            if (refusal := allowed.refusal(Destination(**used))) is not None:
+                file = f"environments/{environment}.yaml"
+                findings[Finding(file, 1, 1, where, refusal.message(environment))] = None
+    if findings:
+        raise InvalidProcess(tuple(findings))

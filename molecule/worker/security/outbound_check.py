@@ -1,0 +1,55 @@
+"""Check a connection against its environment's outbound allow list before its client is used."""
+
+import asyncio
+from typing import Final
+
+from molecule.connectors.support.outbound_guard import OutboundGuard
+from molecule.definition.resources import destinations
+from molecule.definition.resources.build_results import Connection
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+from molecule.model.settings.outbound_list import OutboundList
+
+_VALID_S: Final = 5.0
+"""How long a passed check is reused under the same list, to spare each call a DNS lookup."""
+
+
+class RecentChecks:
+    """Repeats the check of a process's connections, because clients reconnect on their own."""
+
+    def __init__(self) -> None:
+        self._passed: dict[str, tuple[OutboundList, float]] = {}
+
+    async def require(self, guard: OutboundGuard, connection: Connection) -> None:
+        """Raise `StepError` unless the connection is allowed."""
+        allowed = guard.allowed
+        if allowed is None:
+            return
+        now_s = asyncio.get_running_loop().time()
+        passed = self._passed.get(connection.name)
+        if passed is None or passed[0] is not allowed or passed[1] <= now_s:
+            await require(guard, connection)
+            self._passed[connection.name] = (allowed, now_s + _VALID_S)
+
+
+async def require(guard: OutboundGuard, connection: Connection) -> None:
+    """Raise `StepError` unless the list allows every destination of the connection."""
+    if guard.allowed is None:
+        return
+    used = destinations.of_connection(connection)
+    for destination in used:
+        if destination.kind == "file":
+            await asyncio.to_thread(guard.check, destination)
+        else:
+            guard.check(destination)
+    if connection.connector.type == "http":
+        return  # The client checks the very addresses that it connects to.
+    hosts = [destination.name for destination in used if destination.kind == "host"]
+    resolved = [await guard.check_lookup(host) for host in hosts]
+    if hosts and not any(resolved):
+        raise StepError(
+            f"cannot resolve {', '.join(hosts)} to check it against the outbound allow list; "
+            "check the name and this node's DNS",
+            error_class=ErrorClass.TRANSIENT_DEFINITE,
+            error_code="unreachable",
+        )
