@@ -7,7 +7,6 @@ Invariant: all changes of a command are applied, or none.
 """
 
 from molecule.cluster.handlers.credential_commands import restart_triggers
-from molecule.model.settings import outbound_list
 from molecule.cluster.handlers.deployment_commands import actor_text
 from molecule.cluster.state import access_record
 from molecule.cluster.state.access_record import AccessRecord
@@ -15,6 +14,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.row_codec import join_row_key
+from molecule.model.settings import outbound_list
 from molecule.wire.v1 import commands_pb2 as wire
 
 

@@ -3,10 +3,10 @@
 from collections.abc import Mapping
 from typing import Any
 
-from molecule.cluster.views import outbound_views
 from molecule.cluster.snapshot import credential_rows
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.credential import Credential, CredentialName
+from molecule.cluster.views import outbound_views
 from molecule.wire.v1 import worker_pb2 as w
 
 View = Mapping[str, Any]

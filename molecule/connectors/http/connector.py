@@ -16,7 +16,6 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 from urllib.parse import urlsplit
 
-from molecule.model.settings import outbound_list
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
@@ -40,6 +39,7 @@ from molecule.model.document import Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
+from molecule.model.settings import outbound_list
 
 if TYPE_CHECKING:
     from aiohttp import ClientResponse, ClientSession

@@ -12,7 +12,6 @@ from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlsplit
 
-from molecule.connectors.support.outbound_guard import guard_of
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
@@ -33,6 +32,7 @@ from molecule.connectors.sql.dialects.postgresql import Postgresql
 from molecule.connectors.sql.dialects.sqlite import Sqlite
 from molecule.connectors.sql.dialects.sqlserver import SqlServer
 from molecule.connectors.support import tls
+from molecule.connectors.support.outbound_guard import guard_of
 from molecule.connectors.support.unreachable import unreachable
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, MoleculeError, StepError

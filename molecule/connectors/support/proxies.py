@@ -17,13 +17,13 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote, unquote, urlsplit
 
-from molecule.connectors.support.outbound_guard import OutboundGuard, guard_of
-from molecule.model.settings.outbound_list import Destination
 from molecule.component.config import Config
 from molecule.component.spec import Field
+from molecule.connectors.support.outbound_guard import OutboundGuard, guard_of
 from molecule.connectors.support.unreachable import unreachable
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.settings.outbound_list import Destination
 
 if TYPE_CHECKING:
     from aiohttp import ClientResponse, TCPConnector
@@ -91,8 +91,11 @@ class Proxies:
     """The proxies of one connection. Without arguments, all requests are direct."""
 
     def __init__(
-        self, explicit: Proxy | None = None, variables: Mapping[str, str] | None = None,
-        *, guard: OutboundGuard | None = None,
+        self,
+        explicit: Proxy | None = None,
+        variables: Mapping[str, str] | None = None,
+        *,
+        guard: OutboundGuard | None = None,
     ) -> None:
         """`variables` maps `http`, `https` and `no` to the values of the `*_PROXY` variables."""
         self._explicit = explicit
@@ -179,7 +182,9 @@ class Proxies:
                 """Check a connection's address, since a pooled one may be older than the list."""
                 if guard.allowed and conn.transport:
                     peer = conn.transport.get_extra_info("peername")
-                    guard.check_resolved((self.proxy or self.url).raw_host or "", peer[:1] if peer else ())
+                    guard.check_resolved(
+                        (self.proxy or self.url).raw_host or "", peer[:1] if peer else ()
+                    )
 
         return {"request_class": ProxiedRequest, "raise_for_status": self._check_response}
 

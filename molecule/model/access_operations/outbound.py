@@ -2,6 +2,7 @@
 
 from typing import Final, TypedDict
 
+from molecule.model.operation_scopes import Scope
 from molecule.model.operations import ActionOperation, NoArguments, ReadOperation
 
 _CHANGE: Final = "environment.outbound"
@@ -18,7 +19,7 @@ class OutboundEntries(TypedDict, total=False):
     connectors: list[str]
 
 
-GET_OUTBOUND = ReadOperation("outbound", permission="environment.read")
+GET_OUTBOUND = ReadOperation("outbound", permission="connection.list", scope=Scope.ENVIRONMENT)
 SET_OUTBOUND = ActionOperation("set_outbound", OutboundEntries, permission=_CHANGE, idempotent=True)
 ALLOW_OUTBOUND = ActionOperation(
     "allow_outbound", OutboundEntries, permission=_CHANGE, idempotent=True

@@ -68,6 +68,7 @@ class ApplyPlanner:
         reply = await self._deployer.build(
             environment, files, settings_only=settings_only, prune=prune
         )
+        await self._deployer.check_outbound(environment, reply)
         pruned = await self._deployer.pruned(actor, environment, reply) if prune else []
         state = self._state()
         current_settings = await self._sources.settings(environment)

@@ -26,7 +26,7 @@ from molecule.model.errors import (
     Unavailable,
 )
 from molecule.model.naming.ids import ProcessName, VersionId
-from molecule.node.actions import deploy_batches, required_software, undeploy
+from molecule.node.actions import deploy_batches, outbound_lists, required_software, undeploy
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.source_files import SourceQueries
@@ -87,6 +87,7 @@ class Deployer:
         change.
         """
         reply = await self.build(environment, files, settings_only=settings_only, prune=prune)
+        await self.check_outbound(environment, reply)
         pruned = await self.pruned(actor, environment, reply) if prune else []
         deleted = [undeploy.deletion_view(self._state(), deployment) for deployment in pruned]
         commands = await self._commands(actor, environment, reply, settings_only=settings_only)
@@ -157,6 +158,13 @@ class Deployer:
         self._check_software(reply)
         self._check_rates(reply.versions)
         return reply
+
+    async def check_outbound(self, environment: str, reply: w.WorkerReply) -> None:
+        """Raise `InvalidProcess` if the environment's outbound allow list refuses the build."""
+        packages = [built.package for built in reply.versions]
+        await outbound_lists.check_deployment(
+            self._state(), self._sources, environment, packages, reply.environment_settings
+        )
 
     async def pruned(
         self, actor: Actor, environment: str, reply: w.WorkerReply

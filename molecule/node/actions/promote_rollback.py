@@ -19,7 +19,12 @@ from molecule.config import Limits
 from molecule.model import operations
 from molecule.model.errors import Conflict, Finding, InvalidProcess, NotFound
 from molecule.model.naming.ids import ProcessName
-from molecule.node.actions import change_reason, missing_credentials, required_software
+from molecule.node.actions import (
+    change_reason,
+    missing_credentials,
+    outbound_lists,
+    required_software,
+)
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.source_files import (
     JsonObject,
@@ -139,9 +144,11 @@ class VersionActions:
     async def _check_fit(self, activation: _Activation) -> JsonObject:
         """Check the version against its environment. Raises `InvalidProcess` if it cannot run."""
         settings = await self._sources.settings(activation.environment)
-        description = await self._sources.describe(
-            await self._sources.package(activation.version), settings
+        package = await self._sources.package(activation.version)
+        await outbound_lists.check_deployment(
+            self._state(), self._sources, activation.environment, [package], settings
         )
+        description = await self._sources.describe(package, settings)
         fit: JsonObject = description["fit"]
         if fit["findings"]:
             raise InvalidProcess(tuple(Finding(**finding) for finding in fit["findings"]))

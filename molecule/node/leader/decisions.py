@@ -12,12 +12,12 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from molecule.cluster.views import outbound_views
 from molecule.cluster.handlers import log_level_commands
 from molecule.cluster.state import replicated_limits as cluster_bounds
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
+from molecule.cluster.views import outbound_views
 from molecule.config import Limits, Timing
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import Epoch, ExecutionId, NodeId, ProcessName, Token

@@ -28,6 +28,7 @@ from molecule.node.actions.execution_retry import RetryBuilder
 from molecule.node.actions.executions import ExecutionActions
 from molecule.node.actions.membership import Change, MembershipActions
 from molecule.node.actions.operator_controls import OperatorControls
+from molecule.node.actions.outbound_lists import OutboundLists
 from molecule.node.actions.processes import ProcessActions
 from molecule.node.actions.promote_rollback import VersionActions
 from molecule.node.actions.router import ActionRouter
@@ -174,6 +175,7 @@ def _build_actions(
         AlertActions(forwarder=forwarder, state=state),
         dead_letters,
         deps.retention,
+        OutboundLists(deps.records, state),
         OperatorControls(
             forwarder=forwarder, state=state, sources=sources, limits=limits, now_ms=wall_ms
         ),
@@ -241,7 +243,13 @@ def _build_queries(
         age_s=deps.age_s,
         members=deps.membership.view,
         slow_start=deps.replica.slow_start,
-        extra_owners=(sources, routes, local_node, deps.retention),
+        extra_owners=(
+            sources,
+            routes,
+            local_node,
+            deps.retention,
+            OutboundLists(deps.records, deps.state),
+        ),
     )
 
 

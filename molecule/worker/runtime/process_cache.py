@@ -15,7 +15,6 @@ from typing import Any, Final
 
 import structlog
 
-from molecule.worker.security.outbound_check import RecentChecks
 from molecule.component.contract import Connector
 from molecule.component.registry import Registry
 from molecule.component.spec import ConnectorSpec
@@ -30,6 +29,7 @@ from molecule.model.naming import credential_references
 from molecule.model.settings.gate_policy import NO_GATE, GatePolicy
 from molecule.worker.runtime import library_loader
 from molecule.worker.security.credential_store import Credentials
+from molecule.worker.security.outbound_check import RecentChecks
 
 _log = structlog.get_logger(__name__)
 

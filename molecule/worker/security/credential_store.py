@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, Protocol
 
+from molecule.component.token_store import AccessToken, Refresh
 from molecule.connectors.support.outbound_guard import OutboundGuard
 from molecule.definition.resources import destinations
-from molecule.component.token_store import AccessToken, Refresh
 from molecule.model.errors import CredentialUnavailable
 from molecule.model.naming import credential_references
 from molecule.wire.v1 import commands_pb2 as c

@@ -13,11 +13,10 @@ from dataclasses import asdict
 
 import orjson
 
-from molecule.definition import deployment_destinations
 from molecule.component.listener_protocols import ListenerSettings, ListeningTrigger, RawRequest
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.definition import description
+from molecule.definition import deployment_destinations, description
 from molecule.definition import package as packages
 from molecule.definition.resources.build_results import BuildResult, BuiltOptions
 from molecule.engine.control import start_at_step
@@ -100,7 +99,9 @@ def _describe(
     package, settings = request.package, request.environment_settings
     details = asdict(description.of_package(package, registry, limits)) if package else {}
     if settings:
-        details["destinations"] = deployment_destinations.collect(package, settings, registry, limits)
+        details["destinations"] = deployment_destinations.collect(
+            package, settings, registry, limits
+        )
     if package and settings:
         fit = description.in_environment(package, settings, registry, limits)
         details["fit"] = asdict(fit) | {

@@ -13,7 +13,6 @@ from urllib.parse import urlsplit
 
 import orjson
 
-from molecule.worker.security import outbound_check
 from molecule.cluster.rules import notification_codec
 from molecule.component.contract import CallContext
 from molecule.connectors.http.connector import Http
@@ -27,6 +26,7 @@ from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.runtime.process_cache import ProcessCache
+from molecule.worker.security import outbound_check
 from molecule.worker.services import notification_formats
 
 _RESPONSE_LENGTH_MAX: Final = 200

@@ -13,11 +13,11 @@ from typing import Final, Self
 
 import orjson
 
-from molecule.connectors.support.outbound_guard import guard_of
 from molecule.component.token_store import AccessToken, TokenStore
 from molecule.connectors.http.oauth2.endpoint import TokenEndpoint
 from molecule.connectors.http.oauth2.settings import REFRESH_TOKEN, OAuth2Settings
 from molecule.connectors.support import tls
+from molecule.connectors.support.outbound_guard import guard_of
 from molecule.connectors.support.proxies import Proxies
 from molecule.model.errors import InvalidConfig, StepError
 
@@ -81,7 +81,9 @@ class TokenCache:
 
             return tls.create_context(ca, with_system_cas=True)
 
-        proxies = Proxies(variables=urllib.request.getproxies_environment(), guard=guard_of(credential))
+        proxies = Proxies(
+            variables=urllib.request.getproxies_environment(), guard=guard_of(credential)
+        )
         return await cls.open(settings, credential, await asyncio.to_thread(load), proxies)
 
     async def get(self) -> str:

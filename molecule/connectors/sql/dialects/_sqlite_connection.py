@@ -8,11 +8,11 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import unquote, urlsplit
 
-from molecule.connectors.support.outbound_guard import OutboundGuard
-from molecule.model.settings.outbound_list import Destination
 from molecule.connectors.support.node_files import NODE
+from molecule.connectors.support.outbound_guard import OutboundGuard
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.settings.outbound_list import Destination
 
 _NO_FILE: Final = frozenset({"", ":memory:"})
 _URI: Final = "file:"

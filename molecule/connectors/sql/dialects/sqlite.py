@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.connectors.support.outbound_guard import OutboundGuard
 from molecule.connectors.sql.dialects.base import (
     EFFECTS_TABLE,
     WRITING_OPTION,
@@ -26,6 +25,7 @@ from molecule.connectors.sql.dialects.value_conversion import (
 from molecule.connectors.sql.encoded_bytes import restore_bytes
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.support.node_files import NODE
+from molecule.connectors.support.outbound_guard import OutboundGuard
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
@@ -56,7 +56,9 @@ class Sqlite:
     text_type = "TEXT"
     read_only_query: str | None = None
 
-    def __init__(self, path: str, *, pool: int, busy_ms: int, guard: OutboundGuard | None = None) -> None:
+    def __init__(
+        self, path: str, *, pool: int, busy_ms: int, guard: OutboundGuard | None = None
+    ) -> None:
         self._path = path
         self._guard = guard
         self._pool = pool
@@ -74,7 +76,10 @@ class Sqlite:
             URL.create("sqlite+aiosqlite", database=self._path),
             pool_size=self._pool,
             max_overflow=0,
-            connect_args={"timeout": self._busy_ms / 1000, "factory": SqliteFile.guarded_by(self._guard)},
+            connect_args={
+                "timeout": self._busy_ms / 1000,
+                "factory": SqliteFile.guarded_by(self._guard),
+            },
         )
         # The driver starts transactions too late to keep writers apart, so start them here.
         event.listen(engine.sync_engine, "connect", _no_driver_transactions)
