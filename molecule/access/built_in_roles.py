@@ -61,11 +61,11 @@ _OPERATOR: Final = _permissions(
     row="put delete",
     trigger="pause resume fire rewind",
 )
-_AUTHOR: Final = _permissions(connection="use test", process="apply plan export")
+_AUTHOR: Final = _permissions(connection="use test", process="apply plan export delete plan_delete")
 _DESIGNER: Final = _permissions(process="dry_run log_level")
 _DEPLOYER: Final = _permissions(
     credential="set delete",
-    process="promote rollback delete plan_delete",
+    process="promote rollback",
     promotion="approve",
 )
 _AUDITOR: Final = _permissions(audit="list verify export", grant="list", role="list read")
@@ -88,7 +88,7 @@ BUILT_IN_ROLES: Final[Mapping[str, Role]] = {
         _role(
             "designer",
             _VIEWER | _LAUNCHER | _AUTHOR | _DESIGNER,
-            "Apply, dry-run and run processes.",
+            "Apply, delete, dry-run and run processes.",
         ),
         _role(
             "deployer",

@@ -151,6 +151,8 @@ class HistoryQuery:
     ended_to_ms: int | None = None
     part_of: str | None = None
     """Match only child executions of this parent. None matches only top-level executions."""
+    within: frozenset[str] | None = None
+    """Match only these processes, each written as `ENVIRONMENT/PROCESS`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,6 +166,8 @@ class DeadLetterQuery:
     error_code: str | None = None
     from_ms: int | None = None
     to_ms: int | None = None
+    within: frozenset[str] | None = None
+    """Match only these processes, each written as `ENVIRONMENT/PROCESS`."""
 
 
 @dataclass(frozen=True, slots=True)

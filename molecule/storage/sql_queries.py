@@ -18,6 +18,7 @@ from molecule.storage.row_types import DeadLetterQuery, DeadLetterRow, HistoryQu
 _INTEGER_MAX: Final = 2**63 - 1
 """The largest integer that SQLite can store."""
 
+_IN_JSON: Final = "IN (SELECT value FROM json_each(?))"
 _HISTORY: Final = """
 SELECT h.execution, h.process, h.environment, h.state, h.submitted_at_ms, h.ended_at_ms,
        h.log_index, h.body,
@@ -75,6 +76,8 @@ def history(query: HistoryQuery, cursor: str, limit: int) -> tuple[str, list[Any
         add(f"h.state IN ({', '.join('?' * len(query.states))})", *query.states)
     if query.environment is not None:
         add("h.environment = ?", query.environment)
+    if query.within is not None:
+        add(f"h.environment || '/' || h.process {_IN_JSON}", _as_json(query.within))
     for pair in query.track:
         add(
             "h.execution IN (SELECT execution FROM history_track WHERE name = ? AND value = ?)",
@@ -105,6 +108,8 @@ def matches_history_query(row: HistoryRow, query: HistoryQuery, cursor: str) -> 
     )
     if any(expected not in (None, actual) for expected, actual in wanted):
         return False
+    if query.within is not None and f"{row.environment}/{row.process}" not in query.within:
+        return False
     if query.states and row.state not in query.states:
         return False
     if any(pair not in row.track for pair in query.track):
@@ -133,6 +138,7 @@ def dead_letters(query: DeadLetterQuery, cursor: str, limit: int) -> tuple[str, 
         "error_code = ?": query.error_code,
         "at_ms >= ?": query.from_ms,
         "at_ms < ?": query.to_ms,
+        f"environment || '/' || process {_IN_JSON}": _as_json(query.within),
     }
     conditions = [condition for condition, value in wanted.items() if value is not None]
     values: list[Any] = [value for value in wanted.values() if value is not None]
@@ -165,6 +171,8 @@ def matches_dead_letter_query(row: DeadLetterRow, query: DeadLetterQuery, cursor
     )
     if any(expected not in (None, actual) for expected, actual in wanted):
         return False
+    if query.within is not None and f"{row.environment}/{row.process}" not in query.within:
+        return False
     if query.from_ms is not None and row.at_ms < query.from_ms:
         return False
     if query.to_ms is not None and row.at_ms >= query.to_ms:
@@ -194,6 +202,10 @@ def history_cursor(row: HistoryRow) -> str:
 def dead_letter_cursor(row: DeadLetterRow) -> str:
     """Return the cursor of the dead letter page that follows `row`."""
     return _encode_cursor(*dead_letter_key(row))
+
+
+def _as_json(names: frozenset[str] | None) -> str | None:
+    return None if names is None else orjson.dumps(sorted(names)).decode()
 
 
 def _where(conditions: list[str]) -> str:

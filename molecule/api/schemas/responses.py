@@ -388,7 +388,8 @@ class ClusterShape(_Answer):
     """The cluster status as seen by the responding node.
 
     `counts` is the number of executions in each state. `conservation_gap` is the number of accepted
-    executions that are unaccounted for, and should always be 0.
+    executions that are unaccounted for, and should always be 0. A caller with limited rights gets
+    only the counts of the unfinished executions that it may see, and no totals.
     """
 
     cluster: str
@@ -404,7 +405,7 @@ class ClusterShape(_Answer):
     nodes: list[NodeShape]
     counts: dict[str, int]
     totals: dict[str, int]
-    accepted: int
+    accepted: int | None
     conservation: dict[str, int]
     conservation_gap: int
     alerts: list[AlertShape]

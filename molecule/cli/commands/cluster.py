@@ -150,9 +150,15 @@ def _summary(view: dict[str, Any]) -> dict[str, Any]:
         **_maintenance(view.get("maintenance", {})),
         "epoch": view["epoch"],
         "log index": view["index"],
-        "accepted": view["accepted"],
-        "executions": counts,
-        "unaccounted": view["conservation_gap"],
+        **(
+            {"unfinished executions": counts}
+            if view["accepted"] is None
+            else {
+                "accepted": view["accepted"],
+                "executions": counts,
+                "unaccounted": view["conservation_gap"],
+            }
+        ),
         **_alerts(view.get("alerts", ())),
         **_held(view.get("held_processes", 0)),
     }

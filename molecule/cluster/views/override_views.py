@@ -1,14 +1,14 @@
 """Build JSON views of operator overrides, bulk actions and the change history."""
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from itertools import islice
 from typing import Any
 
 from molecule.cluster.state import operator_controls
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.connection import Override
-from molecule.cluster.state.operator_controls import BulkAction
+from molecule.cluster.state.operator_controls import BulkAction, ChangeRecord
 from molecule.cluster.views import display_text
 from molecule.model.naming.ids import ProcessName
 from molecule.model.runtime import bulk_actions as actions
@@ -130,7 +130,13 @@ def _outcome_kind(outcome: str) -> str:
     return outcome.partition(":")[0] or "open"
 
 
-def list_changes(state: ClusterState, *, filters: Mapping[str, str], limit: int) -> Sequence[View]:
+def list_changes(
+    state: ClusterState,
+    *,
+    filters: Mapping[str, str],
+    limit: int,
+    is_visible: Callable[[ChangeRecord], bool] = lambda _entry: True,
+) -> Sequence[View]:
     """Return change history entries, newest first.
 
     `filters` may contain `since`, `until`, `cursor`, `kind` and `subject`.
@@ -156,6 +162,7 @@ def list_changes(state: ClusterState, *, filters: Mapping[str, str], limit: int)
         and (not until_ms or entry.at_ms < until_ms)
         and filters.get("kind", "") in ("", entry.kind)
         and filters.get("subject", "") in entry.subject
+        and is_visible(entry)
     )
     return list(islice(matches, limit))
 

@@ -8,6 +8,7 @@ from typing import Any, Final, TypeVar
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
+from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model import operations
 from molecule.node.access.resource_locator import labelled_resource
 
@@ -51,3 +52,10 @@ def includes_labels(labels: Mapping[str, Any]) -> bool:
 def filter_views(views: Iterable[_ViewT]) -> list[_ViewT]:
     """Return the views whose `environment` and `process` are visible."""
     return list(filter(includes_labels, views) if is_limited() else views)
+
+
+def deployments(state: ClusterState) -> frozenset[str] | None:
+    """Return the visible processes as `ENVIRONMENT/PROCESS`, or None if nothing is hidden."""
+    if not is_limited():
+        return None
+    return frozenset("/".join(name) for name in state.deployments if includes(*name))

@@ -12,6 +12,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model import operations
 from molecule.model.alerting.notification_routes import Route, routes_from_settings
 from molecule.model.errors import NotFound
+from molecule.node.access import visibility
 from molecule.node.operation_handlers import View, handles_read
 
 
@@ -57,7 +58,7 @@ class NotificationRoutes:
         """Return all routes for the API in a single page, since there are few."""
         wanted = query.get("environment", "")
         routes = [route for route in await self.all() if wanted in ("", route.environment)]
-        return {"items": [self._view(route) for route in routes], "next": None}
+        return {"items": visibility.filter_views(map(self._view, routes)), "next": None}
 
     @handles_read(operations.GET_NOTIFICATION_ROUTE)
     async def get(self, name: str, _query: Mapping[str, str]) -> View:

@@ -6,6 +6,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import alert_views
 from molecule.model import operations
 from molecule.model.errors import InvalidInput, NotFound
+from molecule.node.access import visibility
 from molecule.node.operation_handlers import View, handles_read
 
 
@@ -20,8 +21,8 @@ class AlertQueries:
         """Return the firing alerts and the silences. With `all`, include resolved alerts."""
         state = self._state()
         return {
-            "items": alert_views.list_alerts(state, include_resolved=query.get("all") == "true"),
-            "silences": alert_views.list_silences(state),
+            "items": visible_alerts(state, include_resolved=query.get("all") == "true"),
+            "silences": _with_visible_labels(alert_views.list_silences(state)),
             "next": None,
         }
 
@@ -30,6 +31,15 @@ class AlertQueries:
         """Return one alert by id, or by name if only one alert with that name is firing."""
         state = self._state()
         return alert_views.alert_view(state, state.alerts.fired[resolve_alert_id(state, name)])
+
+
+def visible_alerts(state: ClusterState, *, include_resolved: bool) -> list[View]:
+    """Return the alerts that the caller may see."""
+    return _with_visible_labels(alert_views.list_alerts(state, include_resolved=include_resolved))
+
+
+def _with_visible_labels(views: Sequence[View]) -> list[View]:
+    return [view for view in views if visibility.includes_labels(view["labels"])]
 
 
 def resolve_alert_id(state: ClusterState, name: str) -> str:

@@ -20,6 +20,7 @@ from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming import approval_ids
 from molecule.model.naming.ids import ExecutionId, SignalId
+from molecule.node.access import visibility
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search
@@ -63,9 +64,10 @@ class ApprovalQueries:
         for number, execution in enumerate(list(self._state().executions.values())):
             if number % _SCANNED_AT_ONCE == _SCANNED_AT_ONCE - 1:
                 await asyncio.sleep(0)
-            if _matches(execution, query):
-                names = sorted(pending_correlations(execution))
-                positions = [(execution.accepted_serial, name) for name in names]
+            if _matches(execution, query) and (names := pending_correlations(execution)):
+                if not visibility.includes(execution.environment, execution.process):
+                    continue
+                positions = [(execution.accepted_serial, name) for name in sorted(names)]
                 matches += [(position, execution) for position in positions if position > after]
             if len(matches) > limit:
                 break

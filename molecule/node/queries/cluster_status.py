@@ -1,10 +1,11 @@
 """Query the status of the cluster and its nodes."""
 
+from collections import Counter
 from collections.abc import Callable, Mapping
+from operator import attrgetter
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import (
-    alert_views,
     core_views,
     override_views,
 )
@@ -12,7 +13,10 @@ from molecule.config import NodeConfig
 from molecule.model import operations
 from molecule.model.errors import NotFound
 from molecule.model.naming.ids import NodeId
+from molecule.model.runtime.execution_states import TERMINAL
+from molecule.node.access import visibility
 from molecule.node.operation_handlers import View, handles_read
+from molecule.node.queries.alerts import visible_alerts
 from molecule.scheduler import restart_safety
 
 
@@ -33,7 +37,6 @@ class ClusterQueries:
     @handles_read(operations.GET_CLUSTER)
     async def _cluster(self, _name: str, _query: Mapping[str, str]) -> View:
         state = self._state()
-        sides = core_views.conservation(state)
         members = self._members()
         voters = members["voters"]
         spare, because = restart_safety.failure_tolerance(state, voters)
@@ -49,16 +52,13 @@ class ClusterQueries:
             "may_lose_because": because,
             "maintenance": override_views.maintenance_view(state),
             "nodes": self._all_nodes(),
-            "counts": {name.value: count for name, count in state.counts.items()},
-            "totals": dict(state.totals),
-            "accepted": sides["accepted"],
-            "conservation": sides,
-            "conservation_gap": core_views.conservation_gap(sides),
-            "alerts": alert_views.list_alerts(state, include_resolved=False),
+            **(_visible_counts(state) if visibility.is_limited() else _counts(state)),
+            "alerts": visible_alerts(state, include_resolved=False),
             "held_processes": sum(
-                deployment.held is not None for deployment in state.deployments.values()
+                deployment.held is not None and visibility.includes(*name)
+                for name, deployment in state.deployments.items()
             ),
-            "groups": [core_views.group_view(group) for group in state.groups.values()],
+            "groups": visibility.filter_views(map(core_views.group_view, state.groups.values())),
         }
 
     @handles_read(operations.LIST_NODES)
@@ -73,7 +73,25 @@ class ClusterQueries:
         voters = self._members()["voters"]
         safe, because = restart_safety.check_restart(self._state(), voters, view["id"])
         restart_fields = {"safe_to_restart": safe, "restart_because": because}
-        return {**view, "voter": view["id"] in voters, **restart_fields}
+        return {
+            **view,
+            "voter": view["id"] in voters,
+            **restart_fields,
+            **self._visible_work(view["id"]),
+        }
+
+    def _visible_work(self, node: NodeId) -> View:
+        """Return the fields of a node's view that differ for a caller with limited rights."""
+        state = self._state()
+        visible = visibility.deployments(state)
+        if visible is None:
+            return {}
+        held = (state.executions[execution] for execution in state.nodes[node].held)
+        triggers = (trigger for trigger in state.triggers.values() if trigger.node == node)
+        return {
+            "held": sum(f"{item.environment}/{item.process}" in visible for item in held),
+            "triggers": sum(f"{item.environment}/{item.process}" in visible for item in triggers),
+        }
 
     @handles_read(operations.GET_NODE)
     async def _node(self, name: str, _query: Mapping[str, str]) -> View:
@@ -82,3 +100,30 @@ class ClusterQueries:
         if node is None:
             raise NotFound(f"no node {name} has registered")
         return self._with_voter_status(core_views.node_view(state, node))
+
+
+def _counts(state: ClusterState) -> View:
+    sides = core_views.conservation(state)
+    return {
+        "counts": {name.value: count for name, count in state.counts.items()},
+        "totals": dict(state.totals),
+        "accepted": sides["accepted"],
+        "conservation": sides,
+        "conservation_gap": core_views.conservation_gap(sides),
+    }
+
+
+def _visible_counts(state: ClusterState) -> View:
+    """Count the visible unfinished executions. Totals exist only for the whole cluster."""
+    counts = {name.value: 0 for name in state.counts if name not in TERMINAL}
+    groups = Counter(map(attrgetter("environment", "process", "state"), state.executions.values()))
+    for (environment, process, name), count in groups.items():
+        if visibility.includes(environment, process):
+            counts[name.value] += count
+    return {
+        "counts": counts,
+        "totals": {},
+        "accepted": None,
+        "conservation": {},
+        "conservation_gap": 0,
+    }

@@ -7,6 +7,7 @@ Invariant: a page that ends early still returns the cursor of the next page.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import replace
 from typing import Any, Final
 
 from molecule.cluster.rules import dead_letter_resolution
@@ -17,6 +18,7 @@ from molecule.model.encoding import dead_letter_origin as letter_names
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming.ids import LetterId
+from molecule.node.access import visibility
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search
@@ -57,7 +59,7 @@ class DeadLetterQueries:
         wanted, key = query.get("state", ""), query.get("key", "")
         if wanted and wanted not in STATES:
             raise InvalidInput(f"state must be one of {', '.join(STATES)}, not {wanted!r}")
-        store_query = _store_query(query)
+        store_query = replace(_store_query(query), within=visibility.deployments(self._state()))
         items: list[View] = []
         key_matches: dict[str, bool] = {}
         cursor, rows_left = query.get("cursor", ""), _SCANNED_ROWS_MAX

@@ -6,6 +6,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import connection_views, core_views, credential_views
 from molecule.model import operations
 from molecule.model.errors import NotFound
+from molecule.node.access import visibility
 from molecule.node.leader import trigger_health
 from molecule.node.leader.trigger_health import TriggerHealthClient
 from molecule.node.operation_handlers import View, handles_read
@@ -31,7 +32,7 @@ class DeploymentQueries:
         wanted = query.get("environment", "")
         items = [
             view
-            for view in core_views.list_deployments(self._state())
+            for view in visibility.filter_views(core_views.list_deployments(self._state()))
             if not wanted or view["environment"] == wanted
         ]
         return {"items": await self._with_triggers(items), "next": None}
@@ -46,13 +47,13 @@ class DeploymentQueries:
         ]
         if not versions:
             raise NotFound(f"process {name} has never been applied")
-        deployments = core_views.list_deployments(state, process=name)
+        deployments = visibility.filter_views(core_views.list_deployments(state, process=name))
         held = [view for view in core_views.list_held_keys(state) if view["process"] == name]
         return {
             "process": name,
             "deployments": await self._with_triggers(deployments),
             "versions": versions,
-            "held_keys": held,
+            "held_keys": visibility.filter_views(held),
         }
 
     async def _with_triggers(self, deployments: Sequence[View]) -> list[View]:
@@ -62,7 +63,7 @@ class DeploymentQueries:
     @handles_read(operations.LIST_CONNECTIONS)
     async def _connections(self, _name: str, query: Mapping[str, str]) -> View:
         wanted = query.get("environment", "")
-        connections = connection_views.list_connections(self._state())
+        connections = visibility.filter_views(connection_views.list_connections(self._state()))
         items = [view for view in connections if wanted in ("", view["environment"])]
         return {"items": items, "next": None}
 
@@ -78,4 +79,4 @@ class DeploymentQueries:
     @handles_read(operations.LIST_CREDENTIALS)
     async def _credentials(self, _name: str, query: Mapping[str, str]) -> View:
         credentials = credential_views.list_credentials(self._state(), query.get("environment", ""))
-        return {"items": credentials, "next": None}
+        return {"items": visibility.filter_views(credentials), "next": None}

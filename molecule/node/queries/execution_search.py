@@ -39,6 +39,8 @@ class Search:
     """The execution whose parts (child executions) are listed. If empty, the search lists top-level
     executions and parked parts.
     """
+    within: frozenset[str] | None = None
+    """The only processes that the caller may see, each written as `ENVIRONMENT/PROCESS`."""
 
     @property
     def includes_active(self) -> bool:
@@ -69,6 +71,7 @@ class Search:
             ended_from_ms=self.since_ms or None,
             ended_to_ms=self.until_ms or None,
             part_of=self.part_of or None,
+            within=self.within,
         )
 
 
@@ -194,6 +197,9 @@ def _matches(execution: Execution, search: Search) -> bool:
     return not is_hidden and (
         (not search.process or execution.process == search.process)
         and (not search.environment or execution.environment == search.environment)
+        and (
+            search.within is None or f"{execution.environment}/{execution.process}" in search.within
+        )
         and (not search.states or execution.state in search.states)
         and all(pair in execution.track for pair in search.track)
         and (not search.since_ms or execution.accepted_at_ms >= search.since_ms)

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Any, Final
 
 import orjson
@@ -15,8 +16,10 @@ from molecule.model.errors import InvalidInput, NotFound, Purged
 from molecule.model.naming import execution_ids, part_ids
 from molecule.model.naming.ids import ExecutionId, IdempotencyKey
 from molecule.model.runtime.retention_classes import RetentionClass, document_class
+from molecule.node.access import visibility
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search, why_and_failover_reports
+from molecule.node.submission import listener_requests
 from molecule.storage.state_store import StateStore
 
 _SCANNED_AT_ONCE: Final = 2_000
@@ -38,6 +41,24 @@ class ExecutionQueries:
     @handles_read(operations.LIST_EXECUTIONS)
     async def _executions(self, _name: str, query: Mapping[str, str]) -> View:
         search = execution_search.parse_search(query, page_size_max=self._page_size_max)
+        search = replace(search, within=visibility.deployments(self._state()))
+        if not search.key:
+            return await self._search(search)
+        pages = [await self._search(replace(search, key=key)) for key in self._stored_keys(search)]
+        items = visibility.filter_views(item for page in pages for item in page["items"])
+        return {"items": items, "next": None}
+
+    def _stored_keys(self, search: execution_search.Search) -> list[str]:
+        """Return the forms in which the searched idempotency key is stored."""
+        state = self._state()
+        scoped = (
+            listener_requests.limited_caller_key(environment, process, search.key)
+            for environment, process in state.deployments
+            if search.environment in ("", environment) and search.process in ("", process)
+        )
+        return [key for key in (search.key, *scoped) if key in state.keys]
+
+    async def _search(self, search: execution_search.Search) -> View:
         scan = execution_search.Scan(self._state(), search)
         # This only yields; it does not poll.
         while not scan.advance(_SCANNED_AT_ONCE):  # noqa: ASYNC110

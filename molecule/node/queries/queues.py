@@ -7,6 +7,7 @@ from molecule.cluster.state.queue_item import QueueName
 from molecule.cluster.views import queue_views
 from molecule.model import operations
 from molecule.model.errors import InvalidInput, NotFound
+from molecule.node.access import visibility
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search
 
@@ -22,7 +23,7 @@ class QueueQueries:
     async def queues(self, _name: str, query: Mapping[str, str]) -> View:
         """Return all queues that are not empty."""
         items = queue_views.list_queues(self._state(), query.get("environment", ""))
-        return {"items": items, "next": None}
+        return {"items": visibility.filter_views(items), "next": None}
 
     @handles_read(operations.LIST_QUEUE_ITEMS)
     async def items(self, name: str, query: Mapping[str, str]) -> View:

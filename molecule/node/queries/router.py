@@ -63,6 +63,7 @@ class QueryRouter:
             state=state,
             store=store,
             payloads=payloads,
+            locator=self.locator,
             execution=self.executions.get,
             limits=config.limits,
             leader=self._confirmed_leader,
@@ -88,7 +89,10 @@ class QueryRouter:
             TableQueries(state=state, page_size_max=page_size_max),
             QueueQueries(state=state, page_size_max=page_size_max),
             OperatorControlQueries(
-                state=state, processes=deployments.processes, page_size_max=page_size_max
+                state=state,
+                locator=self.locator,
+                processes=deployments.processes,
+                page_size_max=page_size_max,
             ),
             AlertQueries(state),
             EnvironmentQueries(state),

@@ -10,6 +10,7 @@ from molecule.definition.resources import environment_export
 from molecule.model import operations
 from molecule.model.errors import Conflict, InvalidInput, NotFound, Unavailable
 from molecule.model.naming.ids import ProcessName
+from molecule.node.access import visibility
 from molecule.node.documents.package_cache import ReadPackage
 from molecule.node.operation_handlers import handles_read
 from molecule.node.submission.submitter import AskWorker
@@ -67,6 +68,7 @@ class SourceQueries:
                 for deployment in state.deployments.values()
                 if (deployment.process, deployment.version) == (version.process, version.id)
                 and not deployment.is_deleted
+                and visibility.includes(deployment.environment, deployment.process)
             ),
             "effects": description["effects"],
             "files": description["files"],

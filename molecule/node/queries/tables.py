@@ -7,6 +7,7 @@ from molecule.cluster.state.key_table import KeyTable, TableName
 from molecule.cluster.views import key_table_views
 from molecule.model import operations
 from molecule.model.errors import NotFound
+from molecule.node.access import visibility
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search
 
@@ -25,7 +26,7 @@ class TableQueries:
     async def tables(self, _name: str, query: Mapping[str, str]) -> View:
         """Return all tables that have rows."""
         items = key_table_views.list_tables(self._state(), query.get("environment", ""))
-        return {"items": items, "next": None}
+        return {"items": visibility.filter_views(items), "next": None}
 
     @handles_read(operations.LIST_ROWS)
     async def rows(self, name: str, query: Mapping[str, str]) -> View:

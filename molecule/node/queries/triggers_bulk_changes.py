@@ -3,9 +3,12 @@
 from collections.abc import Awaitable, Callable, Mapping
 
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.operator_controls import BulkAction
 from molecule.cluster.views import override_views
 from molecule.model import operations
 from molecule.model.errors import InvalidInput, NotFound
+from molecule.node.access import change_visibility, visibility
+from molecule.node.access.resource_locator import ResourceLocator
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search
 
@@ -19,9 +22,15 @@ class OperatorControlQueries:
     """
 
     def __init__(
-        self, *, state: Callable[[], ClusterState], processes: Read, page_size_max: int
+        self,
+        *,
+        state: Callable[[], ClusterState],
+        locator: ResourceLocator,
+        processes: Read,
+        page_size_max: int,
     ) -> None:
         self._state = state
+        self._locator = locator
         self._processes = processes
         self._page_size_max = page_size_max
 
@@ -43,7 +52,15 @@ class OperatorControlQueries:
 
     @handles_read(operations.LIST_BULK_ACTIONS)
     async def _bulks(self, _name: str, _query: Mapping[str, str]) -> View:
-        return {"items": override_views.list_bulks(self._state()), "next": None}
+        bulks = list(reversed(self._state().controls.bulks.values()))
+        items = [override_views.bulk_view(bulk) for bulk in bulks if await self._is_visible(bulk)]
+        return {"items": items, "next": None}
+
+    async def _is_visible(self, bulk: BulkAction) -> bool:
+        return not visibility.is_limited() or all(
+            visibility.includes(item.environment, item.process)
+            for item in await self._locator.bulk_items(bulk)
+        )
 
     @handles_read(operations.GET_BULK_ACTION)
     async def _bulk(self, name: str, _query: Mapping[str, str]) -> View:
@@ -73,7 +90,9 @@ class OperatorControlQueries:
             raise InvalidInput(
                 "cursor must be the `next` value of the previous page", field="cursor"
             )
-        changes = override_views.list_changes(state, filters=query, limit=limit + 1)
+        changes = override_views.list_changes(
+            state, filters=query, limit=limit + 1, is_visible=change_visibility.is_visible
+        )
         page = changes[:limit]
         return {
             "items": page,

@@ -16,6 +16,8 @@ from molecule.model import operations
 from molecule.model.encoding import delayed_requests
 from molecule.model.errors import NotFound, Unavailable
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.node.access import visibility
+from molecule.node.access.resource_locator import ResourceLocator
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
 from molecule.scheduler import execution_explanation, wait_causes
@@ -37,6 +39,7 @@ class ExplanationQueries:
         store: StateStore,
         payloads: PayloadStore,
         execution: Callable[[str, Mapping[str, str]], Awaitable[View]],
+        locator: ResourceLocator,
         limits: Limits,
         leader: Callable[[], str | None],
     ) -> None:
@@ -47,6 +50,7 @@ class ExplanationQueries:
         self._store = store
         self._payloads = payloads
         self._execution = execution
+        self._locator = locator
         self._limits = limits
 
     @handles_read(operations.EXPLAIN_EXECUTION)
@@ -78,7 +82,8 @@ class ExplanationQueries:
     @handles_read(operations.LIST_POSTMORTEMS)
     async def postmortems(self, _name: str, _query: Mapping[str, str]) -> View:
         """Return the failover reports, newest first."""
-        return {"items": core_views.list_failover_reports(self._state()), "next": None}
+        reports = core_views.list_failover_reports(self._state())
+        return {"items": [await self._visible_part(report) for report in reports], "next": None}
 
     @handles_read(operations.GET_POSTMORTEM)
     async def postmortem(self, name: str, _query: Mapping[str, str]) -> View:
@@ -89,7 +94,27 @@ class ExplanationQueries:
                 f"there is no post-mortem {name}; ids have the form NODE.INCARNATION, and "
                 f"only the newest {failover_tracking.REPORTS_MAX} are kept"
             )
-        return core_views.failover_report_view(loss)
+        return await self._visible_part(core_views.failover_report_view(loss))
+
+    async def _visible_part(self, report: View) -> View:
+        """Return a failover report without the executions that the caller may not see."""
+        if not visibility.is_limited():
+            return report
+        entries = [
+            entry
+            for entry in report["executions"]
+            if (resource := await self._locator.execution(entry["execution"])) is not None
+            and visibility.includes(resource.environment, resource.process)
+        ]
+        # The last two counts are not recorded per execution.
+        return {
+            **report,
+            "executions": entries,
+            "moved": len(entries),
+            "effects_in_doubt": sum(entry["doubts"] for entry in entries),
+            "steps_repeated": 0,
+            "late_words_refused": 0,
+        }
 
     async def _delayed_requests(self, view: View) -> list[delayed_requests.DelayedRequest]:
         """Return the requests that were waiting to be sent at the execution's last checkpoint."""

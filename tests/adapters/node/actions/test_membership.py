@@ -4,7 +4,6 @@ import hashlib
 
 import pytest
 
-from molecule.access.policy import Actor, ActorKind
 from molecule.model.errors import (
     Conflict,
     InvalidInput,
@@ -138,7 +137,7 @@ async def test_a_change_of_members_that_may_be_done_is_not_called_refused(
 ) -> None:
     monkeypatch.setattr(membership, "_PAUSE_S", 0.001)
     gateway.change_fails = [OutcomeUnknown("the link broke"), NoLeader("none")]
-    members, admin = gateway.membership, Actor(ActorKind.TOKEN, "admin")
+    members = gateway.membership
     with pytest.raises(OutcomeUnknown, match="the last attempt failed with: none"):
         await members.transfer("n1", within_s=0.2)
     assert len(gateway.changes) > 1
