@@ -125,7 +125,7 @@ def router(api: ApiContext) -> APIRouter:
         openapi_extra=query_parameters.parameter_docs(_LIST),
     )
     async def list_sessions(request: Request) -> Response:
-        """List your own sessions, or all of them if you have `session.read`."""
+        """List your own sessions, or all of them if you have `session.list`."""
         return await api.read(request, identity.LIST_SESSIONS, query=_LIST)
 
     @routes.delete("/sessions/{session}", **response_docs(SessionShape), openapi_extra={})

@@ -66,7 +66,7 @@ def router(api: ApiContext) -> APIRouter:
         openapi_extra=query_parameters.parameter_docs(PAGE),
     )
     async def list_tokens(request: Request) -> Response:
-        """List your own API tokens, or all of them if you have `token.read`."""
+        """List your own API tokens, or all of them if you have `token.list`."""
         return await api.read(request, identity.LIST_API_TOKENS, query=PAGE)
 
     @routes.post(

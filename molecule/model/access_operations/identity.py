@@ -2,6 +2,7 @@
 
 from typing import TypedDict
 
+from molecule.model.operation_scopes import Scope
 from molecule.model.operations import PUBLIC, SIGNED_IN, ActionOperation, NoArguments, ReadOperation
 
 
@@ -16,7 +17,7 @@ class TokenArguments(TypedDict):
 
 # The secret is returned once, so a retry could not return it.
 CREATE_API_TOKEN = ActionOperation(
-    "api_token_create", TokenArguments, idempotent=False, permission="token.create"
+    "api_token_create", TokenArguments, idempotent=False, permission="token.create", scope=Scope.FILTERED
 )
 LIST_API_TOKENS = ReadOperation("api_tokens", whole_list=True, permission=SIGNED_IN)
 REVOKE_API_TOKEN = ActionOperation(
@@ -46,7 +47,7 @@ class PasswordArguments(SignInArguments):
     current_password: str
 
 
-LIST_USERS = ReadOperation("users", whole_list=True, permission="user.read")
+LIST_USERS = ReadOperation("users", whole_list=True, permission="user.list")
 GET_USER = ReadOperation("user", permission="user.read")
 CREATE_USER = ActionOperation(
     "user_create", UserArguments, idempotent=False, permission="user.create"

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from molecule.access import policy
-from molecule.access.policy import Actor
+from molecule.access.policy import Actor, ActorKind
 from molecule.model.access_operations import identity
 from molecule.model.errors import NotFound, Unauthenticated
 from molecule.model.operations import NoArguments
@@ -47,7 +47,7 @@ class SessionApi:
             for grant in self._records.all(GRANTS).values()
             if grant.subject in subjects
         ]
-        if actor.kind is policy.ActorKind.TOKEN and (
+        if actor.kind is ActorKind.TOKEN and (
             token := self._records.get(TOKENS, actor.name)
         ):
             scopes.append((token.role, token.environment, token.process))
@@ -69,7 +69,7 @@ class SessionApi:
     async def page(self, _name: str, query: Mapping[str, str]) -> View:
         """List the unexpired sessions that the caller may see."""
         actor = current_caller()
-        sees_all = policy.allows(actor, "session.read")
+        sees_all = policy.allows(actor, "session.list")
         items = [
             session_view(name, session)
             for name, session in self._records.all(SESSIONS).items()

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from molecule.access import policy
-from molecule.access.grants import Grant
+from molecule.access.grants import Grant, Right
 from molecule.access.policy import ADMIN, Actor, ActorKind
 from molecule.model.access_operations import identity
 from molecule.model.errors import AlreadyExists, Forbidden, NotFound
@@ -42,6 +42,7 @@ class TokenApi:
             f"token:{name}", arguments["role"], arguments["environment"], arguments["process"]
         )
         validation.check_delegation(actor, scope, self._rights.roles())
+        validation.require_right(actor, Right((call.operation.permission,), scope.environment, scope.process))
         existing, now_ms = self._records.get(TOKENS, name), self._now_ms()
         if existing is not None and now_ms < existing.expires_at_ms:
             raise AlreadyExists(
@@ -78,7 +79,7 @@ class TokenApi:
     async def page(self, _name: str, _query: Mapping[str, str]) -> View:
         """List the tokens that the caller may see."""
         actor = current_caller()
-        sees_all = policy.allows(actor, "token.read")
+        sees_all = policy.allows(actor, "token.list")
         items = [
             self._view(name, token)
             for name, token in self._records.all(TOKENS).items()
