@@ -19,7 +19,8 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from molecule import __version__
-from molecule.api.access import environments, outbound
+from molecule.api.access import environments, outbound, sessions, tokens, users
+from molecule.api.access.session_cookie import SessionCookieMiddleware
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.fast_path import fast_path_routes
 from molecule.api.http.node_client import NodeClient
@@ -141,6 +142,9 @@ def build(
         *cluster_modules,
         backups,
         node_diagnostics,
+        tokens,
+        users,
+        sessions,
     ):
         include(module.router(api))
     include(certificates.router(api, take_certificate))
@@ -152,6 +156,7 @@ def build(
     # The last middleware added is the outermost, so rejected requests also get an id and metrics.
     app.add_middleware(HeadAsGetMiddleware, exclude_prefix=handler.PREFIX)
     app.add_middleware(LargeBodyAuthMiddleware, node_client=node_client, limits=limits)
+    app.add_middleware(SessionCookieMiddleware)
     app.add_middleware(UnhandledErrorMiddleware)
     app.add_middleware(ConcurrencyLimitMiddleware, requests_max=limits.http_requests_max)
     if spans is not None:

@@ -17,7 +17,11 @@ class TokenArguments(TypedDict):
 
 # The secret is returned once, so a retry could not return it.
 CREATE_API_TOKEN = ActionOperation(
-    "api_token_create", TokenArguments, idempotent=False, permission="token.create", scope=Scope.FILTERED
+    "api_token_create",
+    TokenArguments,
+    idempotent=False,
+    permission="token.create",
+    scope=Scope.FILTERED,
 )
 LIST_API_TOKENS = ReadOperation("api_tokens", whole_list=True, permission=SIGNED_IN)
 REVOKE_API_TOKEN = ActionOperation(

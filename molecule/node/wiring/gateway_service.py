@@ -8,7 +8,6 @@ from typing import Any
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits, NodeConfig
-from molecule.node.access.authentication import Authenticator
 from molecule.node.access.authorizer import Authorizer
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.request_guard import RequestGuard
@@ -59,6 +58,7 @@ from molecule.node.services.gateway_service import GatewayService, Health
 from molecule.node.services.submission_service import SubmissionsService
 from molecule.node.submission.majority_check import MajorityCheck
 from molecule.node.submission.submitter import Submitter
+from molecule.node.wiring.identity import build_identity
 from molecule.node.wiring.startup import LaunchParameters
 from molecule.node.wiring.volatile import VolatileComponents
 from molecule.node.workers.grpc_service import WorkerHost
@@ -113,16 +113,24 @@ class GatewayDependencies:
 
 def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
     """Construct this node's gateway service."""
-    authenticator = Authenticator.from_file(Path(deps.config.admin_token_file))
+    barrier = _build_barrier(deps)
+    identity = build_identity(
+        admin_token_file=Path(deps.config.admin_token_file),
+        state=deps.state,
+        records=deps.records,
+        rights=deps.rights,
+        barrier=barrier,
+        age_s=deps.age_s,
+    )
+    access_handlers = (*identity.handlers,)
     sources = _build_sources(deps)
     routes = NotificationRoutes(state=deps.state, settings=sources.settings)
-    queries = _build_queries(deps, sources, routes)
+    queries = _build_queries(deps, sources, routes, access_handlers)
     dead_letters = _build_dead_letter_actions(deps, queries)
-    barrier = _build_barrier(deps)
     return GatewayService(
-        guard=RequestGuard(authenticator, Authorizer(queries.locator, barrier.catch_up)),
+        guard=RequestGuard(identity.authenticator, Authorizer(queries.locator, barrier.catch_up)),
         submitter=deps.submit,
-        actions=_build_actions(deps, sources, routes, queries, dead_letters),
+        actions=_build_actions(deps, sources, routes, queries, dead_letters, access_handlers),
         queries=queries,
         bulk_runner=_build_bulk_runner(deps, queries, dead_letters),
         replica=deps.replica,
@@ -145,11 +153,13 @@ def _build_actions(
     routes: NotificationRoutes,
     queries: QueryRouter,
     dead_letters: DeadLetterActions,
+    access_handlers: Sequence[object],
 ) -> ActionRouter:
     config, forwarder, state = deps.config, deps.forwarder, deps.state
     limits = config.limits
     deploy = _build_deployer(deps, sources)
     owners = (
+        *access_handlers,
         deploy,
         ApplyPlanner(node=config.id, deployer=deploy, sources=sources, state=state),
         VersionActions(
@@ -230,7 +240,10 @@ def _build_bulk_runner(
 
 
 def _build_queries(
-    deps: GatewayDependencies, sources: SourceQueries, routes: NotificationRoutes
+    deps: GatewayDependencies,
+    sources: SourceQueries,
+    routes: NotificationRoutes,
+    access_handlers: Sequence[object],
 ) -> QueryRouter:
     local_node = LocalNodeQueries(certificates=deps.certificates.view, diagnostics=deps.diagnostics)
     return QueryRouter(
@@ -244,6 +257,7 @@ def _build_queries(
         members=deps.membership.view,
         slow_start=deps.replica.slow_start,
         extra_owners=(
+            *access_handlers,
             sources,
             routes,
             local_node,

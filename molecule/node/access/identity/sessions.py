@@ -47,9 +47,7 @@ class SessionApi:
             for grant in self._records.all(GRANTS).values()
             if grant.subject in subjects
         ]
-        if actor.kind is ActorKind.TOKEN and (
-            token := self._records.get(TOKENS, actor.name)
-        ):
+        if actor.kind is ActorKind.TOKEN and (token := self._records.get(TOKENS, actor.name)):
             scopes.append((token.role, token.environment, token.process))
         if policy.allows(actor, "*"):
             scopes.append(("admin", "*", "*"))

@@ -42,7 +42,9 @@ class TokenApi:
             f"token:{name}", arguments["role"], arguments["environment"], arguments["process"]
         )
         validation.check_delegation(actor, scope, self._rights.roles())
-        validation.require_right(actor, Right((call.operation.permission,), scope.environment, scope.process))
+        validation.require_right(
+            actor, Right((call.operation.permission,), scope.environment, scope.process)
+        )
         existing, now_ms = self._records.get(TOKENS, name), self._now_ms()
         if existing is not None and now_ms < existing.expires_at_ms:
             raise AlreadyExists(
