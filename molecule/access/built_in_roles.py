@@ -26,6 +26,7 @@ _VIEWER: Final = _permissions(
     connection="list read",
     credential="list",
     deadletter="list read",
+    environment="read",
     execution="list read timeline explain",
     metrics="read",
     node="list read checkup plan_drain",
@@ -68,7 +69,9 @@ _DEPLOYER: Final = _permissions(
     process="promote rollback",
     promotion="approve",
 )
-_AUDITOR: Final = _permissions(audit="list verify export", grant="list", role="list read")
+_AUDITOR: Final = _permissions(
+    audit="list verify export", grant="list", role="list read", user="list read"
+)
 
 
 def _role(name: str, permissions: frozenset[str], description: str) -> Role:

@@ -15,6 +15,8 @@ from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.cluster.state.listener import Listener
 from molecule.model import operations
 from molecule.model.naming.ids import ProcessName
+from molecule.node.access import visibility
+from molecule.node.access.apply_checks import ApplyChanges
 from molecule.node.actions import missing_credentials, undeploy
 from molecule.node.actions.deploy import Deployer
 from molecule.node.operation_handlers import ActionCall, View, handles_action
@@ -72,6 +74,8 @@ class ApplyPlanner:
         pruned = await self._deployer.pruned(actor, environment, reply) if prune else []
         state = self._state()
         current_settings = await self._sources.settings(environment)
+        changes = ApplyChanges(state, environment, current_settings, reply)
+        changes.require_processes(actor, operations.PLAN_APPLY.permission)
         own = {built.process for built in reply.versions}
         others = {deployment.process for deployment in state.deployed_in(environment)} - own
         left_alone = set() if prune else others
@@ -92,8 +96,12 @@ class ApplyPlanner:
             or any(process["change"] != "unchanged" for process in processes),
             "processes": processes,
             "settings": settings,
-            "left_alone": sorted(left_alone),
-            "deleted": [undeploy.deletion_view(state, deployment) for deployment in pruned],
+            "left_alone": sorted(
+                name for name in left_alone if visibility.includes(environment, name)
+            ),
+            "deleted": visibility.filter_views(
+                undeploy.deletion_view(state, deployment) for deployment in pruned
+            ),
             "warnings": self._deployer.warnings(environment, reply, prune=prune),
         }
 

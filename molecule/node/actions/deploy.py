@@ -10,6 +10,8 @@ from typing import Any
 
 import orjson
 
+from molecule.access import policy
+from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.rules import feature_gates, listener_routes, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
@@ -26,6 +28,7 @@ from molecule.model.errors import (
     Unavailable,
 )
 from molecule.model.naming.ids import ProcessName, VersionId
+from molecule.node.access.apply_checks import ApplyChanges
 from molecule.node.actions import deploy_batches, outbound_lists, required_software, undeploy
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action
@@ -89,6 +92,10 @@ class Deployer:
         reply = await self.build(environment, files, settings_only=settings_only, prune=prune)
         await self.check_outbound(environment, reply)
         pruned = await self.pruned(actor, environment, reply) if prune else []
+        current_settings = await self._sources.settings(environment)
+        ApplyChanges(self._state(), environment, current_settings, reply).require_apply(
+            actor, pruned
+        )
         deleted = [undeploy.deletion_view(self._state(), deployment) for deployment in pruned]
         commands = await self._commands(actor, environment, reply, settings_only=settings_only)
         # Deletions precede activations, because they may release a listener's path.
@@ -334,6 +341,8 @@ class Deployer:
         state = self._state()
         for built in self._activation_order(environment, reply.versions):
             name = ProcessName(built.process)
+            if not policy.allows(actor, operations.APPLY.permission, Resource(environment, name)):
+                continue  # It is unchanged, and activating it could undo a concurrent deployment.
             if (
                 settings_only
                 and state.deployments[environment, name].trigger_on == built.trigger_on

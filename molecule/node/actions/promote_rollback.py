@@ -19,6 +19,7 @@ from molecule.config import Limits
 from molecule.model import operations
 from molecule.model.errors import Conflict, Finding, InvalidProcess, NotFound
 from molecule.model.naming.ids import ProcessName
+from molecule.node.access import version_checks
 from molecule.node.actions import (
     change_reason,
     missing_credentials,
@@ -158,6 +159,7 @@ class VersionActions:
         self, actor: Actor, activation: _Activation, fit: JsonObject, *, within_s: float
     ) -> JsonObject:
         version, active = activation.version, activation.active
+        version_checks.require_version_connections(actor, activation.environment, version)
         settings = orjson.loads(await self._sources.settings(activation.environment))
         required = placement.requirements(self._state(), activation.environment, version)
         is_volatile = version.durability == "volatile"
