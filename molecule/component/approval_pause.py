@@ -1,8 +1,12 @@
 """A pause that ends when a user makes a decision."""
 
 from dataclasses import dataclass
+from typing import Final
 
 from molecule.component.contract import Pause
+
+SUBMITTER: Final = "submitter"
+"""Stands for the caller who submitted the execution, in a list of approvers."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,3 +23,7 @@ class Question(Pause):
     on_timeout: str = ""
     notify: str = ""
     """The notification route that announces the pending approval; empty for no notification."""
+    approvers: tuple[str, ...] = ()
+    """The subjects who may decide; empty for every caller with the permission to decide."""
+    excluded: tuple[str, ...] = ()
+    """The subjects who may not decide, even if `approvers` includes them."""

@@ -8,16 +8,11 @@ from collections.abc import Mapping
 from typing import Final
 
 _REMOVE_HINT: Final = "remove it"
-_ROLES_HINT: Final = (
-    "remove it; roles are not implemented yet, so every caller has the same permissions"
-)
 _REMIND_HINT: Final = (
     "remove it, and configure reminders and escalation on the route that `notify` names"
 )
 STEP_FIELDS: Final[Mapping[str, Mapping[str, str]]] = {
     "approval": {
-        "from": _ROLES_HINT,
-        "not_from": _ROLES_HINT,
         "remind": _REMIND_HINT,
         "escalate": _REMIND_HINT,
     },

@@ -29,7 +29,8 @@ def encode(question: Question) -> dict[str, Any]:
     """Encode an approval question as JSON data for a checkpoint."""
     fields = asdict(question)
     stored = {name: fields[name] for name in ("choices", "show", "on_timeout")}
-    return {**stored, "notify": question.notify} if question.notify else stored
+    optional = ("notify", "approvers", "excluded")
+    return stored | {name: fields[name] for name in optional if fields[name]}
 
 
 def restore(tree: Mapping[str, Any]) -> Question:
@@ -39,6 +40,8 @@ def restore(tree: Mapping[str, Any]) -> Question:
         show=tree["show"],
         on_timeout=tree["on_timeout"],
         notify=tree.get("notify", ""),
+        approvers=tuple(tree.get("approvers", ())),
+        excluded=tuple(tree.get("excluded", ())),
     )
 
 

@@ -159,6 +159,8 @@ def _view(execution: Execution, correlation: str, pending: OpenApproval) -> View
         "step": pending.step,
         "show": lossless_json.loads_stored(pending.question.show),
         "choices": list(pending.question.choices),
+        "from": list(pending.question.approvers),
+        "not_from": list(pending.question.excluded),
         "asked_at_ms": pending.since_ms,
         "wait_until_ms": pending.until_ms,
         "on_timeout": pending.question.on_timeout or "fail",

@@ -4,7 +4,7 @@ from typing import Final
 
 import orjson
 
-from molecule.component.approval_pause import Question
+from molecule.component.approval_pause import SUBMITTER, Question
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.component.registry import step
@@ -17,6 +17,7 @@ from molecule.model.naming.signal_names import is_signal_name
 
 _CHOICES: Final = ("approve", "reject")
 _FAIL: Final = "fail"
+_SUBJECT_KINDS: Final = ("user", "group", "token", "certificate")
 
 
 @step(
@@ -36,6 +37,15 @@ _FAIL: Final = "fail"
                 "(`approval_timeout`, class `limit`), or one of `choices` to apply "
                 "automatically.",
                 default=_FAIL,
+            ),
+            "from": Field.texts(
+                "Who may decide: `user:NAME`, `group:NAME`, `token:NAME` or `submitter`. A bare "
+                "name is a group. Default: every caller with the permission `approval.decide`.",
+                required=False,
+            ),
+            "not_from": Field.texts(
+                "Who may not decide, even if `from` includes them, written as in `from`.",
+                required=False,
             ),
             "notify": Field.text(
                 "Notification route, defined in the environment file, that announces the "
@@ -82,6 +92,8 @@ class Approval:
         on_timeout = config.text("on_timeout")
         self._on_timeout = "" if on_timeout == _FAIL else on_timeout
         self._notify = config.optional_text("notify") or ""
+        self._approvers = _subjects(config, "from")
+        self._excluded = _subjects(config, "not_from")
         self.default_into = config.text("into")
         for choice in self._choices:
             if not is_signal_name(choice) or choice == _FAIL:
@@ -102,5 +114,25 @@ class Approval:
         except orjson.JSONEncodeError as error:
             raise data_error(f"show: cannot be serialized as JSON: {error}", field="show") from None
         return Question(
-            choices=self._choices, show=text, on_timeout=self._on_timeout, notify=self._notify
+            choices=self._choices,
+            show=text,
+            on_timeout=self._on_timeout,
+            notify=self._notify,
+            approvers=self._approvers,
+            excluded=self._excluded,
         )
+
+
+def _subjects(config: Config, field: str) -> tuple[str, ...]:
+    subjects = tuple(
+        entry if entry == SUBMITTER or ":" in entry else f"group:{entry}"
+        for entry in config.texts(field)
+    )
+    for subject in subjects:
+        kind, _, name = subject.partition(":")
+        if subject != SUBMITTER and (kind not in _SUBJECT_KINDS or not name or name[0] == " "):
+            raise InvalidConfig(
+                f"{field}: {subject!r} is not valid; write user:NAME, group:NAME, token:NAME or "
+                f"{SUBMITTER}"
+            )
+    return subjects

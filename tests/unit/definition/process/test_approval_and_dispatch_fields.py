@@ -17,8 +17,6 @@ def validation_errors(step: str) -> list[str]:
 @pytest.mark.parametrize(
     ("field", "comes"),
     [
-        ("from: [finance]", "remove it; roles are not implemented yet"),
-        ("not_from: [finance]", "remove it; roles are not implemented yet"),
         (
             "remind: 1h",
             ("remove it, and configure reminders and escalation on the route that `notify` names"),
@@ -39,6 +37,7 @@ def test_fields_of_an_approval_that_nobody_could_keep_are_refused(field: str, co
     [
         ("on_timeout: perhaps", "'perhaps' is not one of fail, approve, reject"),
         ("choices: [yes, yes]", "contains a duplicate"),
+        ("from: ['role:admin']", "'role:admin' is not valid; write user:NAME"),
         ("choices: [fail]", "'fail' is not a valid choice"),
         ("choices: ['a b']", "'a b' is not a valid choice"),
     ],

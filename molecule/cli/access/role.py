@@ -1,0 +1,179 @@
+"""The `molecule role` commands: manage roles and grant them to users and groups."""
+
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Annotated, Any, Final
+from urllib.parse import quote
+
+from cyclopts import App, Parameter
+
+from molecule.cli.client import input_documents, options, output
+from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.failures import ExitCode, Failure
+from molecule.cli.client.options import PAGE, SHARED, CommonOptions, PageOptions, non_empty
+from molecule.config import Limits
+from molecule.definition.syntax import safe_yaml
+from molecule.definition.syntax.findings import Findings
+
+app = App(name="role", help="Manage roles, and grant them to users and groups.")
+
+_DEFINITIONS: Final = "/api/v1/role-definitions"
+_Name = Annotated[str, Parameter(help="Name of the role.")]
+_Subject = Annotated[str, Parameter(help="user:NAME, group:NAME, token:NAME or certificate:NAME.")]
+_Environment = Annotated[str, Parameter(help="Environment, or a pattern with *. Default: all.")]
+_Process = Annotated[str, Parameter(help="Process, or a pattern with *. Default: all.")]
+_Yes = Annotated[bool, Parameter(help="Skip the confirmation prompt.")]
+
+
+@app.command(name="list")
+def list_(*, page: PageOptions = PAGE, shared: CommonOptions = SHARED) -> None:
+    """List the built-in and custom roles."""
+    request = ApiRequest("list roles", "GET", "/api/v1/roles", query=page.query())
+    shared.request_and_print(request, columns=("name", "built_in", "description"))
+
+
+@app.command
+def show(name: _Name, *, shared: CommonOptions = SHARED) -> None:
+    """Show a role and every permission that it allows."""
+    shared.request_and_print(ApiRequest(f"show the role {name}", "GET", _path(name)))
+
+
+@app.command
+def create(
+    name: _Name,
+    *,
+    permission: Annotated[
+        list[str],
+        Parameter(help="Permission, or a pattern such as 'execution.*'. Repeat it or use commas."),
+    ],
+    description: Annotated[str, Parameter(help="Purpose of the role.")] = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Create a custom role."""
+    permissions = [part.strip() for value in permission for part in value.split(",")]
+    body = {"permissions": permissions, "description": description}
+    shared.request_and_print(ApiRequest(f"create the role {name}", "PUT", _path(name), body=body))
+
+
+@app.command
+def delete(name: _Name, *, yes: _Yes = False, shared: CommonOptions = SHARED) -> None:
+    """Delete a custom role that has no grants."""
+    options.confirm(f"Delete the role {name}?", assume_yes=yes)
+    request = ApiRequest(f"delete the role {name}", "DELETE", _path(name), is_repeatable=False)
+    shared.request_and_print(request)
+
+
+@app.command
+def grant(
+    role: _Name,
+    subject: _Subject,
+    *,
+    environment: _Environment = "*",
+    process: _Process = "*",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Grant a role to a user, group, token or certificate."""
+    body = {"role": role, "subject": subject, "environment": environment, "process": process}
+    shared.request_and_print(ApiRequest(f"grant {role}", "POST", "/api/v1/grants", body=body))
+
+
+@app.command
+def revoke(
+    role: _Name,
+    subject: _Subject,
+    *,
+    environment: _Environment = "*",
+    process: _Process = "*",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Revoke a grant. Pass the environment and process with which it was granted."""
+    body = {"role": role, "subject": subject, "environment": environment, "process": process}
+    shared.request_and_print(
+        ApiRequest(
+            f"revoke {role}", "POST", "/api/v1/grants/revoke", body=body, is_repeatable=False
+        )
+    )
+
+
+@app.command
+def grants(
+    *,
+    subject: Annotated[str, Parameter(help="Show only grants to this subject.")] = "",
+    role: Annotated[str, Parameter(help="Show only grants of this role.")] = "",
+    page: PageOptions = PAGE,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """List the grants."""
+    query = non_empty(subject=subject, role=role) | page.query()
+    shared.request_and_print(
+        ApiRequest("list grants", "GET", "/api/v1/grants", query=query),
+        columns=("subject", "role", "environment", "process"),
+    )
+
+
+@app.command
+def export(*, shared: CommonOptions = SHARED) -> None:
+    """Print the custom roles and the grants as a file for `molecule role apply`."""
+    with shared.cluster() as cluster:
+        request = ApiRequest("export roles", "GET", _DEFINITIONS, query={"fresh": "true"})
+        exported = cluster.request(request).value
+    output.show(exported, form="json" if shared.output == "json" else "yaml")
+
+
+@app.command
+def apply(
+    *,
+    file: Annotated[
+        Path,
+        Parameter(
+            name=["--file", "-f"],
+            help="YAML file with `roles` and `grants`, or - for stdin.",
+            allow_leading_hyphen=True,
+        ),
+    ],
+    plan: Annotated[
+        bool, Parameter(help="Only show the changes, and exit with 4 if there are any.")
+    ] = False,
+    prune: Annotated[
+        bool, Parameter(help="Remove the custom roles and grants that the file does not list.")
+    ] = False,
+    shared: CommonOptions = SHARED,
+) -> ExitCode:
+    """Create or update the custom roles and grants in a file."""
+    body = {**_read_definitions(file), "plan": plan, "prune": prune}
+    with shared.cluster() as cluster:
+        changes = cluster.request(ApiRequest("apply roles", "POST", _DEFINITIONS, body=body)).value
+    lines = list(_describe(changes))
+    if shared.output == "table":
+        print(output.escape_control_characters("\n".join(lines) or "no changes"))
+    else:
+        output.show(changes, form=shared.output)
+    return ExitCode.DIFFERENT if plan and lines else ExitCode.DONE
+
+
+def _read_definitions(file: Path) -> dict[str, Any]:
+    findings = Findings(str(file), limit=10)
+    root = safe_yaml.load(input_documents.read_content(file), findings, Limits())
+    if root is None or root.kind != "map" or not root.items.keys() <= {"roles", "grants"}:
+        raise Failure(
+            f"{file} is not a valid role file",
+            why="\n".join(map(str, findings.errors)) or "it may contain only `roles` and `grants`",
+            hint="`molecule role export` prints the expected format",
+            code=ExitCode.WRONG_USAGE,
+        )
+    return {name: node.plain() or [] for name, node in root.items.items()}
+
+
+def _describe(changes: Mapping[str, Any]) -> Iterator[str]:
+    for role in changes["put_roles"]:
+        yield f"+ role {role['name']}: {', '.join(role['permissions'])}"
+    for role in changes["deleted_roles"]:
+        yield f"- role {role['name']}"
+    for sign, field in (("+", "added_grants"), ("-", "revoked_grants")):
+        for item in changes[field]:
+            scope = f"{item['environment']}/{item['process']}"
+            yield f"{sign} grant {item['role']} to {item['subject']} for {scope}"
+
+
+def _path(name: str) -> str:
+    return f"/api/v1/roles/{quote(name, safe='')}"

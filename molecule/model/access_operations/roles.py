@@ -1,0 +1,59 @@
+"""The operations for roles, grants and permission checks."""
+
+from typing import Any, TypedDict
+
+from molecule.model.operation_scopes import Scope
+from molecule.model.operations import SIGNED_IN, ActionOperation, NoArguments, ReadOperation
+
+
+class RoleArguments(TypedDict):
+    """The definition of a custom role."""
+
+    permissions: list[str]
+    description: str
+
+
+class GrantArguments(TypedDict):
+    """A role for a subject, limited by an environment pattern and a process pattern."""
+
+    subject: str
+    role: str
+    environment: str
+    process: str
+
+
+class ApplyRolesArguments(TypedDict):
+    """The custom roles and grants that should exist."""
+
+    roles: list[dict[str, Any]]
+    grants: list[GrantArguments]
+    prune: bool
+    plan: bool
+
+
+LIST_ROLES = ReadOperation("roles", whole_list=True, permission="role.list", scope=Scope.FILTERED)
+GET_ROLE = ReadOperation("role", permission="role.read", scope=Scope.FILTERED)
+EXPORT_ROLES = ReadOperation("role_export", permission="grant.list")
+LIST_GRANTS = ReadOperation(
+    "grants", whole_list=True, permission="grant.list", scope=Scope.FILTERED
+)
+CHECK_PERMISSION = ReadOperation("can_i", permission=SIGNED_IN)
+CREATE_ROLE = ActionOperation(
+    "role_create", RoleArguments, idempotent=True, permission="role.create"
+)
+DELETE_ROLE = ActionOperation(
+    "role_delete", NoArguments, idempotent=False, permission="role.delete"
+)
+APPLY_ROLES = ActionOperation(
+    "role_apply", ApplyRolesArguments, idempotent=True, permission="role.apply"
+)
+CREATE_GRANT = ActionOperation(
+    "grant_create", GrantArguments, idempotent=True, permission="grant.create", scope=Scope.FILTERED
+)
+DELETE_GRANT = ActionOperation(
+    "grant_delete",
+    GrantArguments,
+    idempotent=False,
+    permission="grant.delete",
+    scope=Scope.FILTERED,
+)

@@ -1,0 +1,1 @@
+"""Hide payloads from callers who lack the permission `payload.read`."""

@@ -1,0 +1,176 @@
+"""Apply the permission `payload.read` to searches, responses and errors."""
+
+from collections.abc import Collection, Iterable, Mapping
+from typing import Final
+
+from molecule.access import policy
+from molecule.access.grants import CLUSTER, Resource
+from molecule.access.policy import Actor
+from molecule.model import operations as ops
+from molecule.model.errors import Forbidden, InvalidInput, MoleculeError, StepError
+from molecule.model.operation_scopes import Scope
+from molecule.node.access.api_call import ApiCall
+from molecule.node.access.payloads import redaction
+from molecule.node.access.payloads.redaction import REDACTED
+from molecule.node.access.resource_locator import ResourceLocator, labelled_resource
+from molecule.node.operation_handlers import View
+from molecule.wire.v1 import door_pb2 as d
+
+READ_PAYLOADS: Final = "payload.read"
+
+_REDACTED_NOUNS: Final = frozenset(
+    {"execution", "approval", "deadletter", "bulk", "row", "queue", "trigger", "change"}
+)
+"""Responses are redacted for every operation whose permission starts with one of these nouns."""
+_REDACTED_OPERATIONS: Final = frozenset(
+    {
+        ops.LIST_PROCESSES,
+        ops.GET_PROCESS,
+        ops.PAUSE_PROCESS,
+        ops.FREEZE_PROCESS,
+        ops.STOP_PROCESS,
+        ops.RESUME_PROCESS,
+        ops.SET_LOG_LEVEL,
+        ops.SETTLE_KEY,
+        ops.DRY_RUN,
+    }
+)
+_CLUSTER_VIEWS: Final = (ops.GET_CLUSTER, ops.SET_MAINTENANCE)
+_ROW_READS: Final = (ops.LIST_ROWS, ops.GET_ROW)
+"""Reads that are refused instead of redacted, because their names and cursors are row keys."""
+_MAY_QUOTE_IN_ERRORS: Final = (ops.REDRIVE_DEAD_LETTER, ops.DRY_RUN, ops.PUT_ROW)
+
+
+def reveals_payloads(view: View) -> bool:
+    """Return whether a filtered response contains documents, rows, items or approval contents."""
+    items = view.get("items")
+    return any(
+        part.get(field) not in (None, [], {})
+        for part in (view, *(items if isinstance(items, list) else ()))
+        if isinstance(part, Mapping)
+        for field in redaction.CONTENT_FIELDS
+    )
+
+
+class PayloadGuard:
+    """Hides payloads from a caller who may not read those of the process that they belong to."""
+
+    def __init__(self, locator: ResourceLocator | None = None) -> None:
+        self._locator = locator
+
+    def check_request(self, actor: Actor, call: ApiCall) -> None:
+        """Raise `Denied` for a request whose result would confirm a guess about a payload."""
+        if call.operation in _ROW_READS:
+            policy.require(actor, READ_PAYLOADS, Resource(call.name.partition("/")[0]))
+        is_bulk = call.operation == ops.START_BULK_ACTION
+        if not is_bulk and call.operation not in (ops.LIST_EXECUTIONS, ops.LIST_DEAD_LETTERS):
+            return
+        filters = (call.arguments.get("filter") or {}) if is_bulk else call.arguments
+        if any(name == "key" or name.startswith("track.") for name in filters):
+            self._check_search(actor, call.operation.permission, labelled_resource(filters))
+
+    def _check_search(self, actor: Actor, permission: str, searched: Resource) -> None:
+        """Require `payload.read` for every process in which the search can find something."""
+        if policy.allows(actor, READ_PAYLOADS, searched):
+            return
+        deployments = self._locator.state().deployments if self._locator else ()
+        visible = [
+            resource
+            for resource in (Resource(*name) for name in deployments)
+            if searched.environment in ("", resource.environment)
+            and searched.process in ("", resource.process)
+            and policy.allows(actor, permission, resource)
+        ]
+        if not _may_read(actor, visible):
+            raise policy.denial(actor, READ_PAYLOADS, "to search by a key")
+
+    async def filter_view(self, actor: Actor, call: ApiCall, view: View) -> View:
+        """Return the response to `call` without the payloads that `actor` may not read."""
+        if policy.allows(actor, READ_PAYLOADS):
+            return view
+
+        def may_read(resource: Resource) -> bool:
+            return policy.allows(actor, READ_PAYLOADS, resource)
+
+        operation = call.operation
+        if operation in _CLUSTER_VIEWS:
+            return {**view, "groups": [redaction.redact(item, may_read) for item in view["groups"]]}
+        is_redacted = (
+            operation in _REDACTED_OPERATIONS
+            or operation.permission.partition(".")[0] in _REDACTED_NOUNS
+        )
+        if not is_redacted or await self._may_read_target(actor, call):
+            return view
+        return redaction.redact(view, may_read)
+
+    async def filter_error(self, actor: Actor, call: ApiCall, error: MoleculeError) -> None:
+        """Remove the message and the facts of an error that may quote stored data."""
+        may_quote = isinstance(error, StepError) or (
+            call.operation in _MAY_QUOTE_IN_ERRORS
+            and (type(error) is InvalidInput or "detail" in error.facts)
+        )
+        if may_quote and not await self._may_read_target(actor, call):
+            error.message, error.facts = REDACTED, {}
+            error.args = (REDACTED,)
+
+    async def filter_submission(
+        self, actor: Actor, request: d.SubmitRequest, results: Iterable[d.SubmitResult]
+    ) -> None:
+        """Remove from the results of a submission the payloads that `actor` may not read."""
+        if policy.allows(actor, READ_PAYLOADS, Resource(request.environment, request.process)):
+            return
+        for result in results:
+            resources = await self._execution(request.retry_of or result.execution)
+            if not resources and not request.environment and self._locator is not None:
+                resources = self._locator.deployments(request.process)
+            if not _may_read(actor, resources):
+                _redact_result(result)
+                # A caller may see errors about its own input, but a retry reuses stored input.
+                if request.retry_of and result.refused_code == InvalidInput.code:
+                    result.refused_message = REDACTED
+
+    async def filter_results(self, actor: Actor, results: Iterable[d.SubmitResult]) -> None:
+        """Remove from the results of a wait the payloads that `actor` may not read."""
+        if not policy.allows(actor, READ_PAYLOADS):
+            for result in results:
+                if not _may_read(actor, await self._execution(result.execution)):
+                    _redact_result(result)
+
+    async def _may_read_target(self, actor: Actor, call: ApiCall) -> bool:
+        """Return whether `actor` may read the payloads of everything that the call names."""
+        first, _, rest = call.name.partition("/")
+        resources: Collection[Resource]
+        match call.operation.scope:
+            case Scope.ENVIRONMENT:
+                resources = [Resource(first)]
+            case Scope.DEPLOYMENT:
+                resources = [Resource(first, rest)]
+            case Scope.EXECUTION:
+                resources = await self._execution(call.name)
+            case Scope.DEAD_LETTER if self._locator is not None:
+                resources = [await self._locator.dead_letter(call.name) or CLUSTER]
+            case Scope.BULK_ACTION if self._locator is not None:
+                bulk = self._locator.state().controls.bulks.get(call.name)
+                resources = await self._locator.bulk_items(bulk) if bulk else ()
+            case Scope.PROCESS if call.operation == ops.DRY_RUN:
+                resources = [Resource(call.arguments.get("environment") or "", call.name)]
+            case _:
+                resources = [CLUSTER]
+        return _may_read(actor, resources)
+
+    async def _execution(self, name: str) -> list[Resource]:
+        resource = await self._locator.execution(name) if self._locator and name else None
+        return [resource] if resource else []
+
+
+def _may_read(actor: Actor, resources: Collection[Resource]) -> bool:
+    return all(policy.allows(actor, READ_PAYLOADS, resource) for resource in resources or [CLUSTER])
+
+
+def _redact_result(result: d.SubmitResult) -> None:
+    result.ClearField("answer")
+    if result.error:
+        result.error = REDACTED
+    if result.result:
+        result.result, result.error_code = b"", Forbidden.code
+        result.error = f"reading the execution's documents needs the permission {READ_PAYLOADS}"

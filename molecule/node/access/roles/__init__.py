@@ -1,0 +1,1 @@
+"""Manage custom roles and grants, and answer permission checks."""
