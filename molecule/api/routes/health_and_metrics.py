@@ -31,7 +31,13 @@ _METRICS_RESPONSE: Final[dict[int | str, dict[str, Any]]] = {
 }
 
 
-def router(api: ApiContext, metrics: GatewayMetrics, expired: Callable[[], str] = str) -> APIRouter:
+def router(
+    api: ApiContext,
+    metrics: GatewayMetrics,
+    expired: Callable[[], str] = str,
+    *,
+    metrics_require_token: bool = False,
+) -> APIRouter:
     """Build the router for health probes and metrics.
 
     The callback `expired` returns a message if the HTTPS certificate has expired, otherwise "".
@@ -67,7 +73,7 @@ def router(api: ApiContext, metrics: GatewayMetrics, expired: Callable[[], str] 
     async def everything_counted(request: Request) -> Response:
         """Get the metrics of the node process and this gateway."""
         form = exposition.negotiate_format(request.headers.get("accept", ""))
-        text = await _node_metrics(api, request, form)
+        text = await _node_metrics(api, request, form, authorize=metrics_require_token)
         return Response(metrics.render(text, form), headers={"content-type": form.media_type})
 
     return routes
@@ -98,14 +104,19 @@ async def _health(api: ApiContext, request: Request) -> dict[str, Any]:
     return health
 
 
-async def _node_metrics(api: ApiContext, request: Request, form: MetricsFormat) -> str | None:
+async def _node_metrics(
+    api: ApiContext, request: Request, form: MetricsFormat, *, authorize: bool
+) -> str | None:
+    query = {"form": form, **({"authorize": "true"} if authorize else {})}
     read_request = build_read_request(
-        operations.GET_METRICS, caller=request_caller(request), query={"form": form}
+        operations.GET_METRICS, caller=request_caller(request), query=query
     )
     try:
         reply = await api.node_client.read(read_request, timeout_s=_timeout_s(api))
         return str(orjson.loads(reply.json)["text"])
     except (MoleculeError, orjson.JSONDecodeError, KeyError):
+        if authorize:
+            raise  # Only the node process can check the token.
         return None
 
 

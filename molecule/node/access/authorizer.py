@@ -47,6 +47,11 @@ class Authorizer:
     ) -> None:
         self._locator, self._catch_up = locator, catch_up
 
+    @property
+    def locator(self) -> ResourceLocator | None:
+        """The lookup of resources, if this authorizer has one."""
+        return self._locator
+
     async def authorize(self, actor: Actor, call: ApiCall) -> None:
         """Raise `Denied` unless `actor` may make the call, or `NotFound` for an unknown target."""
         permission = call.operation.permission

@@ -5,6 +5,7 @@ gets an error that names who decided.
 """
 
 import hashlib
+from collections.abc import Awaitable, Callable, Collection
 from typing import Any, Final
 
 from molecule.access.policy import Actor
@@ -16,6 +17,7 @@ from molecule.model.encoding import payload
 from molecule.model.errors import InvalidInput, LimitExceeded, MoleculeError, Unavailable
 from molecule.model.naming import approval_ids
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.node.access.approvers import check_approver
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.approvals import ApprovalQueries
 from molecule.node.replication import rejections, wire_conversion
@@ -28,7 +30,15 @@ _RUNNABLE_STATES: Final = (ExecutionState.PENDING, ExecutionState.ASSIGNED)
 class ApprovalActions:
     """Authorizes, validates and proposes approval decisions."""
 
-    def __init__(self, *, forwarder: Forwarder, reads: ApprovalQueries, limits: Limits) -> None:
+    def __init__(
+        self,
+        *,
+        forwarder: Forwarder,
+        reads: ApprovalQueries,
+        limits: Limits,
+        submitters: Callable[[str], Awaitable[Collection[str]]],
+    ) -> None:
+        self._submitters = submitters
         self._forwarder = forwarder
         self._reads = reads
         self._limits = limits
@@ -53,6 +63,9 @@ class ApprovalActions:
                 limit="approval_comment_length_max", allowed=allowed, asked=len(comment)
             )
         pending = await self._reads.pending_question(name)
+        if pending is not None and (pending.question.approvers or pending.question.excluded):
+            submitters = await self._submitters(approval_ids.split_approval_id(name)[0])
+            check_approver(actor, pending.question, submitters)
         if pending is not None and choice not in pending.question.choices:
             choices = ", ".join(pending.question.choices)
             raise InvalidInput(

@@ -110,6 +110,11 @@ class GatewayService(door_pb2_grpc.DoorServicer):
 
     async def submit(self, request: d.SubmitRequest, left_s: float) -> d.SubmitReply:
         """Accept the submissions and, if requested, wait for them to finish."""
+        reply = await self._submit_and_wait(request, left_s)
+        await self._guard.filter_submission(request, reply)
+        return reply
+
+    async def _submit_and_wait(self, request: d.SubmitRequest, left_s: float) -> d.SubmitReply:
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + left_s
         if request.retry_of:
@@ -219,7 +224,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
 
     async def Await(self, request: d.AwaitRequest, context: Any) -> d.AwaitReply:  # noqa: N802
         """Wait for executions to finish, and return their status when the wait ends."""
-        await self._guard.check_executions(
+        actor = await self._guard.check_executions(
             request.credentials, operations.GET_EXECUTION.permission, request.executions
         )
         if any(not self._is_known(execution) for execution in request.executions):
@@ -230,6 +235,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         left_s = context.time_remaining()
         wait_ms = request.wait_ms if left_s is None else _clamp_wait(request.wait_ms, left_s)
         await self._completions.wait(results, wait_ms, accepted=False)
+        await self._guard.payloads.filter_results(actor, results)
         return reply
 
     async def Read(self, request: d.ReadRequest, _context: Any) -> d.ReadReply:  # noqa: N802
@@ -238,6 +244,10 @@ class GatewayService(door_pb2_grpc.DoorServicer):
             case operations.GET_HEALTH.name:
                 return d.ReadReply(json=orjson.dumps(self._health()))
             case operations.GET_METRICS.name:
+                if request.query.get("authorize"):
+                    actor = await self._authenticator.authenticate(request.credentials)
+                    call = ApiCall(operations.GET_METRICS, "", {}, request.credentials)
+                    await self._guard.authorizer.authorize(actor, call)
                 text = await self._scrapes.text(MetricsFormat(request.query["form"] or "text"))
                 return d.ReadReply(json=orjson.dumps({"text": text.decode()}))
             case operations.LIST_LISTENERS.name:

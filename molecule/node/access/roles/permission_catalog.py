@@ -1,0 +1,26 @@
+"""List every permission that a role can include."""
+
+import importlib
+import pkgutil
+from typing import Final
+
+from molecule.access.built_in_roles import BUILT_IN_ROLES
+from molecule.access.grants import ANY
+from molecule.model import access_operations, operations
+
+_CHECKED_BY_HANDLERS: Final = ("session.read", "session.revoke", "token.read", "token.revoke")
+"""The permissions that neither an operation nor a built-in role names."""
+
+
+def known_permissions() -> frozenset[str]:
+    """Return the permissions of all operations and built-in roles."""
+    topics = pkgutil.iter_modules(access_operations.__path__, f"{access_operations.__name__}.")
+    modules = [operations, *(importlib.import_module(topic.name) for topic in topics)]
+    declared = {
+        value.permission
+        for module in modules
+        for value in vars(module).values()
+        if isinstance(value, operations.Operation)
+    }
+    declared.update(_CHECKED_BY_HANDLERS, *(role.permissions for role in BUILT_IN_ROLES.values()))
+    return frozenset(declared - {ANY, operations.PUBLIC, operations.SIGNED_IN})
