@@ -392,6 +392,10 @@ class NodeConfig(Settings):
             "If set, the HTTPS port asks every client for an optional certificate."
         ),
     )
+    metrics_require_token: bool = Field(
+        default=False,
+        description="Whether `/metrics` needs a token with the permission `metrics.read`.",
+    )
     timing_profile: Literal["normal", "relaxed"] = "normal"
     timing: Timing = Timing()
     limits: Limits = Limits()

@@ -145,6 +145,8 @@ _COMMANDS: Final = (
         "Inspect and test notification routes.",
         _CLUSTER,
     ),
+    ("role", "molecule.cli.access.role:app", "Manage roles, and grant them.", _CLUSTER),
+    ("auth", "molecule.cli.access.auth:app", "Check permissions.", _CLUSTER),
     (
         "credential",
         "molecule.cli.commands.credential:app",

@@ -10,7 +10,6 @@ from molecule.component.approval_pause import SUBMITTER, Question
 from molecule.model.errors import Forbidden
 from molecule.model.naming.ids import ExecutionId
 from molecule.node.access.identity.records import TOKENS
-from molecule.node.access.record_store import RecordStore
 from molecule.storage.state_store import StateStore
 
 
@@ -37,10 +36,8 @@ def check_approver(actor: Actor, question: Question, submitters: Collection[str]
 class SubmitterLookup:
     """Finds the caller who started an execution."""
 
-    def __init__(
-        self, state: Callable[[], ClusterState], store: StateStore, records: RecordStore
-    ) -> None:
-        self._state, self._store, self._records = state, store, records
+    def __init__(self, state: Callable[[], ClusterState], store: StateStore) -> None:
+        self._state, self._store = state, store
 
     async def subjects(self, execution: str) -> list[str]:
         """Return the submitter and, for an API token, the user who created it.
@@ -50,8 +47,9 @@ class SubmitterLookup:
         kind, name = "execution", execution
         while kind == "execution":
             kind, _, name = (await self._actor(name)).partition(":")
-        token = self._records.get(TOKENS, name) if kind == "token" else None
-        return [f"{kind}:{name}", *([f"user:{token.owner}"] if token and token.owner else [])]
+        record = self._state().access.get(TOKENS.name, name) if kind == "token" else None
+        owner = TOKENS.decode(record).owner if record is not None else ""
+        return [f"{kind}:{name}", *([f"user:{owner}"] if owner else [])]
 
     async def _actor(self, execution: str) -> str:
         active = self._state().executions.get(ExecutionId(execution))

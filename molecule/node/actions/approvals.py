@@ -5,7 +5,6 @@ gets an error that names who decided.
 """
 
 import hashlib
-from collections.abc import Awaitable, Callable, Collection
 from typing import Any, Final
 
 from molecule.access.policy import Actor
@@ -30,15 +29,7 @@ _RUNNABLE_STATES: Final = (ExecutionState.PENDING, ExecutionState.ASSIGNED)
 class ApprovalActions:
     """Authorizes, validates and proposes approval decisions."""
 
-    def __init__(
-        self,
-        *,
-        forwarder: Forwarder,
-        reads: ApprovalQueries,
-        limits: Limits,
-        submitters: Callable[[str], Awaitable[Collection[str]]],
-    ) -> None:
-        self._submitters = submitters
+    def __init__(self, *, forwarder: Forwarder, reads: ApprovalQueries, limits: Limits) -> None:
         self._forwarder = forwarder
         self._reads = reads
         self._limits = limits
@@ -64,7 +55,7 @@ class ApprovalActions:
             )
         pending = await self._reads.pending_question(name)
         if pending is not None and (pending.question.approvers or pending.question.excluded):
-            submitters = await self._submitters(approval_ids.split_approval_id(name)[0])
+            submitters = await self._reads.submitters.subjects(approval_ids.split_approval_id(name)[0])
             check_approver(actor, pending.question, submitters)
         if pending is not None and choice not in pending.question.choices:
             choices = ", ".join(pending.question.choices)

@@ -21,6 +21,7 @@ from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming import approval_ids
 from molecule.model.naming.ids import ExecutionId, SignalId
 from molecule.node.access import visibility
+from molecule.node.access.approvers import SubmitterLookup
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search
@@ -54,6 +55,7 @@ class ApprovalQueries:
         self._store = store
         self._payloads = payloads
         self._page_size_max = page_size_max
+        self.submitters = SubmitterLookup(state, store)
 
     @handles_read(operations.LIST_APPROVALS)
     async def approvals(self, _name: str, query: Mapping[str, str]) -> View:

@@ -1,0 +1,176 @@
+"""Roles, payload redaction and approvers on real nodes."""
+
+import asyncio
+import re
+
+import pytest_asyncio
+
+from tests.cluster.polling import retry_until_success
+
+PAYLOAD, SECRET = "payload-marker-4711", "secret-marker-0815"
+ENVIRONMENT = "redacted"
+FILES = {
+    "processes/marked.yaml": """molecule: 1
+process: marked
+trigger: {type: manual}
+options: {track: {name: name}, concurrency: {by: name}, on_dead_letter: hold_key}
+steps:
+  - {id: note, type: log, message: "got ${name}"}
+  - {id: keep, type: table.put, table: marked, key: name}
+  - {id: enqueue, type: queue.put, queue: marked, key: name}
+  - {id: bad, type: raise, code: BAD, message: "wrong: ${name}", on_error: dead_letter}
+""",
+    "processes/failing.yaml": """molecule: 1
+process: failing
+trigger: {type: manual}
+steps: [{id: bad, type: raise, code: BAD, message: "wrong: ${name}"}]
+""",
+    "processes/echoing.yaml": """molecule: 1
+process: echoing
+trigger: {type: manual}
+steps: [{id: note, type: log, message: ran}]
+""",
+    "processes/reviewed.yaml": """molecule: 1
+process: reviewed
+trigger: {type: manual}
+steps:
+  - {id: ask, type: approval, show: {name: name}, from: ["token:maker", "token:checker"],
+     not_from: [submitter]}
+""",
+}
+
+
+@pytest_asyncio.fixture(loop_scope="session")
+async def admin(cluster):
+    await cluster.deployed(FILES, ENVIRONMENT)
+    async with client_of(cluster) as client:
+        yield client
+
+
+def client_of(cluster):
+    client = cluster.local.client(timeout_s=60)
+    client.base_url = f"{cluster.place('n1').url}/api/v1"
+    return client
+
+
+async def token(admin, name, role, environment="*"):
+    body = {"name": name, "role": role, "environment": environment}
+    created = await retry_until_success(lambda: admin.post("/tokens", json=body))
+    return {"authorization": f"Bearer {created.json()['token']}"}
+
+
+async def submit(admin, process, *, headers=None, wait="30s"):
+    body = {"process": process, "environment": ENVIRONMENT, "input": {"name": PAYLOAD}}
+    query = {"wait": wait} if wait else {}
+    return (await admin.post("/executions", json=body, params=query, headers=headers)).json()
+
+
+async def pending_approval(cluster, execution):
+    waiting = await cluster.becomes(execution, lambda view: view.get("approvals"), what="waits")
+    return waiting["approvals"][0]
+
+
+async def test_a_viewer_sees_no_payload_and_no_secret(cluster, admin):
+    await admin.put(f"/credentials/{ENVIRONMENT}/marked", json={"value": SECRET})
+    executions = [(await submit(admin, name))["execution"] for name in ("marked", "failing")]
+    for name in ("marked", "reviewed"):
+        executions.append((await submit(admin, name, wait=""))["execution"])
+    approval = await pending_approval(cluster, executions[-1])
+    selection = {"process": "marked", "track.name": PAYLOAD}
+    bulk = (await admin.post("/bulks", json={"action": "release", "filter": selection})).json()
+    letters = await cluster.read("/api/v1/deadletters", process="marked")
+    names = {
+        "execution": executions,
+        "approval": [approval],
+        "process": ["marked"],
+        "environment": [ENVIRONMENT],
+        "letter": [letters["items"][0]["id"]],
+        "bulk": [bulk.get("id", "none")],
+    }
+    paths = []
+    for template, methods in (await cluster.read("/api/openapi.json"))["paths"].items():
+        expanded = [template] if "get" in methods and "/auth/oidc" not in template else []
+        for field in re.findall(r"\{(\w+)\}", template):
+            values = names.get(field, ["marked"])
+            expanded = [path.replace(f"{{{field}}}", v) for path in expanded for v in values]
+        paths += [cluster.place("n1").url + path for path in expanded]
+
+    everywhere = await token(admin, "viewer-everywhere", "viewer")
+    scoped = await token(admin, "viewer-scoped", "viewer", ENVIRONMENT)
+    revealing = set()
+    for path in paths:
+        if PAYLOAD in (await admin.get(path)).text:
+            revealing.add(path.split("/")[5])
+        for viewer in (everywhere, scoped):
+            response = await admin.get(path, headers=viewer)
+            assert response.status_code != 500, path
+            assert PAYLOAD not in response.text, path
+            assert SECRET not in response.text, path
+    assert revealing >= {"executions", "approvals", "deadletters", "tables", "queues", "processes"}
+
+    failed = (await admin.get(f"/executions/{executions[1]}", headers=scoped)).json()
+    assert (failed["error_code"], failed["step"]) == ("BAD", "/bad")
+    search = await admin.get("/executions", params={"track.name": PAYLOAD}, headers=scoped)
+    assert (search.status_code, "payload.read" in search.text) == (403, True)
+    operator = await token(admin, "operator-scoped", "operator", ENVIRONMENT)
+    for path in (f"/executions/{executions[1]}/timeline", f"/executions?track.name={PAYLOAD}"):
+        response = await admin.get(path, headers=operator)
+        assert (response.status_code, PAYLOAD in response.text) == (200, True)
+    await admin.post(f"/executions/{executions[2]}/cancel", json={})
+    await admin.post(f"/executions/{executions[3]}/cancel", json={})
+
+
+async def test_a_submitter_without_payload_read_gets_only_the_state(admin):
+    await admin.put("/roles/starter", json={"permissions": ["execution.submit", "execution.read"]})
+    starter = await token(admin, "starter", "starter", ENVIRONMENT)
+    for process, state in (("echoing", "COMPLETED"), ("failing", "FAILED")):
+        assert PAYLOAD in str(await submit(admin, process))
+        reply = await submit(admin, process, headers=starter)
+        assert (reply["state"], PAYLOAD in str(reply)) == (state, False)
+
+
+async def test_only_a_listed_approver_other_than_the_submitter_decides(cluster, admin):
+    callers = {name: await token(admin, name, "operator") for name in ("maker", "other", "checker")}
+    execution = (await submit(admin, "reviewed", headers=callers["maker"], wait=""))["execution"]
+    path = f"/approvals/{await pending_approval(cluster, execution)}/decision"
+    responses = [
+        await admin.post(path, json={"choice": "approve"}, headers=caller)
+        for caller in callers.values()
+    ]
+    assert [response.status_code for response in responses] == [403, 403, 200]
+    assert (await cluster.ended(execution))["state"] == "COMPLETED"
+
+
+async def test_concurrent_revocations_leave_one_admin(cluster, admin):
+    admins = [{"subject": f"user:{name}", "role": "admin"} for name in ("first", "second")]
+    applied = await admin.post("/role-definitions", json={"grants": admins})
+    assert applied.status_code == 200
+    existing = (await admin.get("/grants", params={"role": "admin"})).json()["items"]
+    responses = await asyncio.gather(
+        *(
+            cluster.post("/api/v1/grants/revoke", grant, at=f"n{number % 3 + 1}")
+            for number, grant in enumerate(existing)
+        )
+    )
+    (refused,) = [response for response in responses if response.status_code != 200]
+    assert "without an admin" in refused.text
+
+
+async def test_role_files_are_planned_applied_and_pruned(admin):
+    before = (await admin.get("/role-definitions")).json()
+    role = {"name": "support", "permissions": ["execution.*"]}
+    grant = {"subject": "group:support", "role": "support", "environment": "prod"}
+    wanted = {"roles": [*before["roles"], role], "grants": [*before["grants"], grant]}
+
+    async def is_allowed(environment):
+        query = {"as": "group:support", "environment": environment}
+        return (await admin.get("/permissions/execution.cancel", params=query)).json()["allowed"]
+
+    planned = (await admin.post("/role-definitions", json={**wanted, "plan": True})).json()
+    assert [item["name"] for item in planned["put_roles"]] == ["support"]
+    assert not await is_allowed("prod")
+    await admin.post("/role-definitions", json=wanted)
+    assert (await is_allowed("prod"), await is_allowed("dev")) == (True, False)
+    assert (await admin.delete("/roles/support")).status_code == 409
+    await admin.post("/role-definitions", json={**before, "prune": True})
+    assert (await admin.get("/role-definitions")).json() == before
