@@ -55,7 +55,9 @@ class ApprovalActions:
             )
         pending = await self._reads.pending_question(name)
         if pending is not None and (pending.question.approvers or pending.question.excluded):
-            submitters = await self._reads.submitters.subjects(approval_ids.split_approval_id(name)[0])
+            submitters = await self._reads.submitters.subjects(
+                approval_ids.split_approval_id(name)[0]
+            )
             check_approver(actor, pending.question, submitters)
         if pending is not None and choice not in pending.question.choices:
             choices = ", ".join(pending.question.choices)
