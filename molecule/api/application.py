@@ -19,7 +19,7 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from molecule import __version__
-from molecule.api.access import environments, outbound, sessions, tokens, users
+from molecule.api.access import environments, outbound, roles, sessions, tokens, users
 from molecule.api.access.session_cookie import SessionCookieMiddleware
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.fast_path import fast_path_routes
@@ -84,6 +84,7 @@ def build(
     expired: Callable[[], str] = str,
     take_certificate: Callable[[], object] = bool,
     spans: SpanRecorder | None = None,
+    metrics_require_token: bool = False,
 ) -> FastAPI:
     """Build the REST application, which forwards requests to `node_client`.
 
@@ -120,6 +121,7 @@ def build(
         deployments,
         environments,
         outbound,
+        roles,
         dead_letters,
         connections,
         tables,
@@ -149,7 +151,10 @@ def build(
         include(module.router(api))
     include(certificates.router(api, take_certificate))
     include(handler.router(api), prefix="")
-    include(health_and_metrics.router(api, metrics, expired), prefix="")
+    probes = health_and_metrics.router(
+        api, metrics, expired, metrics_require_token=metrics_require_token
+    )
+    include(probes, prefix="")
     app.add_exception_handler(MoleculeError, handle_molecule_error)
     app.add_exception_handler(HTTPException, handle_http_error)
     app.add_exception_handler(RequestValidationError, _handle_validation_error)

@@ -77,14 +77,16 @@ async def test_a_viewer_sees_no_payload_and_no_secret(cluster, admin):
         executions.append((await submit(admin, name, wait=""))["execution"])
     approval = await pending_approval(cluster, executions[-1])
     selection = {"process": "marked", "track.name": PAYLOAD}
-    bulk = (await admin.post("/bulks", json={"action": "release", "filter": selection})).json()
+    bulk = (
+        await admin.post("/bulk-actions", json={"action": "release", "filter": selection})
+    ).json()
     letters = await cluster.read("/api/v1/deadletters", process="marked")
     names = {
         "execution": executions,
         "approval": [approval],
         "process": ["marked"],
         "environment": [ENVIRONMENT],
-        "letter": [letters["items"][0]["id"]],
+        "dead_letter": [letters["items"][0]["id"]],
         "bulk": [bulk.get("id", "none")],
     }
     paths = []

@@ -59,6 +59,7 @@ from molecule.node.services.submission_service import SubmissionsService
 from molecule.node.submission.majority_check import MajorityCheck
 from molecule.node.submission.submitter import Submitter
 from molecule.node.wiring.identity import build_identity
+from molecule.node.wiring.roles import build_role_handlers
 from molecule.node.wiring.startup import LaunchParameters
 from molecule.node.wiring.volatile import VolatileComponents
 from molecule.node.workers.grpc_service import WorkerHost
@@ -122,7 +123,10 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         barrier=barrier,
         age_s=deps.age_s,
     )
-    access_handlers = (*identity.handlers,)
+    access_handlers = (
+        *identity.handlers,
+        *build_role_handlers(deps.records, deps.rights, identity.directory),
+    )
     sources = _build_sources(deps)
     routes = NotificationRoutes(state=deps.state, settings=sources.settings)
     queries = _build_queries(deps, sources, routes, access_handlers)
