@@ -22,6 +22,7 @@ from molecule.model.settings.expression_and_watchdog_limits import ExpressionLim
 from molecule.model.settings.oidc_settings import OidcSettings
 from molecule.model.settings.storage_settings import Headroom, Retention, Settings
 from molecule.model.settings.telemetry_settings import TelemetrySettings
+from molecule.model.settings.vault_settings import VaultSettings
 
 NODE_NAME: Final = r"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"
 Name = Annotated[str, Field(pattern=NODE_NAME)]
@@ -369,6 +370,13 @@ class NodeConfig(Settings):
         description=(
             "The key that encrypts the credentials stored in the cluster, given as env:NAME "
             "or file:PATH."
+        ),
+    )
+    vault: VaultSettings | None = Field(
+        None,
+        description=(
+            "The Vault or OpenBao server that unwraps `master_key` and holds the secrets of "
+            "`vault:` references."
         ),
     )
     credentials_from: tuple[Annotated[str, Field(pattern="^(env:.|file:/)")], ...] = Field(

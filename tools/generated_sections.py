@@ -16,6 +16,7 @@ from molecule.model.alerting.alert_catalog import ALERTS
 from molecule.model.runtime.execution_states import ACTIVE, PARKED, TERMINAL, TRANSITIONS
 from molecule.model.settings.backup_settings import BackupSettings
 from molecule.model.settings.oidc_settings import OidcSettings
+from molecule.model.settings.vault_settings import VaultSettings
 from tools import alert_reference, chart_values, component_reference, metric_reference, sizing
 from tools.markdown_format import default_value, table
 from tools.performance_tables import performance
@@ -86,6 +87,7 @@ GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
     "settings": partial(_settings_table, NodeConfig),
     "backups": partial(_settings_table, BackupSettings),
     "oidc settings": partial(_settings_table, OidcSettings),
+    "vault settings": partial(_settings_table, VaultSettings),
     "timings": partial(_defaults_table, Timing, "Default (ms)"),
     "limits": _limits,
     "components": component_reference.components,

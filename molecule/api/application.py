@@ -19,7 +19,7 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from molecule import __version__
-from molecule.api.access import environments, outbound, roles, sessions, tokens, users
+from molecule.api.access import encryption, environments, outbound, roles, sessions, tokens, users
 from molecule.api.access.session_cookie import SessionCookieMiddleware
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.fast_path import fast_path_routes
@@ -122,6 +122,7 @@ def build(
         environments,
         outbound,
         roles,
+        encryption,
         dead_letters,
         connections,
         tables,

@@ -13,6 +13,7 @@
         AlreadyExists · KeyConflict · Overlap · StaleEpoch · StaleToken · WrongState
         QuorumAtRisk · LastVoter · MemberExists · MemberRemoved · CredentialUnavailable
         NeedsFinalize · ReadOnly · Decided
+        VaultUnavailable         a `CredentialUnavailable` that is retryable
         TooOld                                               (not definite)
       Unavailable                wait and retry
         NoLeader · Overloaded · Draining · StorageFull       (definite: nothing happened)
@@ -243,6 +244,14 @@ class CredentialUnavailable(Conflict):
     """A credential is not set, or this node cannot decrypt it. The message explains the fix."""
 
     code = "credential_unavailable"
+
+
+class VaultUnavailable(CredentialUnavailable):
+    """Vault is unreachable or sealed. The same request may succeed later."""
+
+    code = "vault_unavailable"
+    http = 503
+    retryable = True
 
 
 class NeedsFinalize(Conflict):

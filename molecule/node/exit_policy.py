@@ -17,6 +17,7 @@ from molecule.model.errors import (
     InvalidConfig,
     MoleculeError,
     StorageFull,
+    VaultUnavailable,
 )
 from molecule.model.runtime import resource_shortages
 
@@ -55,7 +56,7 @@ def print_error(node: str, error: BaseException) -> None:
 
 
 def _is_transient(error: BaseException) -> bool:
-    return isinstance(error, _DISK_ERRORS) or (
+    return isinstance(error, (*_DISK_ERRORS, VaultUnavailable)) or (
         isinstance(error, MoleculeError) and resource_shortages.is_transient(error)
     )
 

@@ -16,6 +16,7 @@ from molecule.cluster.rules import maintenance_mode
 from molecule.cluster.state.command_outcome import Outcome
 from molecule.config import NodeConfig
 from molecule.model.errors import NoLeader
+from molecule.node.access.encryption import follow_master_key
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.rights_directory import RightsDirectory
 from molecule.node.agent.graceful_shutdown import GracefulShutdown
@@ -64,6 +65,7 @@ from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.server import PeerServer
 from molecule.telemetry import otlp
 from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.vault.vault import Vault
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.peer_pb2_grpc import add_PeerServicer_to_server
 
@@ -364,6 +366,9 @@ class Runtime:
                 for part in (self._members.run(), self._certificates.run(), self._retention.run()):
                     group.create_task(part)
                 group.create_task(self._opened.failed())
+                group.create_task(
+                    follow_master_key(Vault.of_node(self._config), self._opened.storage_key)
+                )
         finally:
             await self._local.stop()
             await self._server.stop()

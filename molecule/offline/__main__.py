@@ -14,11 +14,14 @@ import orjson
 
 from molecule.config import Limits, NodeConfig
 from molecule.model.errors import MoleculeError
+from molecule.model.runtime.storage_cipher import PLAINTEXT
 from molecule.model.settings.backup_settings import BackupSettings
-from molecule.offline import replica_reader, restore, survivor_recovery
+from molecule.offline import replica_reader, restore, survivor_recovery, wrap_key
 from molecule.offline.restore import ReplayTarget
 from molecule.telemetry import logs
 from molecule.vault import master_keys
+from molecule.vault.storage_key import StorageKey
+from molecule.vault.vault import Vault
 
 Request = Mapping[str, Any]
 
@@ -27,13 +30,20 @@ def _now_ms() -> int:
     return time.time_ns() // 1_000_000
 
 
+def _optional_config(request: Request) -> NodeConfig | None:
+    return NodeConfig.model_validate_json(request["config"]) if request.get("config") else None
+
+
 async def _inspect(request: Request) -> dict[str, Any]:
-    copy = await replica_reader.read(Path(request["data"]))
+    folder, config = Path(request["data"]), _optional_config(request)
+    cipher = StorageKey.open(folder, Vault.of_node(config).master_keys) if config else PLAINTEXT
+    copy = await replica_reader.read(folder, cipher)
     return copy.summary(now_ms=_now_ms())
 
 
 async def _verify(request: Request) -> dict[str, Any]:
-    keys = master_keys.read(request["key"])
+    config = _optional_config(request)
+    keys = master_keys.read(request["key"], config.vault if config else None)
     backup = request.get("backup")
     settings = BackupSettings.model_validate(backup) if backup is not None else None
     file = Path(request["file"])
@@ -42,7 +52,7 @@ async def _verify(request: Request) -> dict[str, Any]:
 
 async def _restore(request: Request) -> dict[str, Any]:
     config = NodeConfig.model_validate_json(request["config"])
-    keys = master_keys.read(request["key"])
+    keys = master_keys.read(request["key"], config.vault)
     until_ms = request["until_ms"]
     goal = ReplayTarget(until_ms) if until_ms is not None or request["latest"] else None
     return await restore.restore(
@@ -60,11 +70,17 @@ async def _recover(request: Request) -> dict[str, Any]:
     return await survivor_recovery.recover(config, request["lost"], now_ms=_now_ms())
 
 
+async def _wrap_key(request: Request) -> dict[str, Any]:
+    config = NodeConfig.model_validate_json(request["config"])
+    return wrap_key.write_wrapped_keys(config, Path(request["out"]), is_new=request["new"])
+
+
 _OPERATIONS: Final[Mapping[str, Callable[[Request], Awaitable[dict[str, Any]]]]] = {
     "inspect": _inspect,
     "verify": _verify,
     "restore": _restore,
     "recover": _recover,
+    "wrap-key": _wrap_key,
 }
 
 
@@ -80,7 +96,7 @@ async def _dispatch(request: Request) -> dict[str, Any]:
 
 
 def main() -> int:
-    """Run one request of the form `{do: inspect | verify | restore | recover, ...}`."""
+    """Run one request of the form `{do: inspect | verify | restore | recover | wrap-key, ...}`."""
     logs.configure(node="", role="offline", level="warning")  # Keep logs off stdout.
     result = asyncio.run(_dispatch(orjson.loads(sys.stdin.buffer.read())))
     sys.stdout.buffer.write(orjson.dumps(result))

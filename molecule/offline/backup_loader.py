@@ -15,6 +15,7 @@ from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
 from molecule.config import Limits
 from molecule.model.errors import DamagedData
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.node.backup import file_format
 from molecule.node.backup.file_format import DOCUMENT, STATE, Manifest
 from molecule.node.wiring import startup
@@ -47,6 +48,8 @@ async def load(
     folder: Path,
     limits: Limits,
     documents: DocumentStore | None = None,
+    *,
+    cipher: StorageCipher = PLAINTEXT,
 ) -> LoadedBackup:
     """Read a backup, writing its state to `STATE_FILE` in `folder` and storing its documents.
 
@@ -54,7 +57,7 @@ async def load(
     `CredentialUnavailable`.
     """
     read = file_format.open_backup(file, keys)
-    sink = SnapshotSink(folder / STATE_FILE)
+    sink = SnapshotSink(folder / STATE_FILE, cipher)
     present: set[str] = set()
     size_bytes = 0
     try:
@@ -76,14 +79,16 @@ async def load(
             f"the backup's manifest is at entry {read.manifest.index}, but its state is at "
             f"entry {mark.index}"
         )
-    machine = await load_state_machine(folder / STATE_FILE, limits)
+    machine = await load_state_machine(folder / STATE_FILE, limits, cipher)
     check_complete(machine, present | read.lost)
     return LoadedBackup(read.manifest, machine, present, size_bytes, read.lost)
 
 
-async def load_state_machine(state_file: Path, limits: Limits) -> StateMachine:
+async def load_state_machine(
+    state_file: Path, limits: Limits, cipher: StorageCipher = PLAINTEXT
+) -> StateMachine:
     """Load the state machine from a state file that is not in use. Raises `DamagedData`."""
-    store = await StateStore.open(state_file, limits=limits)
+    store = await StateStore.open(state_file, limits=limits, cipher=cipher)
     try:
         return await startup.restore_state_machine(store)
     finally:

@@ -20,6 +20,7 @@ from molecule.cluster.state.command_outcome import StopNode
 from molecule.config import Limits
 from molecule.model.errors import CredentialUnavailable, DamagedData
 from molecule.model.naming.ids import Digest
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.node.backup import destinations, log_segment
 from molecule.node.backup.destinations import Destination
 from molecule.node.backup.file_format import Manifest
@@ -63,8 +64,10 @@ class LogReplay:
         location: Destination,
         keys: Sequence[MasterKey],
         store_document: StoreDocument,
+        cipher: StorageCipher = PLAINTEXT,
     ) -> None:
         """Prepare a replay. `machine` holds the backup's state and is modified in place."""
+        self._cipher = cipher
         self._machine, self._location, self._keys, self._store_document = (
             machine,
             location,
@@ -89,7 +92,7 @@ class LogReplay:
             for candidate in names
             if candidate and (candidate.cluster, candidate.generation) == log
         ]
-        store = await StateStore.open(state_file, limits=limits)
+        store = await StateStore.open(state_file, limits=limits, cipher=self._cipher)
         try:
             while not result.reached_target and (piece := _next_piece(pieces, result)) is not None:
                 try:
@@ -156,6 +159,7 @@ class LogReplay:
             )
 
     def _apply_entry(self, store: StateStore, entry: Committed) -> None:
+        self._cipher.observe_entry(entry.data)
         try:
             changes = self._machine.apply_entry(entry.index, entry.term, entry.data).changes
         except StopNode as stopped:

@@ -17,14 +17,16 @@ from typing import Any, Final
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.state.entry_changes import Row
-from molecule.model.errors import DamagedData
+from molecule.model.errors import DamagedData, InvalidConfig
+from molecule.model.runtime.storage_cipher import KEY_FILE, PLAINTEXT, StorageCipher
 from molecule.raft.model.configuration import Configuration
 from molecule.raft.persistence import memory_log
 from molecule.raft.persistence.journal import INITIAL_HEAD, Journal
 from molecule.raft.persistence.recovery import open_journal
 from molecule.raft.runtime.data_directory import CURRENT, GENERATIONS
 from molecule.raft.runtime.identity_file import Identity
-from molecule.storage import audit_sql, schema
+from molecule.storage import schema
+from molecule.storage.row_encryption import snapshot_rows
 
 _STATE: Final = "state.db"
 _READ_ATTEMPTS: Final = 3
@@ -116,29 +118,33 @@ def count_by_state(machine: StateMachine) -> dict[str, int]:
     return dict(sorted(counts.items()))
 
 
-async def read(folder: Path) -> StoredReplica:
+async def read(folder: Path, cipher: StorageCipher = PLAINTEXT) -> StoredReplica:
     """Read the replica in a data directory. Raises `DamagedData` if it cannot be used."""
-    return await asyncio.to_thread(_read, folder)
+    return await asyncio.to_thread(_read, folder, cipher)
 
 
-def _read(folder: Path) -> StoredReplica:
+def _read(folder: Path, cipher: StorageCipher) -> StoredReplica:
     for _ in range(_READ_ATTEMPTS - 1):
         with suppress(DamagedData, FileNotFoundError):
-            return _read_once(folder)
-    return _read_once(folder)
+            return _read_once(folder, cipher)
+    return _read_once(folder, cipher)
 
 
-def _read_once(folder: Path) -> StoredReplica:
+def _read_once(folder: Path, cipher: StorageCipher) -> StoredReplica:
     if not (folder / CURRENT).is_file():
         raise DamagedData(f"{folder} is not a voter's data directory: it has no {CURRENT} file")
+    if (folder / KEY_FILE).exists() and not cipher.is_active:
+        raise InvalidConfig(f"{folder} is encrypted: pass the node's configuration with --config")
     identity = Identity.load(folder)
     generation_folder = (
         folder / GENERATIONS / (folder / CURRENT).read_text(encoding="ascii").strip()
     )
     journal = open_journal(
-        MemoryFiles(generation_folder / "journal"), where=str(generation_folder / "journal")
+        MemoryFiles(generation_folder / "journal"),
+        where=str(generation_folder / "journal"),
+        cipher=cipher,
     )
-    machine = _load_machine(generation_folder / _STATE)
+    machine = _load_machine(generation_folder / _STATE, cipher)
     if journal.head.index > max(machine.index, INITIAL_HEAD.index):
         raise DamagedData(
             f"{generation_folder} lacks the state up to entry {journal.head.index}, "
@@ -153,7 +159,7 @@ def _read_once(folder: Path) -> StoredReplica:
     return StoredReplica(identity, journal, machine)
 
 
-def _load_machine(state_file: Path) -> StateMachine:
+def _load_machine(state_file: Path, cipher: StorageCipher) -> StateMachine:
     if not state_file.is_file():
         return StateMachine()
     with schema.storage_errors(state_file), closing(_connect_read_only(state_file)) as connection:
@@ -162,7 +168,7 @@ def _load_machine(state_file: Path) -> StateMachine:
         if not meta["index"]:
             return StateMachine()
         return StateMachine.restore(
-            _rows(state_file, connection),
+            _rows(state_file, connection, cipher),
             index=meta["index"],
             term=meta["term"],
             rolling_hash=meta["hash"],
@@ -188,7 +194,6 @@ def _connect_read_only(state_file: Path) -> sqlite3.Connection:
     return sqlite3.connect(immutable, uri=True, isolation_level=None)
 
 
-def _rows(state_file: Path, connection: sqlite3.Connection) -> Iterator[Row]:
-    for row in connection.execute(audit_sql.STATE_ROWS):
-        table, key, value = schema.verify_row(state_file, "snapshot", row)
+def _rows(state_file: Path, connection: sqlite3.Connection, cipher: StorageCipher) -> Iterator[Row]:
+    for table, key, value in snapshot_rows(cipher, state_file, connection):
         yield table, key.decode(), value

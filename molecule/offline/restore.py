@@ -21,6 +21,7 @@ from typing import Any, Final
 from molecule.config import Limits, NodeConfig
 from molecule.model.errors import Conflict
 from molecule.model.naming.ids import Digest
+from molecule.model.runtime.storage_cipher import StorageCipher
 from molecule.model.settings.backup_settings import BackupSettings
 from molecule.node.backup import destinations
 from molecule.node.clocks import cluster_clock
@@ -34,6 +35,8 @@ from molecule.raft.runtime.data_directory import lock_directory
 from molecule.storage.document_store import DocumentStore
 from molecule.vault import encrypted_file
 from molecule.vault.master_keys import MasterKey
+from molecule.vault.storage_key import MemoryKey
+from molecule.vault.vault import open_storage_key
 
 _TOLERATED: Final = frozenset({"lock", "lost+found"})
 
@@ -60,11 +63,13 @@ async def verify(
     """
     started_at = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="molecule-verify-") as name:
-        folder = Path(name)
+        folder, cipher = Path(name), MemoryKey()
         source = await backup_source.locate(file, keys, settings, folder)
         with source.path.open("rb") as stream:
-            loaded = await backup_loader.load(stream, keys, folder, limits)
-        loaded, log = await _replay_log(loaded, ReplayTarget(), source, folder, limits=limits)
+            loaded = await backup_loader.load(stream, keys, folder, limits, cipher=cipher)
+        loaded, log = await _replay_log(
+            loaded, ReplayTarget(), source, folder, limits=limits, cipher=cipher
+        )
     return {**_summary(loaded, log, now_ms), "took_ms": _elapsed_ms(started_at)}
 
 
@@ -125,20 +130,28 @@ async def _load_into_directory(
     """Load the state and documents into the data directory, and replay the log to the target."""
     folder = Path(config.data)
     state_folder = generation_bootstrap.create_state_folder(folder)
+    cipher = open_storage_key(config)
     documents = await DocumentStore.open(
         folder / "documents",
         limits=config.limits,
         clock_ms=lambda: cluster_clock.boottime_us() // 1000,
+        cipher=cipher,
     )
     try:
         with source.path.open("rb") as stream:
             loaded = await backup_loader.load(
-                stream, source.keys, state_folder, config.limits, documents
+                stream, source.keys, state_folder, config.limits, documents, cipher=cipher
             )
         if target is None:
             return loaded, None
         return await _replay_log(
-            loaded, target, source, state_folder, limits=config.limits, documents=documents
+            loaded,
+            target,
+            source,
+            state_folder,
+            limits=config.limits,
+            cipher=cipher,
+            documents=documents,
         )
     finally:
         await documents.close()
@@ -151,6 +164,7 @@ async def _replay_log(
     folder: Path,
     *,
     limits: Limits,
+    cipher: StorageCipher,
     documents: DocumentStore | None = None,
 ) -> tuple[LoadedBackup, ReplayResult]:
     """Replay the archived log on top of a loaded backup, up to `target`."""
@@ -168,7 +182,7 @@ async def _replay_log(
         size_bytes += len(body) if digest not in present else 0
         present.add(digest)
 
-    replay = LogReplay(loaded.machine, source.location, source.keys, store_document)
+    replay = LogReplay(loaded.machine, source.location, source.keys, store_document, cipher)
     log = await replay.run(folder / STATE_FILE, loaded.manifest, limits, until_ms=target.until_ms)
     if target.until_ms is not None and not log.reached_target and state.time_ms < target.until_ms:
         why = log.ends_because or "nothing later was archived"

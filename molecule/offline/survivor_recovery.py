@@ -21,6 +21,7 @@ from molecule.offline.replica_reader import StoredReplica
 from molecule.raft.model.settings import RaftLimits
 from molecule.raft.runtime.data_directory import open_data_directory
 from molecule.storage.document_store import DocumentStore
+from molecule.vault.vault import open_storage_key
 
 _LISTED_EXECUTIONS_MAX: Final = 100
 
@@ -32,7 +33,7 @@ async def recover(config: NodeConfig, lost: Sequence[str], *, now_ms: int) -> di
     directory is in use or damaged. An interrupted recovery can be run again.
     """
     folder = Path(config.data)
-    replica = await replica_reader.read(folder)
+    replica = await replica_reader.read(folder, open_storage_key(config))
     if not _was_interrupted(replica):
         _check_lost(replica, lost)
     addresses = {peer.id: peer.rpc for peer in config.peers}
@@ -109,10 +110,12 @@ async def _start_generation(
         new_birth=identity.birth,
     )
     try:
+        data_folder.cipher = replica.journal.cipher
         documents = await DocumentStore.open(
             folder / "documents",
             limits=first_voter.config.limits,
             clock_ms=lambda: cluster_clock.boottime_us() // 1000,
+            cipher=data_folder.cipher,
         )
         try:
             missing = await documents.missing(list(replica.machine.state.documents))

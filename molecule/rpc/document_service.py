@@ -11,6 +11,7 @@ from typing import Any, Final, Protocol
 
 from molecule.config import Limits
 from molecule.model.errors import InvalidInput, LimitExceeded, MoleculeError, NotFound, StorageFull
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.rpc import errors, large_payloads
 from molecule.rpc.identity import Identity, caller
 from molecule.wire.v1 import peer_documents_pb2
@@ -69,6 +70,7 @@ class DocumentsService(PeerDocumentsServicer):
         limits: Limits,
         may_call: MayCall = lambda _: None,
         on_full: Callable[[], None] = lambda: None,
+        cipher: StorageCipher = PLAINTEXT,
     ) -> None:
         """Create the service.
 
@@ -76,6 +78,7 @@ class DocumentsService(PeerDocumentsServicer):
         """
         self._may_call = may_call
         self._on_full = on_full
+        self._cipher = cipher
         self._store = store
         self._may_write = may_write
         self._missing = missing
@@ -127,6 +130,8 @@ class DocumentsService(PeerDocumentsServicer):
         await large_payloads.wait_turn(size_bytes)
         # The assignment may have ended during the transfer.
         self._may_write(caller(), first.execution, first.token)
+        if first.is_encrypted_at_rest:
+            self._cipher.activate()
         try:
             await self._store.put_with_digest(first.digest, b"".join(parts))
         except StorageFull:
@@ -188,6 +193,7 @@ class DocumentsClient:
         *,
         execution: str = "",
         token: int = 0,
+        is_encrypted_at_rest: bool = False,
         timeout_s: float | None = None,
     ) -> None:
         """Send a document and wait until the other node has stored it durably."""
@@ -197,6 +203,7 @@ class DocumentsClient:
             size_bytes=len(payload),
             execution=execution,
             token=token,
+            is_encrypted_at_rest=is_encrypted_at_rest,
             content=next(parts),
         )
 

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from molecule.model.errors import DamagedData
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage import schema
 
 VERSION: Final = 1
@@ -46,13 +47,14 @@ class Put:
 class DocumentDisk:
     """The `documents/` directory. It is owned by the document store's writer thread."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, cipher: StorageCipher = PLAINTEXT) -> None:
         """Open or create the documents directory.
 
         Raises `DamagedData` if its database is unusable, or is missing although the folder contains
         documents.
         """
         self._folder = folder
+        self.cipher = cipher
         self._path = folder / "documents.db"
         self._temporary = folder / "temporary"
         self._damaged = folder / "damaged"
@@ -92,7 +94,7 @@ class DocumentDisk:
             descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
             try:
                 with os.fdopen(descriptor, "wb") as file:
-                    file.write(payload)
+                    file.write(self.cipher.encrypt_bytes(payload))
                     file.flush()
                     os.fsync(file.fileno())
             except BaseException:
@@ -114,7 +116,10 @@ class DocumentDisk:
                     "INSERT INTO documents VALUES (?, ?, ?, ?) ON CONFLICT (digest) DO UPDATE "
                     "SET touched_at_ms = max(touched_at_ms, excluded.touched_at_ms), "
                     "body = excluded.body, size_bytes = excluded.size_bytes",
-                    [(put.digest, put.size_bytes, now_ms, put.body) for put in puts],
+                    [
+                        (put.digest, put.size_bytes, now_ms, self.cipher.encrypt(put.body))
+                        for put in puts
+                    ],
                 )
                 self._connection.executemany(
                     "UPDATE documents SET touched_at_ms = max(touched_at_ms, ?) WHERE digest = ?",
@@ -135,9 +140,9 @@ class DocumentDisk:
             if row is None:
                 return None
             if row[0] is not None:
-                return bytes(row[0])
+                return self.cipher.decrypt_bytes(bytes(row[0]))
             try:
-                return self._file_path(digest).read_bytes()
+                return self.cipher.decrypt_bytes(self._file_path(digest).read_bytes())
             except FileNotFoundError:
                 return b""
 
@@ -153,7 +158,7 @@ class DocumentDisk:
                 return False
             self._connection.execute("DELETE FROM documents WHERE digest = ?", (digest,))
             try:
-                (self._damaged / digest).write_bytes(payload)
+                (self._damaged / digest).write_bytes(self.cipher.encrypt_bytes(payload))
             except OSError:
                 # The copy is only for inspection. On a full disk, skip it so that the reader can
                 # try another voter.

@@ -33,6 +33,7 @@ from molecule.model.errors import (
     Unavailable,
 )
 from molecule.model.naming.ids import Digest
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage import schema
 from molecule.storage.directory_lock import DirectoryLock
 from molecule.storage.document_disk_layout import DocumentDisk, Put
@@ -69,6 +70,7 @@ class DocumentStore:
         self, disk: DocumentDisk, lock: DirectoryLock, limits: Limits, clock_ms: Callable[[], int]
     ) -> None:
         self._disk = disk
+        self.cipher = disk.cipher
         self._lock = lock
         self._limits = limits
         self._clock_ms = clock_ms
@@ -88,21 +90,30 @@ class DocumentStore:
         """The start time and the protected digests of each active `hold` block."""
 
     @classmethod
-    async def open(cls, folder: Path, *, limits: Limits, clock_ms: Callable[[], int]) -> Self:
+    async def open(
+        cls,
+        folder: Path,
+        *,
+        limits: Limits,
+        clock_ms: Callable[[], int],
+        cipher: StorageCipher = PLAINTEXT,
+    ) -> Self:
         """Open or create the store in `folder`. `clock_ms` must be monotonic.
 
         Raises `DamagedData` if the directory is locked or not writable, or if its database is
         corrupt, from a newer version, or missing although the folder contains documents.
         """
-        return await asyncio.to_thread(cls._open, folder, limits, clock_ms)
+        return await asyncio.to_thread(cls._open, folder, limits, clock_ms, cipher)
 
     @classmethod
-    def _open(cls, folder: Path, limits: Limits, clock_ms: Callable[[], int]) -> Self:
+    def _open(
+        cls, folder: Path, limits: Limits, clock_ms: Callable[[], int], cipher: StorageCipher
+    ) -> Self:
         with schema.storage_errors(folder):
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         lock = DirectoryLock.acquire(folder)
         try:
-            return cls(DocumentDisk(folder), lock, limits, clock_ms)
+            return cls(DocumentDisk(folder, cipher), lock, limits, clock_ms)
         except BaseException:
             lock.release()
             raise

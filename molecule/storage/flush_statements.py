@@ -9,8 +9,10 @@ lost is repeated.
 from collections.abc import Sequence
 from typing import Any, Final, NamedTuple
 
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage import audit_sql
 from molecule.storage.row_checksums import checksum, with_track
+from molecule.storage.row_encryption import encrypt_rows
 from molecule.storage.row_types import Batch, HistoryRow, Mark
 
 
@@ -33,9 +35,19 @@ _PUT_DEAD_LETTER: Final = (
 )
 _DROP_DEAD_LETTER: Final = "DELETE FROM dead_letters WHERE log_index = ? AND position = ?"
 _MARK: Final = "UPDATE meta SET value = ? WHERE name = ?"
+_TABLE_OF: Final = {
+    _PUT_ROW: "snapshot",
+    _PUT_TIMELINE: "timeline",
+    _PUT_HISTORY: "history",
+    _PUT_TRACK: "history_track",
+    _PUT_PAYLOAD: "payloads",
+    _PUT_DEAD_LETTER: "dead_letters",
+}
 
 
-def merge_batches(batches: Sequence[Batch], mark: Mark) -> list[Statement]:
+def merge_batches(
+    batches: Sequence[Batch], mark: Mark, cipher: StorageCipher = PLAINTEXT
+) -> list[Statement]:
     """Return the SQL statements that write each row's latest value and then the log position."""
     rows = {(row[0], row[1]): row for batch in batches for row in batch.rows}
     payloads = {(row[0], row[1]): row for batch in batches for row in batch.payloads}
@@ -78,7 +90,22 @@ def merge_batches(batches: Sequence[Batch], mark: Mark) -> list[Statement]:
         ),
         Statement(_MARK, [(mark.index, "index"), (mark.term, "term"), (mark.hash, "hash")]),
     ]
+    if cipher.is_active:
+        statements = [
+            # A row from before the activation is stored under its plaintext key.
+            Statement(_DROP_ROW, list(rows)),
+            *(_encrypted(statement, cipher) for statement in statements),
+        ]
     return [statement for statement in statements if statement.values]
+
+
+def _encrypted(statement: Statement, cipher: StorageCipher) -> Statement:
+    sql, values = statement
+    if sql == _DROP_ROW:
+        return Statement(sql, [(table, cipher.encrypt(key)) for table, key in values])
+    if sql in _TABLE_OF:
+        return Statement(sql, encrypt_rows(cipher, _TABLE_OF[sql], values))
+    return statement
 
 
 def _with_checksum(row: tuple[Any, ...]) -> tuple[Any, ...]:

@@ -12,7 +12,9 @@ from typing import Any, Final
 
 import aiosqlite
 
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage import schema
+from molecule.storage.row_encryption import decrypt_rows
 
 COUNT: Final = 4
 """The number of read connections: half for lookups by key and half for scans."""
@@ -23,9 +25,15 @@ Rows = list[tuple[Any, ...]]
 class ReadPool:
     """The read connections of one state store. Use it on the store's event loop."""
 
-    def __init__(self, path: Path, connections: Sequence[aiosqlite.Connection]) -> None:
+    def __init__(
+        self,
+        path: Path,
+        connections: Sequence[aiosqlite.Connection],
+        cipher: StorageCipher = PLAINTEXT,
+    ) -> None:
         half = len(connections) // 2
         self._path = path
+        self._cipher = cipher
         self._lookup_connections = itertools.cycle(connections[:half])
         self._scan_connections = itertools.cycle(connections[half:])
 
@@ -43,4 +51,4 @@ class ReadPool:
         with schema.storage_errors(self._path):
             # This takes one round trip to the connection's thread; execute, fetch and close would
             # take three.
-            return [tuple(row) for row in await reader.execute_fetchall(sql, values)]
+            return decrypt_rows(self._cipher, await reader.execute_fetchall(sql, values))

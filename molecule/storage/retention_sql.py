@@ -58,10 +58,10 @@ _BY_STATE: Final = (
 # Otherwise every sweep would read them again.
 _BY_PROCESS: Final = (
     "SELECT execution, ended_at_ms, environment = ? "
-    "AND CASE WHEN json_valid(CAST(body AS TEXT)) "
-    "THEN coalesce(json_extract(CAST(body AS TEXT), '$.dead_letters'), 0) = 0 ELSE 0 END, "
+    "AND CASE WHEN json_valid(CAST(decrypt(body) AS TEXT)) "
+    "THEN coalesce(json_extract(CAST(decrypt(body) AS TEXT), '$.dead_letters'), 0) = 0 ELSE 0 END, "
     "EXISTS (SELECT 1 FROM timeline AS t WHERE t.execution = history.execution "
-    "AND (t.event = 'taken_back' OR instr(t.body, ?))) "
+    "AND (t.event = 'taken_back' OR instr(decrypt(t.body), ?))) "
     "FROM history WHERE process = ? AND ended_at_ms < ? "
     "AND (ended_at_ms, execution) > (?, ?) ORDER BY ended_at_ms, execution LIMIT ?"
 )

@@ -20,7 +20,9 @@ import aiosqlite
 
 from molecule.config import Limits
 from molecule.model.errors import DamagedData, Unavailable
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage import row_checksums, schema
+from molecule.storage.row_encryption import decrypt_rows, encrypt_rows
 from molecule.storage.row_types import Mark
 from molecule.wire.v1 import snapshot_pb2
 
@@ -52,7 +54,10 @@ class SnapshotReader:
     Close it promptly, because SQLite retains old pages while it is open.
     """
 
-    def __init__(self, connection: aiosqlite.Connection, mark: Mark, limits: Limits) -> None:
+    def __init__(
+        self, connection: aiosqlite.Connection, mark: Mark, limits: Limits, cipher: StorageCipher
+    ) -> None:
+        self._cipher = cipher
         self._connection = connection
         self._cursor: aiosqlite.Cursor | None = None
         self._limits = limits
@@ -62,7 +67,7 @@ class SnapshotReader:
         self.mark = mark
 
     @classmethod
-    async def open(cls, path: Path, limits: Limits) -> Self:
+    async def open(cls, path: Path, limits: Limits, cipher: StorageCipher = PLAINTEXT) -> Self:
         """Start the read transaction. Later flushes are not visible to it."""
         connection = await aiosqlite.connect(path, isolation_level=None)
         try:
@@ -73,7 +78,7 @@ class SnapshotReader:
         except BaseException:
             await connection.close()
             raise
-        return cls(connection, mark, limits)
+        return cls(connection, mark, limits, cipher)
 
     async def close(self) -> None:
         """End the transaction. Calling it twice is safe."""
@@ -92,7 +97,11 @@ class SnapshotReader:
     async def chunks(self) -> AsyncGenerator[bytes, None]:
         """Yield a header with the log position, all rows, and a trailer with counts and a hash."""
         header = snapshot_pb2.SnapshotHeader(
-            index=self.mark.index, term=self.mark.term, hash=self.mark.hash, schema=schema.VERSION
+            index=self.mark.index,
+            term=self.mark.term,
+            hash=self.mark.hash,
+            schema=schema.VERSION,
+            is_encrypted_at_rest=self._cipher.is_active,
         )
         total = hashlib.sha256()
         first = snapshot_pb2.SnapshotChunk(header=header).SerializeToString()
@@ -108,7 +117,7 @@ class SnapshotReader:
                 self._cursor = cursor = await self._connection.execute(sql)
             while batch := await self._fetch_batch(cursor):
                 counts[table] += len(batch)
-                for chunk in await asyncio.to_thread(self._encode, table, batch):
+                for chunk in await asyncio.to_thread(self._decrypt_and_encode, table, batch):
                     total.update(chunk)
                     yield chunk
             await cursor.close()
@@ -130,6 +139,10 @@ class SnapshotReader:
                 "disk space is low"
             )
 
+    def _decrypt_and_encode(self, table: str, batch: Sequence[Any]) -> list[bytes]:
+        # Each voter has its own key. TLS or the backup's encryption protects the stream.
+        return self._encode(table, decrypt_rows(self._cipher, batch))
+
     def _encode(self, table: str, batch: Sequence[Any]) -> list[bytes]:
         columns = tuple(zip(*batch, strict=True))
         is_large = sum(map(_size_bytes, columns)) > self._limits.snapshot_chunk_bytes_max
@@ -145,7 +158,8 @@ class SnapshotReader:
 class SnapshotReaders:
     """The open snapshot readers of one state store. Use it on the store's event loop."""
 
-    def __init__(self, path: Path, limits: Limits) -> None:
+    def __init__(self, path: Path, limits: Limits, cipher: StorageCipher = PLAINTEXT) -> None:
+        self._cipher = cipher
         self._path = path
         self._limits = limits
         self._readers: set[SnapshotReader] = set()
@@ -154,7 +168,7 @@ class SnapshotReaders:
     async def open(self) -> AsyncIterator[SnapshotReader]:
         """Open a reader that is closed at the end of the block."""
         with schema.storage_errors(self._path):
-            reader = await SnapshotReader.open(self._path, self._limits)
+            reader = await SnapshotReader.open(self._path, self._limits, self._cipher)
             self._readers.add(reader)
             try:
                 yield reader
@@ -177,7 +191,8 @@ class SnapshotReaders:
 class SnapshotSink:
     """Builds a new state store from snapshot chunks. `finish` gives it its final file name."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, cipher: StorageCipher = PLAINTEXT) -> None:
+        self._cipher = cipher
         self._path = path
         self._temporary_path = path.with_name(path.name + ".filling")
         self._connection: sqlite3.Connection | None = None
@@ -239,6 +254,8 @@ class SnapshotSink:
                 path=str(self._path),
             )
         self._header = header
+        if header.is_encrypted_at_rest:
+            self._cipher.activate()
         schema.remove_database(self._temporary_path)
         # The file is discarded after a crash, so it needs no journal and no syncs until the end.
         self._connection = sqlite3.connect(
@@ -278,7 +295,7 @@ class SnapshotSink:
         # The table name was validated against `schema.TABLES` above.
         self._connection.executemany(
             f"INSERT INTO {rows.table} VALUES ({placeholders})",  # noqa: S608
-            batch,
+            encrypt_rows(self._cipher, rows.table, batch),
         )
         self._counts[rows.table] += rows.count
 

@@ -13,6 +13,7 @@ import orjson
 
 from molecule.model.errors import InvalidInput
 from molecule.model.naming import part_ids
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage.row_types import DeadLetterQuery, DeadLetterRow, HistoryQuery, HistoryRow
 
 _INTEGER_MAX: Final = 2**63 - 1
@@ -61,7 +62,9 @@ def payloads(count: int) -> str:
     )
 
 
-def history(query: HistoryQuery, cursor: str, limit: int) -> tuple[str, list[Any]]:
+def history(
+    query: HistoryQuery, cursor: str, limit: int, cipher: StorageCipher = PLAINTEXT
+) -> tuple[str, list[Any]]:
     """Return SQL and values for up to `limit` + 1 finished executions, newest first."""
     conditions: list[str] = []
     values: list[Any] = []
@@ -78,10 +81,13 @@ def history(query: HistoryQuery, cursor: str, limit: int) -> tuple[str, list[Any
         add("h.environment = ?", query.environment)
     if query.within is not None:
         add(f"h.environment || '/' || h.process {_IN_JSON}", _as_json(query.within))
-    for pair in query.track:
+    for name, value in query.track:
         add(
-            "h.execution IN (SELECT execution FROM history_track WHERE name = ? AND value = ?)",
-            *pair,
+            "h.execution IN "
+            "(SELECT execution FROM history_track WHERE name = ? AND value IN (?, ?))",
+            name,
+            value,
+            cipher.encrypt(value),
         )
     if query.ended_from_ms is not None:
         add("h.ended_at_ms >= ?", query.ended_from_ms)
@@ -185,9 +191,9 @@ def dead_letter_key(row: DeadLetterRow) -> tuple[int, int]:
     return row.log_index, row.position
 
 
-def history_row(columns: tuple[Any, ...]) -> HistoryRow:
+def history_row(columns: tuple[Any, ...], cipher: StorageCipher = PLAINTEXT) -> HistoryRow:
     """Convert a result row of a history query to a `HistoryRow`."""
-    track = tuple((name, value) for name, value in orjson.loads(columns[8]))
+    track = tuple((name, str(cipher.decrypt(value))) for name, value in orjson.loads(columns[8]))
     execution, process, environment, state, submitted, ended, log_index, body = columns[:8]
     return HistoryRow(
         execution, process, environment, state, submitted, ended, log_index, track, body

@@ -19,6 +19,7 @@ import aiosqlite
 from molecule.config import Limits
 from molecule.model.errors import LimitExceeded, MoleculeError, StorageFull
 from molecule.model.runtime.retention_classes import RetentionClass
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage import (
     audit_sql,
     flush_statements,
@@ -31,6 +32,7 @@ from molecule.storage.directory_lock import DirectoryLock
 from molecule.storage.read_pool import ReadPool
 from molecule.storage.retention_sql import Usage
 from molecule.storage.row_checksums import with_track
+from molecule.storage.row_encryption import snapshot_rows
 from molecule.storage.row_types import (
     Batch,
     DeadLetterPage,
@@ -64,30 +66,32 @@ class StateStore:
         mark: Mark,
         writer: aiosqlite.Connection,
         readers: Sequence[aiosqlite.Connection],
+        cipher: StorageCipher = PLAINTEXT,
     ) -> None:
+        self._cipher = cipher
         self._path = path
         self._limits = limits
         self._lock = lock
         self._mark = mark
         self._writer = writer
         self._readers = tuple(readers)
-        pool = ReadPool(path, self._readers)
+        pool = ReadPool(path, self._readers, cipher)
         self._lookup, self._scan = pool.lookup, pool.scan
         self._buffer = WriteBuffer(mark)
         self._flushing = asyncio.Lock()
         self._has_space = asyncio.Event()
         self._has_space.set()
         self._broken: MoleculeError | None = None
-        self._snapshot_readers = SnapshotReaders(path, limits)
+        self._snapshot_readers = SnapshotReaders(path, limits, cipher)
 
     @classmethod
-    async def create(cls, path: Path, *, limits: Limits) -> Self:
+    async def create(cls, path: Path, *, limits: Limits, cipher: StorageCipher = PLAINTEXT) -> Self:
         """Create an empty store at `path`. Raises `DamagedData` if the file exists."""
         await asyncio.to_thread(schema.create, path)
-        return await cls.open(path, limits=limits)
+        return await cls.open(path, limits=limits, cipher=cipher)
 
     @classmethod
-    async def open(cls, path: Path, *, limits: Limits) -> Self:
+    async def open(cls, path: Path, *, limits: Limits, cipher: StorageCipher = PLAINTEXT) -> Self:
         """Verify and open the store at `path`.
 
         Raises `DamagedData` if the file is missing, corrupt, truncated, not a Molecule database,
@@ -105,13 +109,16 @@ class StateStore:
                         await opened[-1].execute(setting)
                     if number:
                         await opened[-1].execute("PRAGMA query_only=1")
+                        await opened[-1].create_function("decrypt", 1, cipher.decrypt)
                 mark = await read_mark(opened[0])
         except BaseException:
             for connection in opened:
                 await connection.close()
             lock.release()
             raise
-        return cls(path, limits, lock=lock, mark=mark, writer=opened[0], readers=opened[1:])
+        return cls(
+            path, limits, lock=lock, mark=mark, writer=opened[0], readers=opened[1:], cipher=cipher
+        )
 
     async def close(self) -> None:
         """Close the store. Unflushed changes are recovered from the log, as after a crash."""
@@ -170,7 +177,9 @@ class StateStore:
             if not batches:
                 return self._mark
             mark = batches[-1].mark or self._mark
-            statements = await asyncio.to_thread(flush_statements.merge_batches, batches, mark)
+            statements = await asyncio.to_thread(
+                flush_statements.merge_batches, batches, mark, self._cipher
+            )
             try:
                 with schema.storage_errors(self._path):
                     await self._write(statements)
@@ -300,8 +309,7 @@ class StateStore:
             schema.storage_errors(self._path),
             closing(sqlite3.connect(self._path, isolation_level=None)) as connection,
         ):
-            for row in connection.execute(audit_sql.STATE_ROWS):
-                yield SnapshotRow(*schema.verify_row(self._path, "snapshot", row))
+            yield from snapshot_rows(self._cipher, self._path, connection)
 
     async def payload(self, execution: str, slot: str) -> PayloadRow | None:
         """Return the payload that an execution stores under the name `slot`, or None.
@@ -362,7 +370,7 @@ class StateStore:
         return self._history(stored[0]) if stored else None
 
     def _history(self, columns: tuple[Any, ...]) -> HistoryRow:
-        row = sql_queries.history_row(columns)
+        row = sql_queries.history_row(columns, self._cipher)
         self._verify_row("history", (*with_track((*row[:7], row.body), row.track), columns[-1]))
         return row
 
@@ -381,7 +389,10 @@ class StateStore:
             for row in self._buffer.history_rows()
             if sql_queries.matches_history_query(row, query, cursor)
         ]
-        stored = map(self._history, await self._scan(*sql_queries.history(query, cursor, limit)))
+        stored = map(
+            self._history,
+            await self._scan(*sql_queries.history(query, cursor, limit, self._cipher)),
+        )
         rows = {row.execution: row for row in (*stored, *staged)}
         ordered = sorted(rows.values(), key=sql_queries.history_sort_key, reverse=True)
         page = tuple(ordered[:limit])

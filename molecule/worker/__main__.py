@@ -30,7 +30,9 @@ from molecule.rpc.local_channel import local_channel
 from molecule.rpc.message_queue import MessageQueue
 from molecule.telemetry import logs, otlp
 from molecule.telemetry.span_recorder import SpanRecorder
+from molecule.vault.kv_secrets import KvSecrets
 from molecule.vault.vault import Vault
+from molecule.vault.vault_client import client_for
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.worker_pb2_grpc import WorkerHostStub
 from molecule.worker.attempts.runner import Services
@@ -87,11 +89,20 @@ async def _run(
     lease = Lease()
     lease.arm()
     timing = config.effective_timing
-    vault = Vault(config.master_key, node=config.id)
+    vault = Vault.of_node(config)
     NODE.keep(config)
     tokens = SharedTokens(stream.call, vault, redactor)
     packages = ProcessCache(
-        registry, config.limits, Credentials(vault, redactor, NodeSecrets(config), tokens)
+        registry,
+        config.limits,
+        Credentials(
+            vault,
+            redactor,
+            NodeSecrets(config),
+            tokens,
+            remote=KvSecrets(client_for(config.vault)) if config.vault else None,
+            unwrap_master_key=vault.load if config.vault else None,
+        ),
     )
     processing = StepExecutor()
     services = Services(

@@ -14,6 +14,7 @@ app = App(name="environment", help="Inspect environments and set their policies.
 _POLICIES: Final[tuple[tuple[str, str, str], ...]] = (
     # (command, "module:function or app", help)
     ("outbound", "molecule.cli.access.outbound:app", "Restrict the hosts, ports and files in use."),
+    ("encryption", "molecule.cli.access.encryption:app", "Encrypt an environment's data on disk."),
 )
 for _name, _place, _help in _POLICIES:
     app.command(_place, name=_name, help=_help)

@@ -20,6 +20,11 @@ _LAZY_COMMANDS: Final = (
         "Summarize the contents of a voter's data directory.",
     ),
     (
+        "wrap-key",
+        "molecule.cli.install.offline_commands:wrap_key",
+        "Write a master key file that only Vault Transit can unwrap.",
+    ),
+    (
         "verify-backup",
         "molecule.cli.install.offline_commands:verify_backup",
         (

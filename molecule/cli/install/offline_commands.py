@@ -1,7 +1,7 @@
 """The `molecule cluster` commands that work on files without a running cluster.
 
-`inspect`, `verify-backup`, `restore` and `recover` run `molecule.offline` in a subprocess and print
-its result.
+`inspect`, `verify-backup`, `restore`, `recover` and `wrap-key` run `molecule.offline` in a
+subprocess and print its result.
 """
 
 import contextlib
@@ -38,10 +38,37 @@ _BackupFile = Annotated[
 def inspect(
     *,
     data: Annotated[Path, Parameter(help="Data directory of a voter. It is not modified.")],
+    config: Annotated[
+        Path | None,
+        Parameter(help="The node's configuration file. Needed if the data is encrypted."),
+    ] = None,
     form: Annotated[output.OutputFormat, _OUTPUT_FORMAT] = "table",
 ) -> None:
     """Summarize a voter's data directory: how recent it is, its members and its active work."""
-    output.show(run_offline("inspect", {"data": str(data.resolve())}), form=form)
+    request = {"data": str(data.resolve())}
+    if config is not None:
+        request["config"] = _load_config(config).model_dump_json()
+    output.show(run_offline("inspect", request), form=form)
+
+
+def wrap_key(
+    *,
+    config: Annotated[Path, _CONFIG],
+    out: Annotated[Path, Parameter(help="Key file to create.")],
+    new: Annotated[
+        bool, Parameter(help="Wrap a new key instead of the node's master key.", negative="")
+    ] = False,
+    form: Annotated[output.OutputFormat, _OUTPUT_FORMAT] = "table",
+) -> None:
+    """Write a master key file that only Vault Transit can unwrap."""
+    node_config = _load_config(config).model_dump_json()
+    request = {"config": node_config, "out": str(out.resolve()), "new": new}
+    output.show(run_offline("wrap-key", request), form=form)
+    output.print_status(
+        "put the new line first in every node's key file, and keep any existing lines"
+        if new
+        else "replace every node's key file with this file"
+    )
 
 
 def verify_backup(
@@ -58,6 +85,7 @@ def verify_backup(
         "file": str(file.resolve()),
         "key": _backup_key(key, node_config),
         "backup": settings.model_dump(mode="json") if settings is not None else None,
+        "config": node_config.model_dump_json() if node_config is not None else None,
     }
     result = run_offline("verify", request)
     output.show(result, form=form)

@@ -16,6 +16,7 @@ from molecule.definition.syntax.findings import Findings
 from molecule.model.errors import InvalidConfig
 from molecule.model.settings.backup_settings import BackupSettings
 from molecule.model.settings.oidc_settings import OidcSettings
+from molecule.model.settings.vault_settings import FILE_SETTINGS
 from molecule.supervisor import node_supervisor as supervisor
 
 FILE_VARIABLE: Final = "MOLECULE_CONFIG_FILE"
@@ -152,6 +153,14 @@ def _resolve_paths(config: NodeConfig, folder: Path) -> NodeConfig:
         absolute["client_ca"] = str((folder / config.client_ca).resolve())
     if config.oidc is not None:
         absolute["oidc"] = _resolve_oidc_paths(config.oidc, folder)
+    if config.vault is not None:
+        vault_files = {name: getattr(config.vault, name) for name in FILE_SETTINGS}
+        # Links stay unresolved, because Kubernetes renews a mounted token by replacing the link.
+        absolute["vault"] = config.vault.model_copy(
+            update={
+                name: str((folder / path).absolute()) for name, path in vault_files.items() if path
+            }
+        )
     if config.backup is not None:
         absolute["backup"] = _resolve_backup_paths(config.backup, folder)
     return config.model_copy(update=absolute)

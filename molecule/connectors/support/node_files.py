@@ -105,6 +105,9 @@ def keys_of(config: NodeConfig) -> Iterator[Path]:
     yield from _referenced_file(config.master_key)
     yield from _referenced_file(config.backup.key if config.backup else None)
     yield from _referenced_file(config.oidc.client_secret if config.oidc else None)
+    if (vault := config.vault) is not None:
+        jwt_file = vault.jwt_file if vault.kubernetes_role else None
+        yield from map(Path, filter(None, (vault.token_file, vault.secret_id_file, jwt_file)))
     digest = Path(config.admin_token_file)
     yield digest
     if digest.suffix == _DIGEST_SUFFIX:

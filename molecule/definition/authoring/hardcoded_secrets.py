@@ -12,7 +12,7 @@ from typing import Final
 
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
-from molecule.model.naming.credential_references import LOCAL_PREFIXES, is_name
+from molecule.model.naming.credential_references import LOCAL_PREFIXES, VAULT_PREFIX, is_name
 
 _SECRETS: Final = re.compile(
     r"-----BEGIN [A-Z ]*PRIVATE KEY-----"
@@ -60,7 +60,9 @@ def _is_secret_reference(text: str) -> bool:
 
     A word of only letters and digits does not count, because it may be a password.
     """
-    return text.startswith(LOCAL_PREFIXES) or (is_name(text) and not text.isalnum())
+    return text.startswith((*LOCAL_PREFIXES, VAULT_PREFIX)) or (
+        is_name(text) and not text.isalnum()
+    )
 
 
 def _walk_strings(

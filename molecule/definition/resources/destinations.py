@@ -6,7 +6,7 @@ from urllib.parse import urlsplit
 
 from molecule.component.config import Config
 from molecule.definition.resources.build_results import Connection
-from molecule.model.naming.credential_references import is_name
+from molecule.model.naming.credential_references import VAULT_PREFIX, is_name
 from molecule.model.settings.outbound_list import MACHINE_IDENTITY, Destination
 
 _DEFAULT_PORTS: Final = {
@@ -49,7 +49,7 @@ def of_connection(connection: Connection) -> list[Destination]:
 
 def of_secret(reference: str) -> Destination | None:
     """Return what a secret reference reads, or None for a credential of the environment."""
-    if is_name(reference):
+    if is_name(reference) or reference.startswith(VAULT_PREFIX):
         return None
     if reference.startswith(_FILE):
         return Destination("file", reference.removeprefix(_FILE))

@@ -20,7 +20,7 @@ from molecule.expression.engine import Engine, ExpressionError
 from molecule.expression.expression import Expression, compile_one, nested, together
 from molecule.expression.template import Template, compile_template
 from molecule.model.errors import InvalidConfig
-from molecule.model.naming.credential_references import is_reference
+from molecule.model.naming.credential_references import VAULT_PREFIX, is_reference
 
 _MISSING: Final = object()
 
@@ -436,6 +436,8 @@ class ValueReader:
         text = self.text(node, where)
         if text is not None and not is_reference(text):
             hint = "use a credential name, env:NAME or file:PATH"
+            if text.startswith(VAULT_PREFIX):
+                hint = "write vault:PATH#FIELD, with PATH relative to the environment's prefix"
             self.report(node, where, "must be a reference to a secret, not the secret itself", hint)
             return None
         return text

@@ -179,6 +179,10 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "the target system rejected the user name, password or token",
         "correct the credential",
     ),
+    "vault_unavailable": (
+        "Vault is unreachable or sealed, and the worker has not cached the secret or master key",
+        "restore or unseal Vault; the step is retried according to its retry policy",
+    ),
     "credential_unavailable": (
         "a credential is not set in this environment, or the node cannot decrypt it",
         (

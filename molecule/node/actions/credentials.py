@@ -77,6 +77,7 @@ class CredentialActions:
         if len(value.encode()) > allowed:
             size_bytes = len(value.encode())
             raise LimitExceeded(limit="credential_bytes_max", allowed=allowed, asked=size_bytes)
+        await self._vault.load()
         state = self._state()
         _check_precondition(name, fields, exists=name in state.credentials)
         version = state.credentials_version + 1
@@ -122,6 +123,7 @@ class CredentialActions:
         After a failure the remaining keys are unchanged, and repeating the action continues with
         them.
         """
+        await self._vault.load()
         master_key, wrapped = self._vault.encryption_key_id, 0
         for name, credential in sorted(self._state().credentials.items()):
             if credential.master_key == master_key or environment not in ("", name.environment):

@@ -232,7 +232,7 @@ class LogArchive:
         )
         at = log_segment.format_timestamp(started_ms)
         name = str(SegmentName(self._config.cluster, at, generation, above, index))
-        key = writer_and_key_selection.encryption_keys(self._config)[0]
+        key = (await writer_and_key_selection.encryption_keys(self._config))[0]
         chunks = log_segment.encode_segment(manifest, entries, self._documents(new), master_key=key)
         size = await destinations.open_destination(settings).write(name, chunks)
         record = c.RecordArchived(

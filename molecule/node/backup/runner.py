@@ -181,7 +181,7 @@ class BackupRunner:
             raise error
 
     async def _create_backup(self, settings: BackupSettings, destination: Destination) -> None:
-        key = writer_and_key_selection.encryption_keys(self._config)[0]
+        key = (await writer_and_key_selection.encryption_keys(self._config))[0]
         started_ms = wall_ms()
         await destination.remove_abandoned()  # First, as partial files may be filling the disk.
         at_least = await self.archive.ensure_started()
@@ -221,7 +221,7 @@ class BackupRunner:
         verified_at_ms = 0
         if settings.verify:
             await self._verify(
-                destination, name, writer_and_key_selection.encryption_keys(self._config)
+                destination, name, await writer_and_key_selection.encryption_keys(self._config)
             )
             verified_at_ms = wall_ms()
         record = c.RecordBackup(

@@ -4,6 +4,7 @@ The choice depends only on the replicated state. If two voters both believe it i
 only effect is a redundant copy.
 """
 
+import asyncio
 from collections.abc import Sequence
 
 from molecule.cluster.state.cluster_state import ClusterState
@@ -24,10 +25,10 @@ def candidate_voters(state: ClusterState) -> list[str]:
     return [node.id for node in voters]
 
 
-def encryption_keys(config: NodeConfig) -> Sequence[MasterKey]:
+async def encryption_keys(config: NodeConfig) -> Sequence[MasterKey]:
     """Return the backup keys, of which the first encrypts. Raises `Conflict` if none is set."""
     backup_key = config.backup.key if config.backup is not None else None
     reference = backup_key or config.master_key
     if reference is None:
         raise Conflict("backups must be encrypted: set `master_key`, or `key` under `backup`")
-    return master_keys.read(reference)
+    return await asyncio.to_thread(master_keys.read, reference, config.vault)

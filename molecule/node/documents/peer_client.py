@@ -6,6 +6,7 @@ from collections.abc import Callable
 from molecule.config import Limits
 from molecule.model.errors import NotFound
 from molecule.model.naming.ids import Digest
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.node.documents.payload_store import digest_of
 from molecule.rpc.document_service import DocumentsClient, MissingDocuments
 from molecule.rpc.peer_channels import PeerChannels
@@ -15,8 +16,14 @@ class PeerDocumentClient:
     """A client for the document stores of the other voters."""
 
     def __init__(
-        self, *, address_of: Callable[[str], str | None], channels: PeerChannels, limits: Limits
+        self,
+        *,
+        address_of: Callable[[str], str | None],
+        channels: PeerChannels,
+        limits: Limits,
+        cipher: StorageCipher = PLAINTEXT,
     ) -> None:
+        self._cipher = cipher
         self._address_of = address_of
         self._channels = channels
         self._limits = limits
@@ -25,7 +32,13 @@ class PeerDocumentClient:
         """Store `content` on `voter` on behalf of `execution` with fencing token `token`."""
         # Hash in a thread, because a large document could block the loop for an election timeout.
         digest = await asyncio.to_thread(digest_of, content)
-        await self._client_for(voter).put(digest, content, execution=execution, token=token)
+        await self._client_for(voter).put(
+            digest,
+            content,
+            execution=execution,
+            token=token,
+            is_encrypted_at_rest=self._cipher.is_active,
+        )
 
     async def get_from(self, voter: str, digest: Digest) -> bytes | None:
         """Return the document from `voter`, or None if that voter does not have it."""

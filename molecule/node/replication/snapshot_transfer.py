@@ -6,6 +6,7 @@ from pathlib import Path
 
 from molecule.config import Limits
 from molecule.model.errors import DamagedData
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.raft.model.configuration import decode_with_index
 from molecule.raft.model.outbox import SnapshotMark
 from molecule.raft.runtime.driver import RaftDriver
@@ -33,14 +34,15 @@ class RaftLinkAdapter:
 class StateSnapshotStore:
     """Implements Raft's `SnapshotStore` protocol on top of the current state file."""
 
-    def __init__(self, state_file: Path, limits: Limits) -> None:
+    def __init__(self, state_file: Path, limits: Limits, cipher: StorageCipher = PLAINTEXT) -> None:
+        self._cipher = cipher
         self._state_file = state_file
         self._limits = limits
 
     @asynccontextmanager
     async def open_snapshot(self) -> AsyncIterator[tuple[SnapshotMark, AsyncIterator[bytes]]]:
         """Yield the log position of the stored state and a consistent stream of its content."""
-        reader = await SnapshotReader.open(self._state_file, self._limits)
+        reader = await SnapshotReader.open(self._state_file, self._limits, self._cipher)
         try:
             async with aclosing(reader.chunks()) as chunks:
                 yield SnapshotMark(reader.mark.index, reader.mark.term), chunks
@@ -50,7 +52,7 @@ class StateSnapshotStore:
 
     async def fill(self, folder: str, mark: SnapshotMark, chunks: AsyncIterator[bytes]) -> None:
         """Write a received snapshot to a new state file in `folder`, then sync and verify it."""
-        sink = SnapshotSink(Path(folder) / "state.db")
+        sink = SnapshotSink(Path(folder) / "state.db", self._cipher)
         try:
             async for chunk in chunks:
                 await sink.write(chunk)

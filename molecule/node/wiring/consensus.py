@@ -44,7 +44,9 @@ def build_consensus(
         state_machine=replica,
         transport=links,
         snapshot_sender=links,
-        snapshot_store=StateSnapshotStore(opened.folder.generation.state, config.limits),
+        snapshot_store=StateSnapshotStore(
+            opened.folder.generation.state, config.limits, opened.folder.cipher
+        ),
         on_fatal=on_fatal,
         on_refused=on_refused,
         on_installed=lambda installed: on_restart(

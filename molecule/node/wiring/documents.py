@@ -43,7 +43,10 @@ class DocumentComponents:
         self._store = store
         self._replica, self._driver = replica, driver
         self.peers = PeerDocumentClient(
-            address_of=addresses.address_of, channels=channels, limits=config.limits
+            address_of=addresses.address_of,
+            channels=channels,
+            limits=config.limits,
+            cipher=store.cipher,
         )
         self.payloads = PayloadStore(
             me=config.id,
@@ -102,6 +105,7 @@ class DocumentComponents:
             missing=self._live.missing_at,
             limits=self._limits,
             may_call=self._check_not_removed,
+            cipher=self._store.cipher,
             on_full=self._on_disk_full,
         )
         service.register(server)

@@ -9,6 +9,7 @@ from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits, NodeConfig
 from molecule.node.access.authorizer import Authorizer
+from molecule.node.access.encryption import EncryptionHandlers
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.request_guard import RequestGuard
 from molecule.node.access.rights_directory import RightsDirectory
@@ -172,6 +173,7 @@ def _build_actions(
         ExecutionActions(forwarder=forwarder, state=state, limits=limits),
         TableActions(forwarder=forwarder, state=state, limits=limits),
         _build_credential_actions(deps),
+        _build_encryption(deps),
         ProcessDeleter(forwarder=forwarder, sources=sources, state=state, limits=limits),
         ProcessActions(forwarder=forwarder, state=state, limits=limits),
         deps.volatile.build_dry_runs(deps.submit),
@@ -266,6 +268,7 @@ def _build_queries(
             routes,
             local_node,
             deps.retention,
+            _build_encryption(deps),
             OutboundLists(deps.records, deps.state),
         ),
     )
@@ -279,11 +282,19 @@ def _build_sources(deps: GatewayDependencies) -> SourceQueries:
 def _build_credential_actions(deps: GatewayDependencies) -> CredentialActions:
     config = deps.config
     return CredentialActions(
-        vault=Vault(config.master_key, node=config.id),
+        vault=Vault.of_node(config),
         forwarder=deps.forwarder,
         state=deps.state,
         limits=config.limits,
     )
+
+
+def _build_encryption(deps: GatewayDependencies) -> EncryptionHandlers:
+    async def lagging_voters() -> Sequence[str]:
+        return (await deps.replica_locator.query(always=True)).unresponsive
+
+    vault = Vault.of_node(deps.config)
+    return EncryptionHandlers(deps.state, deps.records, vault, deps.catch_up, lagging_voters)
 
 
 def _build_deployer(deps: GatewayDependencies, sources: SourceQueries) -> Deployer:

@@ -27,6 +27,8 @@ from molecule.storage.disk_reserve import DiskReserve
 from molecule.storage.document_store import DocumentStore
 from molecule.storage.row_types import EMPTY_MARK, Mark
 from molecule.storage.state_store import StateStore
+from molecule.vault.storage_key import RECORD_KIND, StorageKey
+from molecule.vault.vault import open_storage_key
 from molecule.wire.v1 import commands_pb2 as c
 
 
@@ -50,6 +52,7 @@ class OpenedData:
     store: StateStore
     documents: DocumentStore
     machine: StateMachine
+    storage_key: StorageKey
 
     async def failed(self) -> NoReturn:
         """Wait until the document store fails, then raise its error. Only a restart recovers."""
@@ -123,22 +126,27 @@ async def open_data(config: NodeConfig, *, bounds: RaftLimits | None = None) -> 
 
 async def _load(config: NodeConfig, folder: DataDirectory) -> OpenedData:
     state_file = folder.generation.state
+    cipher = await asyncio.to_thread(open_storage_key, config)
+    folder.cipher = cipher
     if await asyncio.to_thread(state_file.exists):
-        store = await StateStore.open(state_file, limits=config.limits)
+        store = await StateStore.open(state_file, limits=config.limits, cipher=cipher)
     else:
-        store = await StateStore.create(state_file, limits=config.limits)
+        store = await StateStore.create(state_file, limits=config.limits, cipher=cipher)
     try:
         machine = await restore_state_machine(store)
+        if machine.state.access.kinds.get(RECORD_KIND):
+            await asyncio.to_thread(cipher.activate)
         documents = await DocumentStore.open(
             Path(config.data) / "documents",
             limits=config.limits,
             clock_ms=lambda: cluster_clock.boottime_us() // 1000,
+            cipher=cipher,
         )
     except BaseException:
         # The store's thread would otherwise keep the process alive after the error is printed.
         await store.close()
         raise
-    return OpenedData(folder, store, documents, machine)
+    return OpenedData(folder, store, documents, machine, cipher)
 
 
 async def restore_state_machine(store: StateStore) -> StateMachine:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from typing import Self
 
 from molecule.model.errors import invariant
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.raft.model import configuration
 from molecule.raft.model.configuration import Configuration
 from molecule.raft.model.interfaces import Files
@@ -17,7 +18,7 @@ from molecule.raft.model.settings import RaftLimits
 from molecule.raft.persistence import record_format
 from molecule.raft.persistence.archive_buffer import ArchiveBuffer
 from molecule.raft.persistence.file_operations import Allocation, Write, merge_adjacent
-from molecule.raft.persistence.memory_log import Entry, Log
+from molecule.raft.persistence.memory_log import COMMAND, Entry, Log
 from molecule.raft.persistence.record_format import Kind, SegmentHeader
 
 INITIAL_HEAD = SnapshotMark(index=1, term=0)
@@ -66,6 +67,8 @@ class Journal:
         self, files: Files, limits: RaftLimits, *, log: Log, segments: list[Segment], end: int
     ) -> None:
         self._files = files
+        self.cipher: StorageCipher = PLAINTEXT
+        """Encrypts the commands of new entries."""
         self._limits = limits
         self.log = log
         self.segments = segments
@@ -163,7 +166,7 @@ class Journal:
         """
         needed = (
             size_bytes
-            + entries * (record_format.record_bytes(16) + 8)
+            + entries * (record_format.record_bytes(16) + 8 + self.cipher.entry_overhead_bytes)
             + record_format.record_bytes(0)
         )
         needed += self._limits.reserve_bytes
@@ -204,7 +207,10 @@ class Journal:
     def add(self, entry: Entry) -> None:
         """Append an entry. The caller must have checked `has_space`."""
         command, index, term = entry
-        end = self._append(Kind.ENTRY, record_format.encode_entry(index, term, command))
+        if not self.cipher.is_active and command[:1] == COMMAND:
+            self.cipher.observe_entry(command[1:])
+        stored = self.cipher.encrypt_bytes(command)
+        end = self._append(Kind.ENTRY, record_format.encode_entry(index, term, stored))
         self.log.add(entry, end)
 
     def truncate_from(self, index: int) -> None:
@@ -395,6 +401,7 @@ class Journal:
             is_doubtful=self.needs_repair,
             bounds=bounds or self._limits,
         )
+        journal.cipher = self.cipher
         if not matches:
             return journal
         for entry in self.log.entries[mark.index - self.head.index + 1 :]:

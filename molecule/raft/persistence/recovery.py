@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 
 from molecule.model.errors import DamagedData
+from molecule.model.runtime.storage_cipher import KEY_MISSING, MAGIC, PLAINTEXT, StorageCipher
 from molecule.raft.model.configuration import decode_all
 from molecule.raft.model.interfaces import Files
 from molecule.raft.model.outbox import SnapshotMark
@@ -51,6 +52,7 @@ class _ReplayState:
     voted_for: str | None
     needs_repair: bool
     end: int
+    cipher: StorageCipher
     last_mark: int = 0
     has_opening_record: bool = False
     """Whether the last segment records the configurations that were set in earlier segments."""
@@ -67,7 +69,11 @@ class _Tear:
 
 
 def open_journal(
-    files: Files, *, bounds: RaftLimits | None = None, where: str = "journal"
+    files: Files,
+    *,
+    bounds: RaftLimits | None = None,
+    where: str = "journal",
+    cipher: StorageCipher = PLAINTEXT,
 ) -> Journal:
     """Open a journal and truncate it after its last valid record.
 
@@ -76,7 +82,7 @@ def open_journal(
     bounds = bounds or RaftLimits()
     numbers = _segment_numbers(files, where)
     contents = {number: files.read(segment_name(number)) for number in numbers}
-    state, tear = _replay(contents, numbers, where)
+    state, tear = _replay(contents, numbers, where, cipher)
     if tear is not None:
         _raise_if_corrupt(contents, state, tear, where)
         truncation_point = _mark_tear(files, contents, state, tear)
@@ -85,6 +91,7 @@ def open_journal(
         _remove_unused(files, contents, state, bounds)
     _make_durable(files, contents, state)
     journal = Journal(files, bounds, log=state.log, segments=state.segments, end=state.end)
+    journal.cipher = cipher
     journal.term, journal.voted_for = max(state.term, state.log.last_term), state.voted_for
     if state.log.last_term > state.term:
         journal.voted_for = None
@@ -137,7 +144,7 @@ def _segment_numbers(files: Files, where: str) -> list[int]:
 
 
 def _replay(
-    contents: dict[int, bytes], numbers: list[int], where: str
+    contents: dict[int, bytes], numbers: list[int], where: str, cipher: StorageCipher
 ) -> tuple[_ReplayState, _Tear | None]:
     state: _ReplayState | None = None
     for number in numbers:
@@ -164,6 +171,7 @@ def _replay(
                 voted_for=header.voted_for,
                 needs_repair=header.is_doubtful,
                 end=0,
+                cipher=cipher,
             )
         state.segments.append(Segment(number, header.base_position, header.base_index, len(data)))
         # If a truncation was recorded in a new segment, only its header may have reached the disk.
@@ -313,6 +321,10 @@ def _remove_unused(
 
 def _replay_entry(state: _ReplayState, record: Record) -> None:
     index, term, command = record_format.decode_entry(record.payload)
+    if command.startswith(MAGIC):
+        command = state.cipher.decrypt_bytes(command)
+        if command.startswith(MAGIC):
+            raise DamagedData(f"journal entry {index} cannot be decrypted: {KEY_MISSING}")
     state.log.add((command, index, term), record.end)
 
 

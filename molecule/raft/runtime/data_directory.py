@@ -2,6 +2,7 @@
 
     DATA/lock                         held while a process uses the directory
     DATA/identity.json                cluster, node, founding voters, data directory ID
+    DATA/storage.key                  the wrapped key, if the data is encrypted
     DATA/CURRENT                      the number of the active generation
     DATA/generations/<n>/journal/     journal segments, and an `owner` file naming their node
     DATA/generations/<n>/state.db     the state machine's database, not opened here
@@ -24,6 +25,7 @@ from typing import Final
 import structlog
 
 from molecule.model.errors import DamagedData, DiskFailed, StorageFull
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.raft.model.settings import RaftLimits
 from molecule.raft.persistence.disk_files import (
     DiskFiles,
@@ -76,13 +78,15 @@ class DataDirectory:
         self.identity = node_identity
         self.generation = generation
         self._lock = lock
+        self.cipher: StorageCipher = PLAINTEXT
+        """The cipher for everything in this directory. Set it before opening the journal."""
 
     def open_journal(self, limits: RaftLimits) -> tuple[Journal, DiskFiles]:
         """Open the journal of the active generation. Raises DamagedData."""
         where = self.generation.journal
         with _translate_os_errors(where):
             files = DiskFiles(where)
-            journal = open_journal(files, bounds=limits, where=str(where))
+            journal = open_journal(files, bounds=limits, where=str(where), cipher=self.cipher)
         if journal.needs_repair:
             # Until a leader repairs the log, this warning is the only hint why elections may fail.
             _log.warning("journal_end_lost", last_index=journal.last_index)

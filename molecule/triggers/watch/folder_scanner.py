@@ -8,6 +8,7 @@ therefore recognise a move that its predecessor made, and delete the record.
 import asyncio
 import contextlib
 import hashlib
+import io
 import json
 import os
 import tempfile
@@ -18,6 +19,7 @@ from typing import BinaryIO, Final, Protocol, Self
 
 from molecule.connectors.support.lenient_utf8 import escape_invalid_bytes
 from molecule.model.errors import NotFound, StorageFull
+from molecule.triggers.watch.encrypted_copy import EncryptedCopy
 
 _CHUNK_BYTES: Final = 256 * 1024
 _MARKERS_FOLDER: Final = ".molecule"
@@ -224,11 +226,11 @@ class FolderScanner:
 
 
 async def copy_to_temp_file(chunks: AsyncIterator[bytes]) -> BinaryIO:
-    """Copy remote content to an anonymous temporary file, which is deleted when it is closed.
+    """Copy remote content to an anonymous, encrypted temporary file that lasts until closed.
 
     Raises `StorageFull` if the disk is full. Errors from `chunks` propagate.
     """
-    copy = await asyncio.to_thread(tempfile.TemporaryFile)
+    copy = EncryptedCopy(await asyncio.to_thread(tempfile.TemporaryFile))
     try:
         async for chunk in chunks:
             await asyncio.to_thread(_add, copy, chunk)
@@ -238,13 +240,12 @@ async def copy_to_temp_file(chunks: AsyncIterator[bytes]) -> BinaryIO:
         with contextlib.suppress(OSError):
             copy.close()
         raise
-    return copy
+    return io.BufferedReader(copy)
 
 
-def _add(copy: BinaryIO, chunk: bytes) -> None:
+def _add(copy: EncryptedCopy, chunk: bytes) -> None:
     try:
-        copy.write(chunk)
-        copy.flush()
+        copy.append(chunk)
     except OSError as error:
         directory = tempfile.gettempdir()
         raise StorageFull(f"cannot copy a watched file to {directory}: {error.strerror}") from None

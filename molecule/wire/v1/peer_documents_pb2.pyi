@@ -29,6 +29,7 @@ class PutDocumentPart(_message.Message):
     EXECUTION_FIELD_NUMBER: _builtins.int
     TOKEN_FIELD_NUMBER: _builtins.int
     CONTENT_FIELD_NUMBER: _builtins.int
+    IS_ENCRYPTED_AT_REST_FIELD_NUMBER: _builtins.int
     digest: _builtins.str
     size_bytes: _builtins.int
     execution: _builtins.str
@@ -36,6 +37,8 @@ class PutDocumentPart(_message.Message):
     token: _builtins.int
     """Fencing token of the assignment. A stale token is rejected."""
     content: _builtins.bytes
+    is_encrypted_at_rest: _builtins.bool
+    """A joining node may not have learned this from the log yet."""
     def __init__(
         self,
         *,
@@ -44,10 +47,11 @@ class PutDocumentPart(_message.Message):
         execution: _builtins.str = ...,
         token: _builtins.int = ...,
         content: _builtins.bytes = ...,
+        is_encrypted_at_rest: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["content", b"content", "digest", b"digest", "execution", b"execution", "size_bytes", b"size_bytes", "token", b"token"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["content", b"content", "digest", b"digest", "execution", b"execution", "is_encrypted_at_rest", b"is_encrypted_at_rest", "size_bytes", b"size_bytes", "token", b"token"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

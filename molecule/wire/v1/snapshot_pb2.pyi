@@ -58,12 +58,15 @@ class SnapshotHeader(_message.Message):
     TERM_FIELD_NUMBER: _builtins.int
     HASH_FIELD_NUMBER: _builtins.int
     SCHEMA_FIELD_NUMBER: _builtins.int
+    IS_ENCRYPTED_AT_REST_FIELD_NUMBER: _builtins.int
     index: _builtins.int
     """The snapshot includes all entries up to this index."""
     term: _builtins.int
     hash: _builtins.bytes
     """Rolling state hash at `index`."""
     schema: _builtins.int
+    is_encrypted_at_rest: _builtins.bool
+    """The receiver must encrypt the rows on its disk."""
     def __init__(
         self,
         *,
@@ -71,10 +74,11 @@ class SnapshotHeader(_message.Message):
         term: _builtins.int = ...,
         hash: _builtins.bytes = ...,
         schema: _builtins.int = ...,
+        is_encrypted_at_rest: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["hash", b"hash", "index", b"index", "schema", b"schema", "term", b"term"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["hash", b"hash", "index", b"index", "is_encrypted_at_rest", b"is_encrypted_at_rest", "schema", b"schema", "term", b"term"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

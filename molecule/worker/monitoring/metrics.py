@@ -38,7 +38,9 @@ _REACHABILITY_MAX_AGE_S: Final = 26 * 3_600.0
 exist.
 """
 _TRANSIENT: Final = (ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN)
-_LOCAL_ERROR_CODES: Final = frozenset({"pool_exhausted", "credential_unavailable"})
+_LOCAL_ERROR_CODES: Final = frozenset(
+    {"pool_exhausted", "credential_unavailable", "vault_unavailable"}
+)
 """Error codes of unsent requests, which do not show whether the target system is reachable."""
 _ROUTINE_STATES: Final = (ExecutionState.COMPLETED, ExecutionState.WAITING)
 """Routine attempt outcomes, logged only at debug level because the timeline records them."""

@@ -49,9 +49,9 @@ class OpenedProcess:
     process: RunnableProcess
     credentials: Credentials = field(default_factory=Credentials)
     credential_names: tuple[str, ...] = ()
-    """The names of the cluster credentials that its connections need."""
+    """The cluster credentials and Vault secrets that its connections need."""
     versions: tuple[int, ...] = ()
-    """The version of each required cluster credential when the process was opened."""
+    """The version of each of them when the process was opened."""
     _clients: dict[str, Connector] = field(default_factory=dict)
     _opening: asyncio.Lock = field(default_factory=asyncio.Lock)
     _checks: RecentChecks = field(default_factory=RecentChecks)
@@ -97,6 +97,8 @@ class OpenedProcess:
         spec = self.process.connections[connection].connector.spec
         if isinstance(spec, ConnectorSpec):
             await library_loader.load(spec.libraries)
+        references = self.process.connections[connection].credentials
+        await self.credentials.load(self.process.environment.name, references)
         secret = self.credentials.resolver(self.process.environment.name, connection)
         return self.process.connections[connection].client(secret)
 
@@ -248,4 +250,12 @@ def _credential_names(process: RunnableProcess) -> tuple[str, ...]:
     references = (
         name for connection in process.connections.values() for name in connection.credentials
     )
-    return tuple(sorted({name for name in references if credential_references.is_name(name)}))
+    return tuple(
+        sorted(
+            {
+                name
+                for name in references
+                if not name.startswith(credential_references.LOCAL_PREFIXES)
+            }
+        )
+    )

@@ -5,7 +5,7 @@ A credential is decrypted only when a client is created.
 Invariant: the redactor learns each secret before any other code receives it.
 """
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
 from typing import Final, Protocol
@@ -15,6 +15,7 @@ from molecule.connectors.support.outbound_guard import OutboundGuard
 from molecule.definition.resources import destinations
 from molecule.model.errors import CredentialUnavailable
 from molecule.model.naming import credential_references
+from molecule.model.naming.credential_references import VAULT_PREFIX
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.security import secret_expiry
@@ -32,6 +33,19 @@ class Vault(Protocol):
     def unseal(self, encrypted: c.SealedValue, *, environment: str, name: str, version: int) -> str:
         """Return the decrypted value. Raises `CredentialUnavailable`, with advice, on failure."""
         ...
+
+
+class RemoteSecrets(Protocol):
+    """Resolves `vault:` references."""
+
+    async def load(self, environment: str, reference: str) -> None:
+        """Read a secret unless it is cached. Raises `CredentialUnavailable`."""
+
+    def value(self, environment: str, reference: str) -> str:
+        """Return a secret that `load` has read."""
+
+    def version(self, environment: str, reference: str) -> int:
+        """Return a number that changes when the secret does."""
 
 
 class NoVault:
@@ -79,7 +93,12 @@ class Credentials:
         redactor: Redactor | None = None,
         on_node: NodeSecrets | None = None,
         tokens: SharedTokens | None = None,
+        *,
+        remote: RemoteSecrets | None = None,
+        unwrap_master_key: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
+        self._remote = remote
+        self._unwrap_master_key = unwrap_master_key
         self._tokens = tokens
         self._vault = vault or NoVault()
         self.redactor = redactor or Redactor()
@@ -116,8 +135,29 @@ class Credentials:
 
     def versions(self, environment: str, names: Iterable[str]) -> tuple[int, ...]:
         """Return the version of each named credential, or 0 if it is not set."""
-        available = self._encrypted.get(environment, {})
-        return tuple(available[name].version if name in available else _MISSING for name in names)
+        return tuple(self._version(environment, name) for name in names)
+
+    def _version(self, environment: str, name: str) -> int:
+        if self._remote is not None and name.startswith(VAULT_PREFIX):
+            return self._remote.version(environment, name)
+        credential = self._encrypted.get(environment, {}).get(name)
+        return _MISSING if credential is None else credential.version
+
+    async def load(self, environment: str, references: Iterable[str]) -> None:
+        """Fetch what `value` needs from Vault, without blocking. Raises `CredentialUnavailable`."""
+        for reference in references:
+            if reference.startswith(VAULT_PREFIX):
+                await self._require_remote(reference).load(environment, reference)
+            elif self._unwrap_master_key and reference in self._encrypted.get(environment, {}):
+                await self._unwrap_master_key()
+
+    def _require_remote(self, reference: str) -> RemoteSecrets:
+        if self._remote is None:
+            raise CredentialUnavailable(
+                f"the credential {reference} needs the `vault` settings in this node's "
+                "configuration"
+            )
+        return self._remote
 
     def resolver(self, environment: str, connection: str) -> Callable[[str], str]:
         """Return the `credential` function for a connection's client."""
@@ -132,7 +172,9 @@ class Credentials:
 
         Raises `CredentialUnavailable`, or `InvalidConfig` if a node-local secret is unavailable.
         """
-        if not credential_references.is_name(reference):
+        if reference.startswith(VAULT_PREFIX):
+            value = self._require_remote(reference).value(environment, reference)
+        elif not credential_references.is_name(reference):
             value = self.on_node.value(reference)
         else:
             value = self._decrypt(environment, connection, reference)
@@ -154,4 +196,4 @@ class Credentials:
             )
         except CredentialUnavailable as error:
             message = f"the credential of connection {connection} is unavailable: {error.message}"
-            raise CredentialUnavailable(message) from None
+            raise type(error)(message) from None

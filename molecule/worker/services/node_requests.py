@@ -30,7 +30,7 @@ from molecule.model.errors import (
     NotFound,
     Unavailable,
 )
-from molecule.model.naming.credential_references import is_name
+from molecule.model.naming.credential_references import LOCAL_PREFIXES
 from molecule.model.runtime import resource_shortages
 from molecule.model.settings.gate_policy import GatePolicy
 from molecule.wire.v1 import commands_pb2 as c
@@ -117,7 +117,7 @@ def _missing_credentials(credentials: Iterable[str], on_node: NodeSecrets) -> li
     """
     missing = []
     for reference in credentials:
-        if is_name(reference):
+        if not reference.startswith(LOCAL_PREFIXES):
             continue
         try:
             on_node.value(reference)

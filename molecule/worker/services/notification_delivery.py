@@ -39,6 +39,9 @@ async def deliver(order: w.TestConnection, packages: ProcessCache, *, within_s: 
     route, connection = packages.route(order.environment, delivery.route)
     credentials = packages.credentials
     await outbound_check.require(credentials.outbound(order.environment), connection)
+    await credentials.load(
+        order.environment, filter(None, (*connection.credentials, route.credential))
+    )
     secret = credentials.resolver(order.environment, connection.name)
     client: Any = connection.client(secret)
     notices = [notification_codec.decode_notification(notice) for notice in delivery.notices]

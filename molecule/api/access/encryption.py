@@ -1,0 +1,44 @@
+"""Serve an environment's encryption at rest."""
+
+from typing import Final
+
+from fastapi import APIRouter, Request
+from pydantic import BaseModel, ConfigDict, Field
+from starlette.responses import Response
+
+from molecule.api.access.environments import EnvironmentName
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import response_docs
+from molecule.api.http.query_parameters import FRESH, parameter_docs
+from molecule.model.access_operations import encryption
+
+_PATH: Final = "/environments/{environment}/encryption"
+_SHOW: Final = (FRESH,)
+
+
+class EncryptionShape(BaseModel):
+    """Whether an environment's data is encrypted on disk, and who asked for that."""
+
+    model_config = ConfigDict(defer_build=True)
+
+    environment: str
+    encrypted: bool = Field(description="True once any environment has enabled encryption.")
+    enabled_at_ms: int | None
+    enabled_by: str | None
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for encryption at rest."""
+    routes = APIRouter(tags=["environments"])
+
+    @routes.get(_PATH, **response_docs(EncryptionShape), openapi_extra=parameter_docs(_SHOW))
+    async def show_encryption(request: Request, environment: EnvironmentName) -> Response:
+        """Show whether an environment's data is encrypted on disk."""
+        return await api.read(request, encryption.GET_ENCRYPTION, name=environment, query=_SHOW)
+
+    @routes.put(_PATH, **response_docs(EncryptionShape), openapi_extra={})
+    async def enable_encryption(request: Request, environment: EnvironmentName) -> Response:
+        """Encrypt all data that the voters write from now on. This cannot be undone."""
+        return await api.run_action(request, encryption.ENABLE_ENCRYPTION, environment)
+
+    return routes

@@ -1,0 +1,35 @@
+"""The `molecule environment encryption` commands."""
+
+from typing import Annotated
+
+from cyclopts import App, Parameter
+
+from molecule.cli.access.environment import EnvironmentName, environment_path
+from molecule.cli.client import options
+from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.options import SHARED, CommonOptions
+
+app = App(name="encryption", help="Encrypt an environment's data on disk.")
+
+
+@app.command
+def show(environment: EnvironmentName, *, shared: CommonOptions = SHARED) -> None:
+    """Show whether an environment's data is encrypted on disk."""
+    path = f"{environment_path(environment)}/encryption"
+    shared.request_and_print(ApiRequest(f"show the encryption of {environment}", "GET", path))
+
+
+@app.command
+def enable(
+    environment: EnvironmentName,
+    *,
+    yes: Annotated[bool, Parameter(help="Skip the confirmation prompt.")] = False,
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Encrypt all data that the voters write from now on. This cannot be undone."""
+    options.confirm(
+        "A voter without the master key will stop, and this cannot be undone. Enable encryption?",
+        assume_yes=yes,
+    )
+    path = f"{environment_path(environment)}/encryption"
+    shared.request_and_print(ApiRequest(f"enable encryption for {environment}", "PUT", path))

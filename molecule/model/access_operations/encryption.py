@@ -1,0 +1,12 @@
+"""Operations on an environment's encryption at rest."""
+
+from molecule.model.operation_scopes import Scope
+from molecule.model.operations import ActionOperation, NoArguments, ReadOperation
+
+GET_ENCRYPTION = ReadOperation(
+    "environment_encryption", permission="environment.read", scope=Scope.ENVIRONMENT
+)
+# Checked cluster-wide, because it changes how every voter stores all data.
+ENABLE_ENCRYPTION = ActionOperation(
+    "enable_encryption", NoArguments, idempotent=True, permission="environment.encrypt"
+)
