@@ -161,7 +161,7 @@ async def run(settings: GatewaySettings) -> None:
     """Serve requests until SIGTERM or SIGINT. Raises `InvalidConfig` if it cannot start."""
     config = settings.config
     files = config.http_tls or config.tls
-    context = api_server.tls_context(files, setting="http_tls")
+    context = api_server.tls_context(files, setting="http_tls", client_ca=config.client_ca)
     certificate = CertificateReloader(files, context)
     listening = await _bind(config)
     channel = local_channel(

@@ -17,6 +17,7 @@ import uvicorn
 from starlette.types import ASGIApp
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
+from molecule.api.ingress import client_certificate
 from molecule.config import Limits, TlsFiles
 from molecule.model.errors import InvalidConfig
 
@@ -50,8 +51,11 @@ def bind(address: str, *, setting: str) -> socket.socket:
     return listening
 
 
-def tls_context(files: TlsFiles, *, setting: str) -> ssl.SSLContext:
-    """Return a TLS 1.3 server context. Clients authenticate by API token, not by certificate."""
+def tls_context(files: TlsFiles, *, setting: str, client_ca: str | None = None) -> ssl.SSLContext:
+    """Return a TLS 1.3 server context.
+
+    Only with `client_ca` does it ask for a client certificate, which makes browsers show a prompt.
+    """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     try:
@@ -63,6 +67,15 @@ def tls_context(files: TlsFiles, *, setting: str) -> ssl.SSLContext:
             f"cannot be used: {reason}"
         )
         raise InvalidConfig(message, setting=setting) from None
+    if client_ca is not None:
+        try:
+            context.load_verify_locations(client_ca)
+        except OSError as error:
+            message = f"client_ca: {client_ca} cannot be used: {error.strerror or error}"
+            raise InvalidConfig(message, setting="client_ca") from None
+        context.verify_mode = ssl.CERT_OPTIONAL
+        # Trust an intermediate CA without trusting everything else that its root has signed.
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     return context
 
 
@@ -119,6 +132,7 @@ class _LimitedHttpProtocol(HttpToolsProtocol):
 
     _read_timer: Any = None
     _write_timer: Any = None
+    _client_certificate: Any = None
     _is_in_head = False
     _is_request_complete = True
     _made_progress = False
@@ -130,6 +144,7 @@ class _LimitedHttpProtocol(HttpToolsProtocol):
 
     def connection_made(self, transport: Any) -> None:
         super().connection_made(transport)
+        self._client_certificate = transport.get_extra_info("peercert")
         if self.client is not None and "." in self.client[0]:
             # A dual-stack socket reports an IPv4 client as `::ffff:192.0.2.1`.
             self.client = (self.client[0].removeprefix("::ffff:"), self.client[1])
@@ -155,6 +170,9 @@ class _LimitedHttpProtocol(HttpToolsProtocol):
 
     def on_message_begin(self) -> None:
         super().on_message_begin()
+        if self._client_certificate:
+            scope: Any = self.scope
+            scope[client_certificate.SCOPE_KEY] = self._client_certificate
         self._is_in_head, self._is_request_complete, self._head_bytes = True, False, 0
         self._cancel_read_timer()
         self._start_header_timer()

@@ -103,10 +103,10 @@ def test_http_auth_rejects_both_names() -> None:
         read_auth(auth, has_credential=True)
 
 
-@pytest.mark.parametrize("auth", ["token", "none", "mtls", "oidc"])
+@pytest.mark.parametrize("auth", ["token", "none", "mtls", "oidc", "saml"])
 def test_the_editor_schema_offers_only_the_auth_values_that_lint_accepts(auth: str) -> None:
     is_offered = fits_editor_schema(trigger=f"type: http.listen, path: /a, auth: {auth}")
-    assert is_offered == (auth in {"token", "none"})
+    assert is_offered == (auth != "saml")
 
 
 @pytest.mark.parametrize("name", ["refuses_by_503", "treat_503_as_definite"])

@@ -12,13 +12,6 @@ from tests.upgrade.scripts import extract_surface
 
 RELEASES = fixtures.releases_with(fixtures.SURFACE)
 
-NEVER_ACCEPTED = {
-    f"0.2.0 {listing}: auth = {value}"
-    for listing in ("component: trigger http.listen", "file schema: processes trigger.http.listen")
-    for value in ("mtls", "oidc")
-}
-"""Choices that a release listed although it rejected them, so no working file uses them."""
-
 
 def released(release: str) -> surface.Surface:
     recorded: surface.Surface = json.loads(fixtures.read_text(release, fixtures.SURFACE))
@@ -33,7 +26,6 @@ def test_nothing_that_a_release_offered_has_disappeared(tmp_path: Path) -> None:
         offered = released(release)
         assert all(offered.values()), "a category of the recorded surface is empty"
         lost += [f"{release} {item}" for item in surface.missing(offered, current)]
-    lost = [item for item in lost if item not in NEVER_ACCEPTED]
     assert not lost, "restore these, or keep the old names as aliases:\n" + "\n".join(lost)
 
 

@@ -59,11 +59,13 @@ class Caller:
     trace: bytes = b""
     """The packed trace context that becomes the parent of any work the request starts."""
     reason: str = ""
+    certificate: str = ""
+    """The name in the verified client certificate, for a listener that requires one."""
 
     def credentials(self) -> Credentials:
         """Return the caller as a protobuf message."""
         return Credentials(
-            bearer=self.bearer,
+            bearer=self.bearer, certificate=self.certificate,
             address=self.address,
             request=self.request,
             trace=self.trace,

@@ -5,6 +5,8 @@ The node process, not the gateway, authorizes the caller and chooses the version
 Invariant: an execution's error message is never returned to a listener's caller.
 """
 
+import time
+from dataclasses import replace
 from typing import Any, Final
 
 from fastapi import APIRouter
@@ -22,7 +24,7 @@ from molecule.api.http.disconnect import cancel_on_disconnect
 from molecule.api.http.node_client import build_act_request
 from molecule.api.http.problems import Problem
 from molecule.api.http.submissions import SubmissionOutcome, SubmissionTarget
-from molecule.api.ingress import request_parser
+from molecule.api.ingress import client_certificate, request_parser
 from molecule.api.ingress.rate_limit import ListenerRateLimiter
 from molecule.api.ingress.route_table import ListenerRoute, RouteTable
 from molecule.api.middleware.large_body_auth import LargeBodyAuthenticator
@@ -54,7 +56,7 @@ def router(api: ApiContext) -> APIRouter:
         route, parameters = await route_table.find(request.method, parts)
         address = request.client.host if request.client else ""
         rate_limiter.check(route, address, now_s=api.retry_timing.now_s())
-        if route.auth == "token":
+        if route.auth in ("token", "oidc"):
             await authenticator.check(request)
         try:
             return await _handle_request(request, api, route, parameters)
@@ -70,7 +72,11 @@ def router(api: ApiContext) -> APIRouter:
 async def _handle_request(
     request: Request, api: ApiContext, route: ListenerRoute, parameters: dict[str, str]
 ) -> Response:
-    limits = api.limits
+    limits, caller = api.limits, request_caller(request)
+    if route.auth == "mtls":
+        certificate = request.scope.get(client_certificate.SCOPE_KEY)
+        name = client_certificate.caller_name(certificate, now_s=time.time())
+        caller = replace(caller, bearer="", certificate=name)
     key = submissions.request_key(request, limits=limits)
     content_type = request_parser.parse_content_type(request, body_mode=route.body)
     allowed = min(route.body_bytes_max, limits.submission_body_bytes_max)
@@ -94,7 +100,7 @@ async def _handle_request(
             admitted=admitted,
         ),
         [Submission(idempotency_key=key, input=content, content=digest)],
-        caller=request_caller(request),
+        caller=caller,
         wait_ms=min(route.timeout_ms, limits.wait_ms_max) if route.reply == "result" else 0,
         retry_timing=api.retry_timing,
         limits=limits,

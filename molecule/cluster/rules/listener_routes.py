@@ -16,19 +16,17 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 METHODS: Final = ("POST", "GET", "PUT", "PATCH", "DELETE")
 _REPLIES: Final = ("result", "accepted")
-_AUTHS: Final = ("token", "none")
-_AUTHS_WITH_KEYS: Final = ("hmac", "basic")
-_KEY_RULES: Final = 4
-"""First rules version in which a listener may use `hmac` or `basic` authentication."""
+AUTH_RULES: Final = {"token": 0, "none": 0, "hmac": 4, "basic": 4, "oidc": 7, "mtls": 7}
+"""The first rules version in which a listener may use each kind of authentication."""
 
 
 def is_valid(listener: wire.Listener, *, rules_version: int) -> bool:
     """Return whether gateways can serve this listener."""
-    auths = _AUTHS + (_AUTHS_WITH_KEYS if rules_version >= _KEY_RULES else ())
     return (
         listener.method in METHODS
         and listener.reply in _REPLIES
-        and listener.auth in auths
+        and listener.auth in AUTH_RULES
+        and AUTH_RULES[listener.auth] <= rules_version
         and not http_path.validation_error(listener.path)
     )
 

@@ -7,7 +7,7 @@ from pydantic import Field, field_validator
 
 from molecule.model.settings.storage_settings import Settings
 
-CALLBACK_PATH: Final = "/api/v1/oidc/callback"
+CALLBACK_PATH: Final = "/api/v1/auth/oidc/callback"
 _LOOPBACK_HOSTS: Final = frozenset({"127.0.0.1", "::1", "localhost"})
 
 Algorithm = Literal[

@@ -10,7 +10,7 @@ from typing import Final
 
 from molecule import __version__
 from molecule.cluster.commands import required_rules
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import feature_gates, listener_routes
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.model.errors import InvalidInput, MoleculeError, NeedsFinalize
 from molecule.wire.v1 import commands_pb2 as c
@@ -34,10 +34,12 @@ def check_commands(state: ClusterState, commands: Sequence[c.Command]) -> None:
 
 
 def check_components(state: ClusterState, versions: Sequence[w.BuiltVersion]) -> None:
-    """Raise `NeedsFinalize` if a process uses a component that needs a newer rules version."""
+    """Raise `NeedsFinalize` if a process uses a feature that needs a newer rules version."""
     for built in versions:
-        for name in built.components:
-            needed = feature_gates.COMPONENTS.get(name, 0)
+        features = {name: feature_gates.COMPONENTS.get(name, 0) for name in built.components}
+        auth = built.options.listener.auth
+        features[f"auth: {auth}"] = listener_routes.AUTH_RULES.get(auth, 0)
+        for name, needed in features.items():
             if needed > state.rules_version:
                 raise needs_finalize_error(
                     f"{name} in {built.process}", feature_gates.old_nodes(state, rules=needed)

@@ -29,6 +29,7 @@ from molecule.model.errors import (
 from molecule.model.naming.idempotency_keys import created_at_ms
 from molecule.model.naming.ids import IdempotencyKey, ProcessName
 from molecule.node.access.authentication import Authenticator
+from molecule.node.access.external_credentials import is_jwt
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -78,16 +79,23 @@ def paused_error(state: ClusterState, request: d.SubmitRequest) -> InMaintenance
 async def submitting_actor(
     state: ClusterState, request: d.SubmitRequest, authenticator: Authenticator
 ) -> Actor:
-    """Return the submitting actor. For a listener without token auth, that is the trigger."""
-    listener = find_listener(state, request)
-    if listener is None or listener.auth == "token":
-        return await authenticator.authenticate(request.credentials)
-    if listener.auth not in ("none", request.admitted):
+    """Return the submitting actor. That is the trigger if the listener identifies no caller."""
+    listener, credentials = find_listener(state, request), request.credentials
+    auth = "token" if listener is None else listener.auth
+    is_unchecked = auth in CHECKED_AUTHS and auth != request.admitted
+    if is_unchecked or (auth == "mtls") != bool(credentials.certificate):
         # The gateway applied the rules of an earlier version and must refresh its routes.
         raise NotFound(
             "the listener was changed while the request was being handled",
             listener=request.listener,
         )
+    if auth == "oidc" and not is_jwt(credentials.bearer):
+        raise Unauthenticated(
+            "this listener requires a JWT from the identity provider: send it as "
+            "'Authorization: Bearer …'"
+        )
+    if auth != "none" and auth not in CHECKED_AUTHS:
+        return await authenticator.authenticate(credentials)
     return Actor(ActorKind.TRIGGER, f"{request.environment}/{request.process}")
 
 

@@ -18,7 +18,7 @@ from molecule.model.naming import http_path
 from molecule.triggers.http import caller_auth, rate_limit
 
 METHODS: Final = ("POST", "GET", "PUT", "PATCH", "DELETE")
-_AUTH: Final = ("token", "none", "hmac", "basic")
+_AUTH: Final = ("token", "none", "hmac", "basic", "oidc", "mtls")
 _BODY_BYTES_MAX: Final = Limits().submission_body_bytes_max
 _WAIT_MS_MAX: Final = Limits().wait_ms_max
 
@@ -38,7 +38,8 @@ _WAIT_MS_MAX: Final = Limits().wait_ms_max
             ),
             "auth": Field.choice(
                 "Caller authentication: `token` (API token), `none`, `hmac` (signed with "
-                "the key of `connection`) or `basic` (`user` and password).",
+                "the key of `connection`), `basic` (`user` and password), `oidc` (bearer token "
+                "of the identity provider) or `mtls` (client certificate).",
                 _AUTH,
                 default="token",
             ),

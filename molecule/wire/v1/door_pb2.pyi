@@ -34,6 +34,7 @@ class Credentials(_message.Message):
     REQUEST_FIELD_NUMBER: _builtins.int
     TRACE_FIELD_NUMBER: _builtins.int
     REASON_FIELD_NUMBER: _builtins.int
+    CERTIFICATE_FIELD_NUMBER: _builtins.int
     bearer: _builtins.str
     """The API token as sent, or empty."""
     address: _builtins.str
@@ -43,6 +44,8 @@ class Credentials(_message.Message):
     """Encoded trace context of the request; empty: not traced."""
     reason: _builtins.str
     """Why the caller requests a change, for the audit log."""
+    certificate: _builtins.str
+    """Name in the verified client certificate. Set only for a listener with `auth: mtls`."""
     def __init__(
         self,
         *,
@@ -51,10 +54,11 @@ class Credentials(_message.Message):
         request: _builtins.str = ...,
         trace: _builtins.bytes = ...,
         reason: _builtins.str = ...,
+        certificate: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["address", b"address", "bearer", b"bearer", "reason", b"reason", "request", b"request", "trace", b"trace"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["address", b"address", "bearer", b"bearer", "certificate", b"certificate", "reason", b"reason", "request", b"request", "trace", b"trace"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

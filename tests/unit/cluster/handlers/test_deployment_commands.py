@@ -250,7 +250,7 @@ def test_other_method_or_environment_is_another_claim() -> None:
 
 
 @pytest.mark.parametrize(
-    "fields", [{"method": "TRACE"}, {"path": "orders"}, {"path": "/a/.."}, {"auth": "mtls"}]
+    "fields", [{"method": "TRACE"}, {"path": "orders"}, {"path": "/a/.."}, {"auth": "saml"}]
 )
 def test_listener_that_no_gateway_could_keep_is_refused(fields: dict[str, str]) -> None:
     put = wire.PutVersion(
@@ -259,13 +259,13 @@ def test_listener_that_no_gateway_could_keep_is_refused(fields: dict[str, str]) 
     assert Replica().say(put_version=put) == Rejected("invalid", {"field": "listener"})
 
 
-@pytest.mark.parametrize("auth", ["hmac", "basic"])
-def test_listeners_with_a_key_are_kept_since_the_rules_that_know_them(auth: str) -> None:
+@pytest.mark.parametrize(("auth", "old"), [("hmac", 3), ("basic", 3), ("oidc", 6), ("mtls", 6)])
+def test_listener_authentication_needs_the_rules_that_introduced_it(auth: str, old: int) -> None:
     put = wire.PutVersion(
         process="p", version="v1", options=wire.VersionOptions(listener=a_listener(auth=auth))
     )
     assert Replica().say(put_version=put) == Applied()
-    assert Replica(rules=3).say(put_version=put) == Rejected("invalid", {"field": "listener"})
+    assert Replica(rules=old).say(put_version=put) == Rejected("invalid", {"field": "listener"})
 
 
 def test_a_rate_counts_since_the_rules_that_know_it() -> None:
