@@ -9,7 +9,7 @@ from typing import Annotated, Any, Final
 
 from cyclopts import Parameter
 
-from molecule.cli.access import login_files
+from molecule.cli.access import device_login, login_files
 from molecule.cli.access.password_input import read_password
 from molecule.cli.client import context_file, output
 from molecule.cli.client.api_client import ApiRequest, ClusterClient
@@ -23,6 +23,9 @@ WHO_AM_I: Final = ApiRequest("identify the caller", "GET", "/api/v1/auth/whoami"
 def login(
     user: Annotated[str, Parameter(help="Name of the local user.")] = "",
     *,
+    oidc: Annotated[
+        bool, Parameter(help="Sign in through the cluster's identity provider, in any browser.")
+    ] = False,
     url: Annotated[
         tuple[str, ...],
         Parameter(help="URL of a node, if you have no context file. Repeat it for more nodes."),
@@ -31,9 +34,15 @@ def login(
     shared: CommonOptions = SHARED,
 ) -> None:
     """Sign in, and store the session for later commands."""
+    if oidc and user:
+        raise Failure(
+            "--oidc cannot be combined with a user name",
+            hint="omit the name; the identity provider asks for it",
+            code=ExitCode.WRONG_USAGE,
+        )
     context = _select_context(url, ca, shared.context)
     with ClusterClient(replace(context, bearer="")) as cluster:
-        session = dict(_sign_in_with_password(cluster, user))
+        session = dict(device_login.sign_in(cluster) if oidc else _sign_in_with_password(cluster, user))
     if url:
         context = login_files.save_context(context, shared.context)
     login_files.save_session(context, session.pop("token"))

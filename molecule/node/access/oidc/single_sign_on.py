@@ -4,7 +4,7 @@ Invariant: a user of the provider never acts under the name of a local user.
 """
 
 from collections.abc import Sequence
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from molecule.access import grants
 from molecule.access.built_in_roles import BUILT_IN_ROLES
@@ -18,10 +18,12 @@ from molecule.node.access.identity.directory import IdentityDirectory
 from molecule.node.access.identity.records import USERS
 from molecule.node.access.identity.session_store import SessionStore
 from molecule.node.access.oidc.claims import OidcIdentity
-from molecule.node.access.oidc.client import OidcClient
 from molecule.node.access.record_store import RecordStore
-from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
+from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.wire.v1 import door_pb2 as d
+
+if TYPE_CHECKING:
+    from molecule.node.access.oidc.client import OidcClient
 
 PROVIDER: Final = "oidc"
 _NOT_CONFIGURED: Final = "single sign-on is not configured: set `oidc` in every voter's settings"
@@ -34,7 +36,7 @@ class SingleSignOn:
 
     def __init__(
         self,
-        client: OidcClient | None,
+        client: "OidcClient | None",
         *,
         directory: IdentityDirectory,
         sessions: SessionStore,
@@ -58,7 +60,7 @@ class SingleSignOn:
         await self._directory.require_recent_replica()
         return self._admit(identity)
 
-    @handles_action(oidc.START_OIDC_SIGN_IN, catch_up=CatchUp.SKIP)
+    @handles_action(oidc.START_OIDC_SIGN_IN)
     async def start(self, call: ActionCall[oidc.AuthorizationArguments]) -> View:
         """Return the URL to which the browser is redirected."""
         return {"url": await self._require_client().authorization_url(call.arguments["secret"])}
@@ -71,7 +73,7 @@ class SingleSignOn:
         identity = await client.redeem_code(arguments["secret"], arguments["response"])
         return await self._start_session(identity, arguments["address"], call.within_s)
 
-    @handles_action(oidc.START_DEVICE_SIGN_IN, catch_up=CatchUp.SKIP)
+    @handles_action(oidc.START_DEVICE_SIGN_IN)
     async def start_device(self, _call: ActionCall[NoArguments]) -> View:
         """Start a device authorization."""
         return await self._require_client().start_device_flow()
@@ -113,7 +115,7 @@ class SingleSignOn:
             )
         return actor
 
-    def _require_client(self) -> OidcClient:
+    def _require_client(self) -> "OidcClient":
         if self._client is None:
             raise Conflict(_NOT_CONFIGURED)
         return self._client
