@@ -5,7 +5,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.settings.oidc_settings import OidcSettings
 from molecule.node.access.authentication import Authenticator
+from molecule.node.access.external_credentials import CertificateCallers
+from molecule.node.access.oidc.single_sign_on import SingleSignOn
 from molecule.node.access.identity.directory import IdentityDirectory
 from molecule.node.access.identity.password_check import PasswordCheck
 from molecule.node.access.identity.passwords import PasswordHasher
@@ -37,6 +40,7 @@ def build_identity(
     rights: RightsDirectory,
     barrier: ReadBarrier,
     age_s: Callable[[], float | None],
+    oidc: OidcSettings | None = None,
 ) -> IdentityComponents:
     """Construct this node's identity components."""
     directory = IdentityDirectory(
@@ -53,9 +57,29 @@ def build_identity(
         check=check,
         now_ms=wall_ms,
     )
+    single_sign_on = _build_single_sign_on(oidc, directory, sessions, records)
+    directory.configured_rights = single_sign_on.configured_rights
+    authenticator = Authenticator.from_file(admin_token_file, directory)
+    certificates = CertificateCallers(directory, rights)
+    authenticator.validators += [certificates.authenticate, single_sign_on.authenticate]
     return IdentityComponents(
-        authenticator=Authenticator.from_file(admin_token_file, directory),
+        authenticator=authenticator,
         directory=directory,
         sessions=sessions,
-        handlers=(TokenApi(records, rights, wall_ms), users, SessionApi(records, sessions, check)),
+        handlers=(TokenApi(records, rights, wall_ms), users, SessionApi(records, sessions, check), single_sign_on),
     )
+
+
+def _build_single_sign_on(
+    settings: OidcSettings | None,
+    directory: IdentityDirectory,
+    sessions: SessionStore,
+    records: RecordStore,
+) -> SingleSignOn:
+    client = None
+    if settings is not None:
+        # A node without single sign-on does not load the HTTP client and the JWT library.
+        from molecule.node.access.oidc.client import OidcClient
+
+        client = OidcClient(settings)
+    return SingleSignOn(client, directory=directory, sessions=sessions, records=records)
