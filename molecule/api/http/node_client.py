@@ -65,7 +65,8 @@ class Caller:
     def credentials(self) -> Credentials:
         """Return the caller as a protobuf message."""
         return Credentials(
-            bearer=self.bearer, certificate=self.certificate,
+            bearer=self.bearer,
+            certificate=self.certificate,
             address=self.address,
             request=self.request,
             trace=self.trace,

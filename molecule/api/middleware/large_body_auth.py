@@ -24,7 +24,13 @@ from molecule.wire.v1.door_pb2 import AwaitRequest
 _LARGE_BYTES: Final = 16 * 1024
 _API: Final = "/api/v1/"
 _PUBLIC_PATHS: Final = frozenset(
-    {"/api/v1/cluster/join", "/api/v1/cluster/authority", "/api/v1/auth/login", "/api/v1/auth/oidc/login", "/api/v1/auth/oidc/device/token"}
+    {
+        "/api/v1/cluster/join",
+        "/api/v1/cluster/authority",
+        "/api/v1/auth/login",
+        "/api/v1/auth/oidc/login",
+        "/api/v1/auth/oidc/device/token",
+    }
 )
 """A joining node and a user who signs in have no API token. Their secret is in the request body."""
 _ACCEPTED_FOR_S: Final = 2.0

@@ -42,7 +42,9 @@ def login(
         )
     context = _select_context(url, ca, shared.context)
     with ClusterClient(replace(context, bearer="")) as cluster:
-        session = dict(device_login.sign_in(cluster) if oidc else _sign_in_with_password(cluster, user))
+        session = dict(
+            device_login.sign_in(cluster) if oidc else _sign_in_with_password(cluster, user)
+        )
     if url:
         context = login_files.save_context(context, shared.context)
     login_files.save_session(context, session.pop("token"))

@@ -8,7 +8,7 @@ from molecule.wire.v1 import door_pb2 as d
 
 def is_jwt(bearer: str) -> bool:
     """Return whether a bearer token has the form of a signed JSON Web Token."""
-    return bearer.startswith("ey") and bearer.count(".") == 2  # noqa: PLR2004
+    return bearer.startswith("ey") and bearer.count(".") == 2
 
 
 class CertificateCallers:

@@ -8,7 +8,6 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.settings.oidc_settings import OidcSettings
 from molecule.node.access.authentication import Authenticator
 from molecule.node.access.external_credentials import CertificateCallers
-from molecule.node.access.oidc.single_sign_on import SingleSignOn
 from molecule.node.access.identity.directory import IdentityDirectory
 from molecule.node.access.identity.password_check import PasswordCheck
 from molecule.node.access.identity.passwords import PasswordHasher
@@ -16,6 +15,7 @@ from molecule.node.access.identity.session_store import SessionStore
 from molecule.node.access.identity.sessions import SessionApi
 from molecule.node.access.identity.tokens import TokenApi
 from molecule.node.access.identity.users import UserApi
+from molecule.node.access.oidc.single_sign_on import SingleSignOn
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.rights_directory import RightsDirectory
 from molecule.node.clocks.cluster_clock import wall_ms
@@ -66,7 +66,12 @@ def build_identity(
         authenticator=authenticator,
         directory=directory,
         sessions=sessions,
-        handlers=(TokenApi(records, rights, wall_ms), users, SessionApi(records, sessions, check), single_sign_on),
+        handlers=(
+            TokenApi(records, rights, wall_ms),
+            users,
+            SessionApi(records, sessions, check),
+            single_sign_on,
+        ),
     )
 
 
