@@ -17,6 +17,7 @@ from molecule.cluster.state.command_outcome import Outcome
 from molecule.config import NodeConfig
 from molecule.model.errors import NoLeader
 from molecule.node.access.encryption import follow_master_key
+from molecule.node.access.peer_access import PeerAccess
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.rights_directory import RightsDirectory
 from molecule.node.agent.graceful_shutdown import GracefulShutdown
@@ -307,8 +308,20 @@ class Runtime:
         listen = config.rpc_listen or config.rpc
         self._server = PeerServer(listen, self._channels.credentials, limits=limits)
         self._certificates.register(self._server, is_gone=self._members.is_gone)
+        access = PeerAccess(
+            state=lambda: self._replica.state,
+            addresses=self._addresses,
+            catch_up=self._catch_up,
+            tests_on=self._leader.tests_on,
+        )
+        # A replica without a leader may be too far behind to know that a node has rejoined.
+        self._links.is_refused = lambda peer: (
+            access.is_outsider(peer)
+            and self._driver.has_live_leader()
+            and peer != self._leader_id()
+        )
         self._links.register(self._server)
-        self._documents.register(self._server)
+        self._documents.register(self._server, access)
         self._server.register(
             add_PeerServicer_to_server,
             PeerService(
@@ -317,6 +330,7 @@ class Runtime:
                 membership=self._members.membership,
                 is_gone=self._members.is_gone,
                 barrier=self._driver.barrier,
+                access=access,
                 answers=PeerHandlers(
                     members=lambda: self._addresses.to_members_reply(leader=self._leader_id()),
                     package=self._stored_packages.read,

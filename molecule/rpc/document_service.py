@@ -58,6 +58,19 @@ class DocumentsPort(Protocol):
         """Return the verified bytes of a document, or None if it is not stored here."""
 
 
+class ReadAccess(Protocol):
+    """Decides which documents a node may read. Each check raises `Forbidden`."""
+
+    async def require_member(self, node: str, what: str) -> None:
+        """Check that the node holds a replica."""
+
+    async def require_document(self, node: str, digest: str) -> None:
+        """Check that the node may read the document."""
+
+    def record_upload(self, node: str, digest: str) -> None:
+        """Record that the node has stored the document."""
+
+
 class DocumentsService(PeerDocumentsServicer):
     """Serves a document store to the other nodes of the cluster."""
 
@@ -67,6 +80,7 @@ class DocumentsService(PeerDocumentsServicer):
         *,
         may_write: MayWrite,
         missing: Missing,
+        access: ReadAccess,
         limits: Limits,
         may_call: MayCall = lambda _: None,
         on_full: Callable[[], None] = lambda: None,
@@ -77,6 +91,7 @@ class DocumentsService(PeerDocumentsServicer):
         `on_full` is called when a write for an execution hits a full disk.
         """
         self._may_call = may_call
+        self._access = access
         self._on_full = on_full
         self._cipher = cipher
         self._store = store
@@ -128,7 +143,8 @@ class DocumentsService(PeerDocumentsServicer):
                 f"the document does not have its declared size of {first.size_bytes} bytes"
             )
         await large_payloads.wait_turn(size_bytes)
-        # The assignment may have ended during the transfer.
+        # The assignment or the membership may have ended during the transfer.
+        self._may_call(caller())
         self._may_write(caller(), first.execution, first.token)
         if first.is_encrypted_at_rest:
             self._cipher.activate()
@@ -138,6 +154,7 @@ class DocumentsService(PeerDocumentsServicer):
             if first.execution:
                 self._on_full()
             raise
+        self._access.record_upload(caller().name, first.digest)
         return peer_documents_pb2.PutDocumentReply()
 
     async def Has(  # noqa: N802
@@ -146,6 +163,7 @@ class DocumentsService(PeerDocumentsServicer):
         """Return the requested digests that are stored here, and pin them."""
         del context
         self._may_call(caller())
+        await self._access.require_member(caller().name, "look up documents")
         allowed = self._limits.document_digests_per_call_max
         if len(request.digests) > allowed:
             raise LimitExceeded(
@@ -163,7 +181,9 @@ class DocumentsService(PeerDocumentsServicer):
         payload = await self._store.get(request.digest)
         if payload is None:
             raise NotFound(f"document {request.digest} is not on this node")
+        await self._access.require_document(caller().name, request.digest)
         for part in _split(payload):
+            self._may_call(caller())
             yield peer_documents_pb2.DocumentPart(content=part)
 
     async def Missing(  # noqa: N802
@@ -172,6 +192,7 @@ class DocumentsService(PeerDocumentsServicer):
         """Return the referenced documents that this node lacks."""
         del context
         self._may_call(caller())
+        await self._access.require_member(caller().name, "list documents")
         index, digests = await self._missing(request.index)
         listed = digests[: self._limits.documents_missing_reported_max]
         return peer_documents_pb2.MissingDocumentsReply(

@@ -135,6 +135,8 @@ class RaftLinks:
         self._is_stopping = False
         self._certificate_errors: dict[str, str] = {}
         self.counters = LinkCounters()
+        self.is_refused: Callable[[str], bool] = lambda _: False
+        """Returns whether a node is a worker node or was removed, and so may not send frames."""
 
     def attach(self, events: LinkEvents) -> None:
         """Set the receiver of link events. Call this before `run` and before the server starts."""
@@ -282,6 +284,8 @@ class RaftLinks:
 
         The certificate proves that the peer belongs to this cluster. Raft checks its membership.
         """
+        if self.is_refused(peer):
+            raise Forbidden(f"{peer} is not a voter of this cluster and cannot take part in Raft")
         if peer > self._me and peer in self._peers:
             raise Forbidden(
                 f"{peer} must not dial {self._me}: the member with the smaller id opens the link"
@@ -293,7 +297,7 @@ class RaftLinks:
         self, peer: str, parts: AsyncIterator[peer_link_pb2.SnapshotPart]
     ) -> bool:
         """Pass a snapshot from `peer` to the Raft driver."""
-        if peer not in self._links:
+        if peer not in self._links or self.is_refused(peer):
             raise Forbidden(f"{peer} cannot send a snapshot because it has no link to {self._me}")
         first = await anext(parts, None)
         if first is None:
@@ -348,6 +352,8 @@ class RaftLinks:
             link.last_received_at = loop.time()
             if message is grpc.aio.EOF:
                 raise _LinkEnded("closed by the peer")
+            if self.is_refused(link.peer):
+                raise _LinkEnded("the peer is not a voter")
             for frame in message.frames:
                 if link.is_closed:
                     raise _LinkEnded("closed here")

@@ -6,10 +6,14 @@ import socket
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 
+import structlog
+
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.settings import outbound_list
 from molecule.model.settings.outbound_list import Destination, OutboundList, Refusal
+
+_log = structlog.get_logger(__name__)
 
 
 class OutboundGuard:
@@ -25,7 +29,10 @@ class OutboundGuard:
         """Replace the list with a stored one, or with none if `stored` is empty, unless older."""
         if version > self._version:
             self._version = version
-            self.allowed = OutboundList.decode(stored) if stored else None
+            allowed = OutboundList.decode(stored) if stored else None
+            if allowed != self.allowed:
+                self.allowed = allowed
+                _log.info("outbound_list_changed", environment=self._environment)
 
     def check(self, destination: Destination) -> None:
         """Raise a permanent `StepError` unless the destination is allowed.

@@ -13,7 +13,7 @@ from typing import Protocol
 
 import structlog
 
-from molecule.model.errors import MoleculeError
+from molecule.model.errors import Forbidden, MoleculeError
 from molecule.node.agent import cpu_starvation, memory_usage
 from molecule.node.agent.assignments import AgentOutbox
 from molecule.node.agent.death_causes import describe_death
@@ -238,6 +238,8 @@ class Agent:
                 pass
             except* MoleculeError as broken:
                 _log.info("session_broken", leader=leader, reason=str(broken.exceptions[0]))
+                if broken.subgroup(Forbidden) is not None:
+                    self._register_now.set()  # The reply says whether this node was removed.
             if (task := asyncio.current_task()) is not None and task.cancelling():
                 # A task group that is exiting with an error swallows the cancellation.
                 raise asyncio.CancelledError

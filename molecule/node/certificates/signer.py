@@ -96,8 +96,14 @@ class CertificateService(certificates_pb2_grpc.CertificatesServicer):
         self, _request: k.AuthoritiesRequest, _context: Any
     ) -> k.AuthoritiesReply:
         """Return the CA bundle with signatures, so that the caller need not trust this node."""
+        self._check_not_removed()
         return await self._signer.signed_ca_bundle()
 
     async def Held(self, _request: k.HeldRequest, _context: Any) -> k.HeldReply:  # noqa: N802
         """Return the certificates that this node is using."""
+        self._check_not_removed()
         return self._certificates_in_use()
+
+    def _check_not_removed(self) -> None:
+        if self._is_removed(node := caller().name):
+            raise Forbidden(f"{node} was removed from the cluster")

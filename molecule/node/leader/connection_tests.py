@@ -41,6 +41,11 @@ class ConnectionTestCoordinator:
         self._within_s = 2 * limits.connection_test_ms_max / 1_000
         self._numbers = itertools.count(1)
         self._waiting: dict[tuple[NodeId, int], asyncio.Future[w.ConnectionTested]] = {}
+        self._orders: dict[int, w.TestConnection] = {}
+
+    def running_on(self, node: str) -> list[w.TestConnection]:
+        """Return the tests and deliveries that were sent to the node and have not ended."""
+        return [self._orders[number] for asked, number in self._waiting if asked == node]
 
     async def run_test(
         self, sessions: Mapping[NodeId, Session], order: w.TestConnection
@@ -50,6 +55,7 @@ class ConnectionTestCoordinator:
         loop = asyncio.get_running_loop()
         futures = {(node, number): loop.create_future() for node in sessions}
         self._waiting |= futures
+        self._orders[number] = order
         for session in list(sessions.values()):
             session.send(p.ToAgent(test=p.Test(number=number, order=order)))
         try:
@@ -58,6 +64,7 @@ class ConnectionTestCoordinator:
         finally:
             for key in futures:
                 del self._waiting[key]
+            del self._orders[number]
         reply = p.TestReply()
         for (node, _), future in futures.items():
             result = future.result() if future.done() else _timeout_result(self._within_s)

@@ -149,6 +149,7 @@ class LeaderService:
         self._core: LeaderCore | None = None
         self._sessions: dict[NodeId, AgentSession] = {}
         self._tests = ConnectionTestCoordinator(limits)
+        self.tests_on = self._tests.running_on
         self._unanswered: dict[NodeId, _ReceivedHeartbeat] = {}
         """The newest unanswered heartbeat of each node, which supersedes the older ones."""
         self._heartbeat_received = asyncio.Event()

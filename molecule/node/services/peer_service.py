@@ -20,6 +20,7 @@ from molecule.model.errors import (
     OutcomeUnknown,
     Unavailable,
 )
+from molecule.node.access.peer_access import PeerAccess
 from molecule.node.leader.service import LeaderService
 from molecule.node.membership.manager import MembershipManager
 from molecule.node.replication import wire_conversion
@@ -66,9 +67,11 @@ class PeerService(peer_pb2_grpc.PeerServicer):
         is_gone: Callable[[str], bool],
         barrier: Callable[[], Awaitable[int]],
         answers: PeerHandlers,
+        access: PeerAccess,
         limits: Limits,
     ) -> None:
         self._handlers = answers
+        self._access = access
         self._limits = limits
         self._proposer = proposer
         self._leader = leader
@@ -110,19 +113,42 @@ class PeerService(peer_pb2_grpc.PeerServicer):
                 self._membership.check_api_sender(node)
         if not commands or not all(command.HasField("register_node") for command in commands):
             self._caller()
+        self._access.check_commands(node, commands)
         results = await self._proposer.propose_all([list(g.commands) for g in request.groups])
-        return p.ProposeReply(groups=[wire_conversion.result_to_wire(result) for result in results])
+        visible = (
+            self._access.visible_result(node, group.commands, result)
+            for group, result in zip(request.groups, results, strict=False)
+        )
+        return p.ProposeReply(groups=[wire_conversion.result_to_wire(result) for result in visible])
 
     # gRPC also accepts a coroutine that writes to the context.
     async def Session(  # type: ignore[override]  # noqa: N802
         self, request_iterator: AsyncIterator[p.FromAgent], context: Any
     ) -> None:
-        """Serve an agent's session. Only the leader accepts it."""
+        """Serve an agent's session until the node is removed. Only the leader accepts it."""
+        node = self._caller()
+        is_notified = False
+
+        async def read() -> AsyncIterator[p.FromAgent]:
+            async for message in request_iterator:
+                if is_notified:
+                    return
+                yield message
 
         async def write(messages: Sequence[p.ToAgent]) -> None:
+            nonlocal is_notified
+            if self._is_gone(node):
+                # An empty reply makes the agent register again, and so learn of its removal.
+                messages = [
+                    p.ToAgent(heartbeat=p.HeartbeatReply(number=beat.number, epoch=beat.epoch))
+                    for message in messages
+                    if (beat := message.heartbeat).epoch
+                ]
+                is_notified = is_notified or bool(messages)
             await context.write(p.ToAgentBatch(messages=messages))
 
-        await self._leader.serve(self._caller(), request_iterator, write)
+        await self._leader.serve(node, read(), write)
+        self._caller()
 
     async def ReportDeath(self, request: c.ReportNodeDeath, _context: Any) -> p.ReportDeathReply:  # noqa: N802
         """Commit a supervisor's report that an incarnation of its own node has died.
@@ -130,7 +156,7 @@ class PeerService(peer_pb2_grpc.PeerServicer):
         Raises `NoLeader` on any node but the leader. The report is not forwarded, because the
         leader must verify from the certificate that the node reports on itself.
         """
-        if request.node != identity.caller().name:
+        if request.node != self._caller():
             raise Forbidden(
                 f"{identity.caller().name} cannot report the death of another node, {request.node}"
             )
@@ -156,7 +182,7 @@ class PeerService(peer_pb2_grpc.PeerServicer):
 
     async def Package(self, request: p.PackageRequest, _context: Any) -> p.PackageReply:  # noqa: N802
         """Return the packaged files of a process version, or the settings of an environment."""
-        self._caller()
+        await self._access.require_package(self._caller(), request.owner, request.slot)
         return p.PackageReply(content=await self._handlers.package(request.owner, request.slot))
 
     async def Group(self, request: p.GroupRequest, _context: Any) -> p.GroupReply:  # noqa: N802
@@ -164,24 +190,27 @@ class PeerService(peer_pb2_grpc.PeerServicer):
 
         The result reflects everything committed before the call.
         """
-        self._caller()
-        return p.GroupReply(group=await self._handlers.group(request.group, request.token))
+        node = self._caller()
+        # Read first, so that a trigger that has moved gets `StaleToken`.
+        group = await self._handlers.group(request.group, request.token)
+        await self._access.require_group(node, request.group)
+        return p.GroupReply(group=group)
 
     async def Gate(self, request: w.GateAsk, _context: Any) -> p.GateReply:  # noqa: N802
         """Return whether a connection gate admits a call from an execution on the calling node."""
-        self._caller()
+        await self._access.require_execution(self._caller(), request)
         return await self._handlers.gate(request)
 
     async def Dispatch(self, request: w.DispatchAsk, _context: Any) -> w.WordOutcome:  # noqa: N802
         """Start an execution on behalf of one that runs on the calling node."""
-        self._caller()
+        await self._access.require_execution(self._caller(), request)
         return await self._handlers.dispatch(request)
 
     async def Triggers(  # noqa: N802
         self, _request: p.TriggersRequest, _context: Any
     ) -> p.TriggersReply:
         """Return the health of the triggers, as their nodes reported it to this leader."""
-        self._caller()
+        await self._access.require_member(self._caller(), "list triggers")
         return self._leader.triggers()
 
     async def Tests(self, request: w.TestConnection, _context: Any) -> p.TestReply:  # noqa: N802
@@ -206,7 +235,7 @@ class PeerService(peer_pb2_grpc.PeerServicer):
         self, request: p.VolatileRequest, context: Any
     ) -> None:
         """Run a volatile execution for the calling node, and stream its responses."""
-        self._caller()
+        await self._access.require_member(self._caller(), "run volatile executions here")
         replies: asyncio.Queue[w.VolatileSaid | MoleculeError | None] = asyncio.Queue()
 
         async def run() -> None:
@@ -229,6 +258,9 @@ class PeerService(peer_pb2_grpc.PeerServicer):
 
     async def ReadIndex(self, _request: p.ReadIndexRequest, _context: Any) -> p.ReadIndexReply:  # noqa: N802
         """Return a log index that includes everything committed before the call."""
+        if self._is_gone(node := identity.caller().name):
+            # Its API stays open until it is stopped, and its callers should try another node.
+            raise NoLeader(f"{node} was removed from the cluster: use another node")
         return p.ReadIndexReply(index=await self._barrier())
 
 

@@ -6,6 +6,7 @@ from molecule.cluster.node_handlers.membership_commands import is_removed
 from molecule.config import NodeConfig
 from molecule.model.errors import Forbidden
 from molecule.model.naming.ids import NodeId
+from molecule.node.access.peer_access import PeerAccess
 from molecule.node.backup.log_archive import LogArchive
 from molecule.node.backup.runner import BackupRunner
 from molecule.node.documents.payload_store import PayloadStore
@@ -97,12 +98,13 @@ class DocumentComponents:
         )
         self._driver.on_configuration(self.backups.members_changed)
 
-    def register(self, server: PeerServer) -> None:
+    def register(self, server: PeerServer, access: PeerAccess) -> None:
         """Serve other nodes' requests to store documents, fetch them and list missing ones."""
         service = DocumentsService(
             self._store,
             may_write=lambda _, execution, token: self._replica.check_writer(execution, token),
             missing=self._live.missing_at,
+            access=access,
             limits=self._limits,
             may_call=self._check_not_removed,
             cipher=self._store.cipher,

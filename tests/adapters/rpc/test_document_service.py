@@ -24,6 +24,7 @@ from molecule.rpc.server import PeerServer
 from molecule.wire.v1 import peer_documents_pb2
 from molecule.wire.v1.peer_documents_pb2_grpc import PeerDocumentsStub
 from tests.adapters.rpc.cluster_of_two import live
+from tests.fakes.peer_access import OpenAccess
 
 LIMITS = Limits(document_bytes_max=3_000_000, document_digests_per_call_max=3)
 
@@ -73,7 +74,13 @@ async def documents(
     kept = Kept()
     server = PeerServer("127.0.0.1:0", live("n1"), limits=LIMITS)
     service = DocumentsService(
-        kept, may_write=may, missing=missing, limits=LIMITS, may_call=may_call, on_full=on_full
+        kept,
+        may_write=may,
+        missing=missing,
+        limits=LIMITS,
+        may_call=may_call,
+        on_full=on_full,
+        access=OpenAccess(),
     )
     service.register(server)
     await server.start()

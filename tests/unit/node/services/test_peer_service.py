@@ -21,6 +21,7 @@ from molecule.rpc.identity import Identity
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
+from tests.fakes.peer_access import OpenAccess
 
 
 class Parts:
@@ -65,6 +66,7 @@ def service(parts: Any, *, gone: bool) -> PeerService:
         membership=parts,
         is_gone=lambda _node: gone,
         barrier=_barrier,
+        access=OpenAccess(),
         answers=PeerHandlers(
             members=p.MembersReply,
             package=_package,
@@ -263,6 +265,7 @@ def running(run: RunVolatile) -> PeerService:
         leader=unused,
         membership=unused,
         is_gone=lambda _node: False,
+        access=OpenAccess(),
         barrier=_barrier,
         answers=answers,
         limits=Limits(),

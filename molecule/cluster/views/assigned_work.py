@@ -1,0 +1,96 @@
+"""Decide what belongs to the work that is assigned to a node."""
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from molecule.cluster.state.cluster_state import ClusterState, TriggerAssignment
+from molecule.cluster.state.execution import NO_NODE, Execution
+from molecule.model.naming import completion_signals, queue_names
+from molecule.model.naming.ids import ExecutionId, GroupId, NodeId
+from molecule.wire.v1 import commands_pb2 as c
+
+
+class Work(NamedTuple):
+    """The process version that a piece of work runs. A notification has only an environment."""
+
+    environment: str
+    process: str
+    version: str
+
+    def needs(self, owner: str, slot: str) -> bool:
+        """Return whether this is the work's package, or its environment's settings or secrets."""
+        return (owner, slot) in (
+            (f"version/{self.process}/{self.version}", "package"),
+            (f"environment/{self.environment}", "settings"),
+            (f"credentials:{self.environment}", "sealed"),
+        )
+
+
+def of_node(state: ClusterState, node: str) -> Iterator[Work]:
+    """Yield the work of the node's executions and triggers."""
+    for execution in _executions(state, node):
+        yield Work(execution.environment, execution.process, execution.version)
+    for trigger in _triggers(state, node):
+        yield Work(trigger.environment, trigger.process, trigger.version)
+
+
+def runs(state: ClusterState, node: str, execution: str, environment: str) -> bool:
+    """Return whether the node runs this execution of this environment."""
+    record = state.executions.get(ExecutionId(execution))
+    return record is not None and (record.node, record.environment) == (node, environment)
+
+
+def refers_to(state: ClusterState, node: str, digest: str) -> bool:
+    """Return whether one of the node's executions refers to the stored document."""
+    return any(digest in _digests(state, execution) for execution in _executions(state, node))
+
+
+def may_read_group(state: ClusterState, node: str, name: str) -> bool:
+    """Return whether a queue or an event's progress is in the environment of a node's trigger."""
+    environments = {trigger.environment for trigger in _triggers(state, node)}
+    if (queue := queue_names.parse_query_name(name)) is not None:
+        return queue[0] in environments
+    group = state.groups.get(GroupId(name))
+    return group is None or group.environment in environments
+
+
+def acts_for_other_work(state: ClusterState, node: str, command: c.Command) -> bool:
+    """Return whether a command uses another node's fencing token, or starts unrelated work.
+
+    Outcomes contain table rows and queue items. A stale token is left to the state machine.
+    """
+    kind = command.WhichOneof("kind") or ""
+    body = getattr(command, kind)
+    record = state.executions.get(ExecutionId(getattr(body, "execution", "")))
+    if record is not None and record.token == getattr(body, "token", None):
+        leaves = kind == "dispatch_execution" and body.submission.environment != record.environment
+        return leaves or record.node not in (node, NO_NODE)
+    if token := getattr(body, "trigger_token", 0):
+        return any(held.token == token and held.node != node for held in state.triggers.values())
+    return kind == "submit_execution"
+
+
+def _executions(state: ClusterState, node: str) -> Iterator[Execution]:
+    record = state.nodes.get(NodeId(node))
+    return (state.executions[name] for name in (record.held if record else ()))
+
+
+def _triggers(state: ClusterState, node: str) -> Iterator[TriggerAssignment]:
+    return (trigger for trigger in state.triggers.values() if trigger.node == node)
+
+
+def _digests(state: ClusterState, execution: Execution) -> Iterator[str]:
+    yield from execution.input.digests
+    progress = execution.progress
+    if progress is None:
+        return
+    yield from progress.position.digests
+    yield from (intent.request_digest for intent in progress.intents.values())
+    for comparison in progress.compared.values():
+        yield from (stored.digest for stored in comparison if stored is not None)
+    for signal in progress.signals.values():
+        yield from signal.payload.digests
+        awaited = ExecutionId(completion_signals.completed_execution(signal.awaited.name) or "")
+        for retained in state.retained.values():
+            if awaited in retained:
+                yield from retained[awaited].digests

@@ -1,0 +1,177 @@
+"""Outbound allow lists at connect time, against loopback servers that the tests start."""
+
+import asyncio
+import sqlite3
+from contextlib import asynccontextmanager, closing
+
+import pytest
+from aiohttp import web
+from aiohttp.test_utils import TestServer as Server
+
+from molecule.component.contract import CallContext
+from molecule.component.registry import Component, discover
+from molecule.config import Limits
+from molecule.connectors.sql.dialects._sqlite_connection import SqliteFile
+from molecule.connectors.support.outbound_guard import OutboundGuard
+from molecule.definition.resources import destinations
+from molecule.definition.resources.build_results import Connection
+from molecule.definition.resources.connection_files import as_node
+from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.value_reader import ValueReader
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
+from molecule.model.naming.ids import EffectKey
+from molecule.model.settings.outbound_list import OutboundList
+from molecule.worker.security import outbound_check
+from molecule.worker.security.credential_store import Credentials
+
+LOOPBACK = ("127.0.0.1", "::1")
+
+
+def connection(type_, **settings):
+    registry = discover()
+    component: Component = registry.connector(type_)
+    reader = ValueReader(Findings("c.yaml", limit=9), registry.expressions, Limits())
+    return Connection("c", component, reader.config(as_node(settings), component.spec.fields, ""))
+
+
+def restricted(**entries):
+    credentials = Credentials()
+    credentials.outbound("prod").allowed = OutboundList.parse(entries)
+    return credentials
+
+
+@asynccontextmanager
+async def server():
+    async def handle(request):
+        made.paths.append(request.path)
+        if "to" in request.query:
+            raise web.HTTPSeeOther(request.query["to"])
+        return web.json_response({"access_token": "t"})
+
+    app = web.Application()
+    app.router.add_route("*", "/{path:.*}", handle)
+    async with Server(app, host="127.0.0.1") as made:
+        made.paths, made.url = [], f"http://127.0.0.1:{made.port}"
+        yield made
+
+
+@asynccontextmanager
+async def http(credentials, **settings):
+    client = connection("http", **settings).client(credentials.resolver("prod", "c"))
+
+    async def send(path="/", method="GET"):
+        deadline = asyncio.get_running_loop().time() + 30
+        body = {"method": method, "path": path, "headers": {}, "content": None, "redirects": True}
+        return (await client.send(body, CallContext(EffectKey("k"), 30, deadline, lambda: None)))[0]
+
+    try:
+        await client.open()
+        yield send
+    finally:
+        await client.close()
+
+
+async def refused(call, text):
+    with pytest.raises(StepError, match=text) as raised:
+        await call
+    error = raised.value
+    assert (error.error_class, error.error_code) == (ErrorClass.PERMANENT, "outbound_refused")
+
+
+async def test_a_name_needs_its_loopback_range_also_on_an_open_connection():
+    credentials = restricted(hosts=["localhost"])
+    guard = credentials.outbound("prod")
+    async with (
+        server() as target,
+        http(credentials, base_url=f"http://localhost:{target.port}") as send,
+    ):
+        await refused(send(), "localhost, which resolves to the loopback address")
+        guard.allowed = OutboundList(hosts=("localhost", *LOOPBACK))
+        assert await send("/allowed") == 200
+        guard.allowed = OutboundList(hosts=("localhost",))
+        await refused(send(method="POST"), "resolves to the loopback address")
+        assert target.paths == ["/allowed"]
+
+
+async def test_a_redirect_is_checked_and_a_redirected_write_is_in_doubt():
+    async with server() as first, server() as second:
+        credentials = restricted(hosts=LOOPBACK, ports=[str(first.port)])
+        async with http(credentials, base_url=first.url) as send:
+            await refused(send(f"/?to={second.url}"), f"allow prod --port {second.port}`")
+            with pytest.raises(StepError, match="outbound allow list") as raised:
+                await send(f"/?to={second.url}", "POST")
+        assert raised.value.error_class is ErrorClass.TRANSIENT_UNKNOWN
+        assert (len(first.paths), second.paths) == (2, [])
+
+
+@pytest.mark.parametrize("field", ["proxy", "token_url"])
+async def test_proxies_and_token_servers_are_checked(field, monkeypatch):
+    monkeypatch.setenv("SHOP_KEY", "key")
+    async with server() as target, server() as other:
+        settings = {"base_url": target.url, field: other.url}
+        if field == "token_url":
+            auth = {"type": "oauth2.client_credentials", "client": "c"}
+            settings |= {"auth": auth, "credential": "env:SHOP_KEY"}
+        credentials = restricted(hosts=LOOPBACK, ports=[str(target.port)], secrets=["env:SHOP_*"])
+        async with http(credentials, **settings) as send:
+            await refused(send(), f"--port {other.port}")
+        assert target.paths == other.paths == []
+
+
+async def test_other_connectors_are_checked_with_their_resolved_addresses():
+    redis = connection("redis", url="redis://localhost")
+    guard = OutboundGuard("prod", OutboundList(hosts=("localhost",)))
+    await refused(outbound_check.require(guard, redis), "resolves to the loopback address")
+    guard.allowed = OutboundList(hosts=("localhost", *LOOPBACK))
+    await outbound_check.require(guard, redis)
+
+
+def test_node_secrets_are_refused_also_through_links(tmp_path):
+    root = tmp_path / "shop"
+    root.mkdir()
+    (root / "own").write_text("own")
+    (tmp_path / "other").write_text("other")
+    (root / "link").symlink_to(tmp_path / "other")
+    resolve = restricted(file_roots=[str(root)]).resolver("prod", "c")
+    assert resolve(f"file:{root}/own") == "own"
+    for reference in (f"file:{root}/link", f"file:{root}/../other", "env:PATH"):
+        with pytest.raises(StepError, match="outbound allow list of prod"):
+            resolve(reference)
+
+
+def test_sqlite_attaches_only_files_under_a_root(tmp_path):
+    guard = OutboundGuard("prod", OutboundList(file_roots=(f"{tmp_path}/a.db", f"{tmp_path}/b.db")))
+    with closing(SqliteFile.guarded_by(guard)(f"{tmp_path}/a.db")) as database:
+        database.execute(f"ATTACH '{tmp_path}/b.db' AS b")
+        with pytest.raises(sqlite3.DatabaseError, match="not authorized"):
+            database.execute(f"ATTACH '{tmp_path}/c.db' AS c")
+
+
+@pytest.mark.parametrize(
+    ("type_", "settings", "expected"),
+    [
+        ("amqp", {"url": "amqps://u@h/v", "ca": "/ca.pem"}, "h:5671 /ca.pem"),
+        ("data", {"credential": "env:KEY", "previous": "stored"}, "env:KEY"),
+        ("file", {"root": "/srv"}, "/srv"),
+        ("ftp", {"host": "h", "user": "u", "password": "file:/p"}, "/p h:21"),
+        ("http", {"base_url": "https://h/v1", "proxy": "http://u@p:3128"}, "h:443 p:3128"),
+        (
+            "kafka",
+            {"servers": ["a:1", "[fd00::1]:2"], "token_url": "https://t"},
+            "a:1 fd00::1:2 t:443",
+        ),
+        ("mail", {"smtp": "smtp://u@s", "imap": "imaps://u@i"}, "s:587 i:993"),
+        ("mqtt", {"url": "mqtts://h"}, "h:8883"),
+        ("nats", {"servers": ["h:4222"]}, "h:4222"),
+        ("object", {"url": "gs://b"}, "machine:identity storage.googleapis.com:443"),
+        ("object", {"url": "s3://b", "endpoint": "https://e:9", "anonymous": True}, "e:9"),
+        ("redis", {"url": "redis://primary", "sentinels": ["s:26379"]}, "s:26379"),
+        ("sftp", {"host": "h", "user": "u", "known_hosts": "/k"}, "h:22 /k"),
+        ("sql", {"url": "sqlite:////srv/a.db"}, "/srv/a.db"),
+        ("sql", {"url": "postgresql://u@h/d"}, "h:5432"),
+    ],
+)
+def test_the_destinations_of_each_connector(type_, settings, expected):
+    found = destinations.of_connection(connection(type_, **settings))
+    assert [f"{one.name}:{one.port}" if one.port else one.name for one in found] == expected.split()
