@@ -19,7 +19,16 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from molecule import __version__
-from molecule.api.access import encryption, environments, outbound, roles, sessions, tokens, users
+from molecule.api.access import (
+    encryption,
+    environments,
+    oidc,
+    outbound,
+    roles,
+    sessions,
+    tokens,
+    users,
+)
 from molecule.api.access.session_cookie import SessionCookieMiddleware
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.fast_path import fast_path_routes
@@ -148,6 +157,7 @@ def build(
         tokens,
         users,
         sessions,
+        oidc,
     ):
         include(module.router(api))
     include(certificates.router(api, take_certificate))

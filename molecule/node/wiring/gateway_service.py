@@ -123,6 +123,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         rights=deps.rights,
         barrier=barrier,
         age_s=deps.age_s,
+        oidc=deps.config.oidc,
     )
     access_handlers = (
         *identity.handlers,
