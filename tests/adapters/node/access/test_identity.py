@@ -1,0 +1,324 @@
+"""Users, API tokens and sessions, from the HTTP API down to a state machine in this process."""
+
+import asyncio
+import hashlib
+from types import SimpleNamespace
+
+import httpx2
+import orjson
+import pytest
+
+from molecule.access import policy
+from molecule.access.grants import Grant, Resource
+from molecule.api.access.session_cookie import COOKIE, CSRF_HEADER
+from molecule.api.application import build
+from molecule.config import Limits
+from molecule.model.errors import Forbidden, NoLeader, Overloaded, Unauthenticated
+from molecule.model.operations import ReadOperation
+from molecule.node.access.api_call import ApiCall
+from molecule.node.access.authentication import Authenticator
+from molecule.node.access.authorizer import Authorizer
+from molecule.node.access.identity import throttle
+from molecule.node.access.identity.directory import IdentityDirectory
+from molecule.node.access.identity.password_check import PasswordCheck
+from molecule.node.access.identity.passwords import PasswordHasher
+from molecule.node.access.identity.session_store import SESSION_LIFETIME_MS, SessionStore
+from molecule.node.access.identity.sessions import SessionApi
+from molecule.node.access.identity.tokens import TokenApi
+from molecule.node.access.identity.users import UserApi
+from molecule.node.access.record_store import RecordStore
+from molecule.node.access.request_guard import RequestGuard
+from molecule.node.access.rights_directory import GRANTS, RightsDirectory, grant_name
+from molecule.node.actions.router import ActionRouter
+from molecule.node.operation_handlers import find_handlers
+from molecule.node.replication.read_barrier import ReadBarrier
+from molecule.wire.v1 import door_pb2 as d
+from tests.unit.cluster.builders import Replica
+
+ADMIN = "the-admin-token"
+PASSWORD = "correct horse"
+
+
+class Node:
+    """The identity components on one replica. It is also the gateway's node client."""
+
+    def __init__(self):
+        self.replica = Replica()
+        self.age_s, self.barriers, self.is_cut_off = 0.0, 0, False
+        state, now_ms = (lambda: self.replica.state), (lambda: self.replica.at_ms)
+        records = self.records = RecordStore(state, self, now_ms)
+        rights, barrier = RightsDirectory(records), ReadBarrier(self._catch_up, 60)
+        directory = IdentityDirectory(
+            state=state,
+            records=records,
+            rights=rights,
+            barrier=barrier,
+            age_s=lambda: self.age_s,
+            now_ms=now_ms,
+        )
+        self.sessions, hasher = SessionStore(records, now_ms), PasswordHasher()
+        check = PasswordCheck(records, hasher, now_ms)
+        users = UserApi(
+            records=records,
+            rights=rights,
+            sessions=self.sessions,
+            hasher=hasher,
+            check=check,
+            now_ms=now_ms,
+        )
+        owners = users, TokenApi(records, rights, now_ms), SessionApi(records, self.sessions, check)
+        self._authenticator = Authenticator(hashlib.sha256(ADMIN.encode()).hexdigest(), directory)
+        self._guard = RequestGuard(self._authenticator, Authorizer())
+        self._actions = ActionRouter(owners, barrier=barrier, read=None)
+        self._reads = find_handlers(ReadOperation, owners)
+        self.http = None
+
+    async def _catch_up(self):
+        self.barriers += 1
+        await asyncio.sleep(0)
+        if self.is_cut_off:
+            raise NoLeader("no leader")
+
+    async def propose_with_retry(self, commands, **_options):
+        return SimpleNamespace(outcomes=self.replica.commit(*commands).outcomes)
+
+    async def read(self, request, **_options):
+        handler, query = self._reads[request.resource], dict(request.query)
+        call = ApiCall(handler.operation, request.id, query, request.credentials)
+        view = await self._guard.run(call, lambda _: handler.method(request.id, query))
+        return d.ReadReply(json=orjson.dumps(view))
+
+    async def act(self, request, **_options):
+        operation = self._actions.handlers[request.action].operation
+        call = ApiCall(operation, request.id, {}, request.credentials)
+        view = await self._guard.run(call, lambda actor: self._actions.act(actor, request))
+        return d.ReadReply(json=orjson.dumps(view))
+
+    async def wait_for(self, request, **_options):
+        policy.require_signed_in(await self.actor(request.credentials.bearer))
+
+    async def actor(self, secret):
+        return await self._authenticator.authenticate(d.Credentials(bearer=secret))
+
+    async def send(self, request, secret=ADMIN, *, status=200, **body):
+        method, path = request.split()
+        headers = {"authorization": f"Bearer {secret}"} if secret else {}
+        response = await self.http.request(method, path, json=body or None, headers=headers)
+        assert response.status_code == status, response.text
+        return response.json()
+
+    async def token(self, name, secret=ADMIN, **scope):
+        return (await self.send("POST /tokens", secret, name=name, **scope))["token"]
+
+    async def sign_in(self, user, password=PASSWORD, status=200):
+        body = {"user": user, "password": password, "cookie": False}
+        return await self.send("POST /auth/login", "", status=status, **body)
+
+    async def user(self, name, **scope):
+        await self.send("POST /users", name=name, password=PASSWORD, **scope)
+        return (await self.sign_in(name))["token"]
+
+    async def refuses(self, secret):
+        return (await self.send("GET /auth/whoami", secret, status=401))["detail"]
+
+
+@pytest.fixture(scope="module")
+def gateway():
+    """One application for all tests, because building it is slow."""
+    client = SimpleNamespace()
+    return client, build(client, Limits())
+
+
+@pytest.fixture
+async def node(gateway):
+    (client, app), node = gateway, Node()
+    client.read, client.act, client.wait_for = node.read, node.act, node.wait_for
+    transport = httpx2.ASGITransport(app=app)
+    async with httpx2.AsyncClient(transport=transport, base_url="https://n1.test/api/v1") as http:
+        node.http = http
+        yield node
+
+
+async def test_a_token_has_only_its_scope_until_it_expires(node):
+    scope = {"role": "launcher", "environment": "prod", "process": "orders-*"}
+    secret = await node.token("ci", lifetime_ms=1_000, **scope)
+    actor = await node.actor(secret)
+    assert policy.allows(actor, "execution.submit", Resource("prod", "orders-eu"))
+    assert not policy.allows(actor, "execution.submit", Resource("prod", "payroll"))
+    assert not policy.allows(actor, "execution.submit", Resource("dev", "orders-eu"))
+    assert not policy.allows(actor, "process.apply", Resource("prod", "orders-eu"))
+    await node.send("POST /tokens", name="ci", role="viewer", status=409)
+
+    node.replica.at_ms += 1_000
+    assert await node.refuses(secret) == "the API token ci has expired"
+    assert [item["state"] for item in (await node.send("GET /tokens"))["items"]] == ["expired"]
+    await node.token("ci", role="viewer")
+    assert "revoked" in await node.refuses(secret)
+
+
+async def test_no_secret_is_stored_or_shown_again(node):
+    secrets = [await node.user("anna"), await node.token("ci", role="viewer"), PASSWORD]
+    shown = [await node.send(f"GET /{path}") for path in ("tokens", "sessions", "users/anna")]
+    stored = repr(node.replica.state.access)
+    assert "$argon2id$" in stored
+    assert "argon2" not in repr(shown)
+    assert not any(secret in stored + repr(shown) for secret in secrets)
+
+
+@pytest.mark.parametrize(
+    ("path", "body", "message"),
+    [
+        ("tokens", {"name": "admin", "role": "viewer"}, "reserved"),
+        ("tokens", {"name": "a/b", "role": "viewer"}, "not a valid token name"),
+        ("tokens", {"name": "ci", "role": "viwer"}, "use one of admin, auditor"),
+        ("tokens", {"name": "ci", "role": "viewer", "environment": ""}, "neither a name"),
+        ("users", {"name": "admin", "password": PASSWORD}, "reserved"),
+        ("users", {"name": "bo", "password": "short"}, "at least 8 characters"),
+        ("users", {"name": "bo", "password": PASSWORD, "environment": "prod"}, "name the role"),
+    ],
+)
+async def test_bad_input_changes_nothing(node, path, body, message):
+    assert message in (await node.send(f"POST /{path}", status=400, **body))["detail"]
+    assert node.replica.state.access.kinds == {}
+
+
+async def test_a_token_is_never_more_powerful_than_its_creator(node):
+    anna = await node.user("anna", role="admin", environment="dev")
+    await node.send("POST /tokens", anna, name="ci", role="viewer", status=403)
+    secret = await node.token("ci", anna, role="admin", environment="dev")
+    await node.send("POST /tokens", secret, name="x", role="viewer", environment="dev", status=403)
+    assert policy.allows(await node.actor(secret), "process.apply", Resource("dev"))
+
+    deletion = GRANTS.delete(grant_name(Grant("user:anna", "admin", "dev")))
+    await node.records.commit(policy.ADMIN, [deletion], within_s=1)
+    assert not policy.allows(await node.actor(secret), "process.apply", Resource("dev"))
+
+
+async def test_users_see_and_revoke_only_their_own_credentials(node):
+    anna, bo = await node.user("anna", role="admin", environment="dev"), await node.user("bo")
+    secret = await node.token("ci", anna, role="viewer", environment="dev")
+    (session,) = (await node.send("GET /sessions", anna))["items"]
+    assert (await node.send("GET /tokens", bo))["items"] == []
+    await node.send("DELETE /tokens/ci", bo, status=403)
+    await node.send(f"DELETE /sessions/{session['session']}", bo, status=403)
+    await node.send("PUT /users/anna/password", bo, password=PASSWORD, status=403)
+
+    await node.send("DELETE /tokens/ci", anna)
+    await node.send(f"DELETE /sessions/{session['session']}", anna)
+    assert "revoked" in await node.refuses(secret)
+    assert "sign in again" in await node.refuses(anna)
+
+
+async def test_a_stale_replica_catches_up_or_refuses_all_but_the_admin_token(node):
+    secret = await node.token("ci", role="viewer")
+    node.barriers = 0
+    assert await node.actor(secret) is await node.actor(secret)
+    assert node.barriers == 0
+
+    node.age_s = 1.6
+    await asyncio.gather(*(node.actor(secret) for _ in range(50)))
+    assert 1 <= node.barriers <= 2
+
+    node.is_cut_off = True
+    with pytest.raises(NoLeader, match="use the admin token"):
+        await node.actor(secret)
+    assert await node.actor(ADMIN) == policy.ADMIN
+
+
+async def test_failed_sign_ins_look_alike_are_throttled_and_replicate_nothing(node):
+    await node.user("anna")
+    await node.user("bo")
+    await node.send("POST /users/bo/disable")
+    index = node.replica.state.index
+    failures = [await node.sign_in(name, status=401) for name in ("bo", "nobody")]
+    failures += [await node.sign_in("anna", "guess", status=401) for _ in range(5)]
+    assert len({failure["detail"] for failure in failures}) == 1
+    assert "300 seconds" in (await node.sign_in("anna", status=429))["detail"]
+    assert node.replica.state.index == index
+
+    node.replica.at_ms += throttle.WINDOW_MS
+    await node.sign_in("Anna")
+
+
+@pytest.mark.parametrize(
+    ("attempt", "limit"),
+    [
+        (lambda number: ("anna", f"10.0.0.{number}"), throttle.FAILURES_PER_USER),
+        (lambda number: (f"user{number}", "10.0.0.1"), throttle.FAILURES_PER_ADDRESS),
+    ],
+)
+def test_spreading_guesses_over_users_or_addresses_is_throttled(attempt, limit):
+    limiter = throttle.SignInThrottle()
+    for number in range(limit):
+        limiter.admit(*attempt(number), 0)
+    with pytest.raises(Overloaded):
+        limiter.admit(*attempt(limit), 0)
+    limiter.admit("bo", "10.0.1.1", 0)
+
+
+async def test_a_new_password_ends_sessions_but_not_tokens(node):
+    anna = await node.user("anna", role="admin")
+    secret = await node.token("ci", anna, role="viewer")
+    await node.send("PUT /users/anna/password", anna, password="new password", status=403)
+    change = {"password": "new password", "current_password": PASSWORD}
+    await node.send("PUT /users/anna/password", anna, **change)
+    await node.refuses(anna)
+    await node.sign_in("anna", status=401)
+    await node.sign_in("anna", "new password")
+    assert (await node.send("GET /auth/whoami", secret))["owner"] == "user:anna"
+
+
+async def test_disabling_and_deleting_end_credentials_but_keep_an_admin(node):
+    anna = await node.user("anna", role="admin")
+    secret = await node.token("ci", anna, role="viewer")
+    await node.send("POST /users/anna/disable", status=409)
+    await node.user("bo", role="admin")
+    await node.send("POST /users/anna/disable")
+    await node.send("DELETE /users/bo", status=409)
+    assert len((await node.send("POST /users/anna/enable"))["roles"]) == 1
+    await node.refuses(anna)
+    await node.refuses(secret)
+
+    anna = (await node.sign_in("anna"))["token"]
+    await node.send("DELETE /users/anna")
+    await node.refuses(anna)
+    assert (await node.send("POST /users", name="anna", password=PASSWORD))["roles"] == []
+
+
+async def test_a_cookie_needs_the_csrf_token_for_changes(node):
+    await node.user("anna", role="admin")
+    body = {"user": "anna", "password": PASSWORD}
+    foreign = await node.http.post(
+        "/auth/login", json=body, headers={"sec-fetch-site": "cross-site"}
+    )
+    assert foreign.status_code == 403
+    response = await node.http.post("/auth/login", json=body)
+    assert {"HttpOnly", "Secure", "SameSite=strict"} <= {
+        *response.headers["set-cookie"].split("; ")
+    }
+    secret = response.cookies[COOKIE]
+    assert secret not in response.text
+    csrf = (await node.send("GET /auth/whoami", ""))["csrf_token"]
+    assert csrf == response.json()["csrf_token"]
+
+    for headers in ({}, {CSRF_HEADER: "0" * 64}):
+        assert (await node.http.post("/auth/logout", headers=headers)).status_code == 403
+    assert (await node.http.post("/auth/logout", headers={CSRF_HEADER: csrf})).status_code == 200
+    assert COOKIE not in node.http.cookies
+    await node.refuses(secret)
+    ended = {"cookie": f"{COOKIE}={secret}"}
+    assert (await node.http.post("/auth/login", json=body, headers=ended)).status_code == 200
+
+
+async def test_an_external_session_has_the_rights_of_its_groups_until_it_expires(node):
+    grant = Grant("group:ops", "operator")
+    await node.records.commit(policy.ADMIN, [GRANTS.put(grant_name(grant), grant)], within_s=1)
+    session = await node.sessions.create("cy", provider="oidc", groups=["ops"], within_s=1)
+    assert policy.allows(await node.actor(session["token"]), "execution.cancel")
+    node.replica.at_ms += SESSION_LIFETIME_MS
+    with pytest.raises(Unauthenticated, match="expired"):
+        await node.actor(session["token"])
+
+    await node.user("anna")
+    with pytest.raises(Forbidden, match="name of a local user"):
+        await node.sessions.create("anna", provider="oidc", within_s=1)
