@@ -183,6 +183,7 @@ async def run(settings: GatewaySettings) -> None:
         expired=certificate.expiry_message,
         take_certificate=certificate.reload,
         spans=spans,
+        metrics_require_token=config.metrics_require_token,
     )
     server = api_server.create_server(app, context, limits=config.limits)
 

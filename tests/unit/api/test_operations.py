@@ -10,11 +10,12 @@ from pydantic import BaseModel
 
 from molecule.api.http import bodies
 from molecule.model import operations
-from molecule.model.operations import ActionOperation, Operation, ReadOperation
+from molecule.model.operations import ActionOperation, ReadOperation
+from molecule.node.access.roles.permission_catalog import all_operations
 from molecule.wire.v1.door_pb2 import ActRequest, ReadRequest
 from tests.fakes.gateway_service import FakeGatewayService
 
-OPERATIONS = [value for value in vars(operations).values() if isinstance(value, Operation)]
+OPERATIONS = all_operations()
 ACTIONS = {each.name: each for each in OPERATIONS if isinstance(each, ActionOperation)}
 READS = {each.name: each for each in OPERATIONS if isinstance(each, ReadOperation)}
 SAMPLES: dict[str, Any] = {

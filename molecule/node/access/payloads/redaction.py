@@ -56,17 +56,17 @@ def redact(view: Mapping[str, Any], may_read: Callable[[Resource], bool]) -> Map
 def _redact_field(field: str, value: Any, may_read: Callable[[Resource], bool]) -> Any:
     if field == "refusals":  # Counts by error code.
         return value
-    if field in _SAFE_FIELDS:
+    if field in _SAFE_FIELDS or (field == "error" and isinstance(value, Mapping)):
         if isinstance(value, list | tuple):
             return [_redact_field(field, element, may_read) for element in value]
         return redact(value, may_read) if isinstance(value, Mapping) else value
-    if field in CONTENT_FIELDS:
-        return None
     # Keep the type, so that the response still matches its schema.
     if isinstance(value, Mapping):
         return {}
     if isinstance(value, list | tuple):
         return []
+    if field in CONTENT_FIELDS:
+        return None
     return value if value in (None, "") or isinstance(value, int | float) else REDACTED
 
 

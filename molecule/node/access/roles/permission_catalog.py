@@ -12,15 +12,16 @@ _CHECKED_BY_HANDLERS: Final = ("session.read", "session.revoke", "token.read", "
 """The permissions that neither an operation nor a built-in role names."""
 
 
-def known_permissions() -> frozenset[str]:
-    """Return the permissions of all operations and built-in roles."""
+def all_operations() -> set[operations.Operation]:
+    """Return every operation that the gateway can request."""
     topics = pkgutil.iter_modules(access_operations.__path__, f"{access_operations.__name__}.")
     modules = [operations, *(importlib.import_module(topic.name) for topic in topics)]
-    declared = {
-        value.permission
-        for module in modules
-        for value in vars(module).values()
-        if isinstance(value, operations.Operation)
-    }
+    values = (value for module in modules for value in vars(module).values())
+    return {value for value in values if isinstance(value, operations.Operation)}
+
+
+def known_permissions() -> frozenset[str]:
+    """Return the permissions of all operations and built-in roles."""
+    declared = {operation.permission for operation in all_operations()}
     declared.update(_CHECKED_BY_HANDLERS, *(role.permissions for role in BUILT_IN_ROLES.values()))
     return frozenset(declared - {ANY, operations.PUBLIC, operations.SIGNED_IN})
