@@ -1,0 +1,107 @@
+"""Serve `/audit`: list, verify and export the audit log."""
+
+from typing import Any, Final
+
+from fastapi import APIRouter, Request
+from pydantic import BaseModel, ConfigDict
+from starlette.responses import Response
+
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import response_docs
+from molecule.api.http.query_parameters import CURSOR, FRESH, PAGE, Parameter, parameter_docs
+from molecule.model.access_operations import audit
+
+_LIST: Final = (
+    Parameter("actor", "An actor or the owner of an API token, such as `user:anna`. Allows `*`."),
+    Parameter("action", "An action or operation, such as `process.promote`. Allows `*`."),
+    Parameter("environment", "The environment of the target. Allows `*`."),
+    Parameter("target", "The name of the resource that was requested. Allows `*`."),
+    Parameter("outcome", f"One of {', '.join(audit.OUTCOMES)}."),
+    Parameter("since", "Only requests at or after this time.", "instant"),
+    Parameter("until", "Only requests before this time.", "instant"),
+    *PAGE,
+)
+_VERIFY: Final = (
+    Parameter("anchor", "The `anchor` of an earlier verification, which must be in the chain."),
+    CURSOR,
+    FRESH,
+)
+
+
+class _Shape(BaseModel):
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+
+class AuditRecord(_Shape):
+    """One request, or `count` equal requests. `started` refers to the record that announced it."""
+
+    sequence: int
+    at_ms: int
+    recorded_at_ms: int
+    actor: str
+    action: str
+    operation: str
+    target: str
+    environment: str
+    outcome: str
+    error: str
+    reason: str
+    address: str
+    node: str
+    request: str
+    details: dict[str, str]
+    count: int
+    started: int
+    previous_hash: str
+    hash: str
+
+
+class AuditPage(_Shape):
+    """One page of records, newest first. Even an empty page may have a next page."""
+
+    items: list[AuditRecord]
+    next: str | None
+
+
+class AuditVerification(_Shape):
+    """The result for one part of a node's log. `sequence` is the first broken record."""
+
+    node: str
+    first: int
+    last: int
+    problem: str | None = None
+    sequence: int | None = None
+    anchor: str | None = None
+    next: str | None
+
+
+class AuditExport(_Shape):
+    """The ends of the hash chain, and one page of records as they are stored, oldest first."""
+
+    chain: dict[str, int | str]
+    items: list[dict[str, Any]]
+    next: str | None
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for the audit log."""
+    routes = APIRouter(tags=["audit"])
+
+    @routes.get("/audit", **response_docs(AuditPage), openapi_extra=parameter_docs(_LIST))
+    async def list_audit(request: Request) -> Response:
+        """List the audit records of the environments that the caller may audit."""
+        return await api.read(request, audit.LIST_AUDIT, query=_LIST)
+
+    @routes.get(
+        "/audit/verify", **response_docs(AuditVerification), openapi_extra=parameter_docs(_VERIFY)
+    )
+    async def verify_audit(request: Request) -> Response:
+        """Verify this node's copy of the audit log. Follow `next` until it is null."""
+        return await api.read(request, audit.VERIFY_AUDIT, query=_VERIFY)
+
+    @routes.get("/audit/export", **response_docs(AuditExport), openapi_extra=parameter_docs(PAGE))
+    async def export_audit(request: Request) -> Response:
+        """Get the whole audit log, page by page."""
+        return await api.read(request, audit.EXPORT_AUDIT, query=PAGE)
+
+    return routes

@@ -1,0 +1,13 @@
+"""The operations on the audit log."""
+
+from typing import Final
+
+from molecule.model.operation_scopes import Scope
+from molecule.model.operations import ReadOperation
+
+OUTCOMES: Final = ("started", "succeeded", "failed", "denied", "unknown")
+
+LIST_AUDIT = ReadOperation("audit", permission="audit.list", scope=Scope.FILTERED)
+# The chain spans all environments, so only the whole log can be verified.
+VERIFY_AUDIT = ReadOperation("audit_verify", permission="audit.verify")
+EXPORT_AUDIT = ReadOperation("audit_export", permission="audit.export")

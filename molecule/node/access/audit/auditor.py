@@ -1,0 +1,150 @@
+"""Decide which requests are recorded in the audit log, and when.
+
+Invariant: an authenticated change starts only after its `started` record is committed, so a node
+that dies midway leaves that record without an outcome. An anonymous caller must not be able to
+cause commits, so a sign-in is recorded afterwards, before the caller receives the session.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from molecule.access.policy import ADMIN, ANONYMOUS, Actor, ActorKind
+from molecule.model import operations
+from molecule.model.errors import Denied, MoleculeError, NoLeader, OutcomeUnknown, Overloaded
+from molecule.node.access.api_call import ApiCall
+from molecule.node.access.audit import event_fields
+from molecule.node.access.audit.event_buffer import Budget, Source
+from molecule.node.access.audit.writer import AuditWriter
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import door_pb2 as d
+
+LATE_DENIALS_BURST: Final = 20
+_TRANSFER_WAIT_S: Final = 1.0
+
+
+@dataclass(slots=True)
+class AuditedRequest:
+    """What is known about a request. The guard fills it in as the request proceeds."""
+
+    call: ApiCall
+    actor: Actor = ANONYMOUS
+    environment: str = ""
+    started: int = 0
+    view: Mapping[str, Any] = field(default_factory=dict)
+    revealed_payloads: bool = False
+
+
+class Auditor:
+    """Turns the requests that one node serves into audit events."""
+
+    def __init__(self, node: str, writer: AuditWriter) -> None:
+        self._node, self.writer = node, writer
+        self._late_denials: dict[tuple[str, str], Budget] = {}
+        """Budgets for denials by a handler, which come after a commit, by actor and operation."""
+
+    @contextlib.asynccontextmanager
+    async def observe(self, request: AuditedRequest) -> AsyncIterator[None]:
+        """Record the outcome of the request that the block serves."""
+        try:
+            yield
+        except Denied as error:
+            self.record_denial(request, error)
+            raise
+        except MoleculeError as error:
+            self._record_failure(request, "failed" if error.definite else "unknown", error.code)
+            raise
+        except BaseException:
+            self._record_failure(request, "unknown", "interrupted")
+            raise
+        await self._record_success(request)
+
+    async def announce(self, request: AuditedRequest) -> None:
+        """Commit the `started` record of a change. If this raises, the change must not be made."""
+        if not event_fields.is_change(request.call) or _is_public(request):
+            return
+        budget = self._late_denials.get((request.actor.subject, request.call.operation.name))
+        if budget is not None and budget.is_empty(self.writer.now_ms()):
+            raise Overloaded(
+                f"too many such requests by {request.actor.subject} were denied: wait a minute"
+            )
+        event = self._event(request, "started")
+        if request.call.operation is operations.TRANSFER_LEADERSHIP:
+            # A transfer is the way out when the leader cannot write, as on a full disk.
+            with contextlib.suppress(MoleculeError, TimeoutError):
+                async with asyncio.timeout(_TRANSFER_WAIT_S):
+                    request.started = await self.writer.commit(event)
+            return
+        try:
+            request.started = await self.writer.commit(event)
+        except OutcomeUnknown:
+            raise NoLeader(
+                "nothing was changed, because a majority of voters did not confirm the request's "
+                "audit record in time"
+            ) from None
+
+    def record_denial(self, request: AuditedRequest, error: MoleculeError) -> None:
+        """Record a denied request."""
+        event = self._event(request, "denied", error.code)
+        if permission := error.facts.get("permission"):
+            event.details["permission"] = str(permission)
+        if request.started:
+            key = (request.actor.subject, request.call.operation.name)
+            self._late_denials.setdefault(key, Budget(LATE_DENIALS_BURST)).take(event.at_ms)
+            self.writer.add(event)
+        else:
+            self.writer.add(event, _denial_source(request))
+
+    def count_admin_token(self, use: str, credentials: d.Credentials, count: int = 1) -> None:
+        """Count routine uses of the admin token, such as `read` or `submit`."""
+        event = c.AuditEvent(
+            actor=ADMIN.subject,
+            action=f"admin_token.{use}",
+            operation=use,
+            outcome="succeeded",
+            address=credentials.address,
+            node=self._node,
+            at_ms=self.writer.now_ms(),
+            count=count,
+        )
+        self.writer.add(event, Source.ADMIN_TOKEN)
+
+    def _record_failure(self, request: AuditedRequest, outcome: str, code: str) -> None:
+        if request.started:
+            self.writer.add(self._event(request, outcome, code))
+        elif event_fields.is_change(request.call):
+            self.writer.add(self._event(request, outcome, code), _denial_source(request))
+        elif request.actor == ADMIN:
+            self.count_admin_token("read", request.call.credentials)
+
+    async def _record_success(self, request: AuditedRequest) -> None:
+        call = request.call
+        if event_fields.is_change(call):
+            event = self._event(request, "succeeded")
+            event.details.update(event_fields.result_details(call, request.view))
+            if _is_public(request):
+                await self.writer.commit(event)
+            else:
+                self.writer.add(event)
+        elif request.actor == ADMIN:
+            self.count_admin_token("read", call.credentials)
+        if request.revealed_payloads:
+            event = self._event(request, "succeeded")
+            event.action = "payload.read"
+            self.writer.add(event, Source.PAYLOAD_VIEW)
+
+    def _event(self, request: AuditedRequest, outcome: str, error: str = "") -> c.AuditEvent:
+        event = event_fields.describe(request.call, request.actor, request.environment)
+        event.outcome, event.error, event.started = outcome, error, request.started
+        event.node, event.at_ms = self._node, self.writer.now_ms()
+        return event
+
+
+def _is_public(request: AuditedRequest) -> bool:
+    return request.call.operation.permission == operations.PUBLIC
+
+
+def _denial_source(request: AuditedRequest) -> Source:
+    return Source.ANONYMOUS_DENIAL if request.actor.kind is ActorKind.ANONYMOUS else Source.DENIAL

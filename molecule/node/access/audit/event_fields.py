@@ -1,0 +1,93 @@
+"""Describe a request as an audit event.
+
+Invariant: only listed arguments are copied, so that no secret or payload reaches the log.
+"""
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+import orjson
+
+from molecule.access.policy import Actor, ActorKind
+from molecule.model import operations
+from molecule.node.access.api_call import ApiCall
+from molecule.wire.v1 import commands_pb2 as c
+
+_NAME_LENGTH_MAX: Final = 256
+_TEXT_LENGTH_MAX: Final = 2048
+_ARGUMENTS: Final = (
+    *("version", "from_environment", "prune", "settings_only", "choice", "all", "answers"),
+    *("assume", "action", "lever", "mode", "level", "for_ms", "classes", "older_than_ms"),
+    *("node", "dead", "role", "subject", "process", "permissions", "lifetime_ms", "disabled"),
+)
+_READ_ONLY_ACTIONS: Final = frozenset(
+    operation.name
+    for operation in (
+        operations.PLAN_APPLY,
+        operations.PLAN_DELETE_PROCESS,
+        operations.PLAN_DRAIN,
+        operations.DRY_RUN,
+        operations.GET_CA_CERTIFICATE,
+        operations.GET_LAST_BACKUP,
+        operations.LIST_HELD_PROCESSES,
+        operations.GET_UPGRADE_STATUS,
+        operations.CHECK_UPGRADE,
+    )
+)
+_ACTIONS_WITH_PLAN: Final = (
+    operations.REDRIVE_DEAD_LETTER,
+    operations.START_BULK_ACTION,
+    operations.PURGE_HISTORY,
+)
+_ROW_OPERATIONS: Final = (operations.GET_ROW, operations.PUT_ROW, operations.DELETE_ROW)
+
+
+def is_change(call: ApiCall) -> bool:
+    """Return whether a call may change anything. An action does, unless it is listed here."""
+    operation = call.operation
+    if not isinstance(operation, operations.ActionOperation):
+        return False
+    is_plan = operation in _ACTIONS_WITH_PLAN and call.arguments.get("plan")
+    return not is_plan and operation.name not in _READ_ONLY_ACTIONS
+
+
+def describe(call: ApiCall, actor: Actor, environment: str) -> c.AuditEvent:
+    """Return who requested what, from where and why."""
+    operation, credentials = call.operation, call.credentials
+    # The key of a table row is data.
+    target = "/".join(call.name.split("/")[:2]) if operation in _ROW_OPERATIONS else call.name
+    details = {"owner": actor.owner.subject} if actor.owner else {}
+    if is_change(call):
+        details |= {
+            name: _text(value)
+            for name in _ARGUMENTS
+            if (value := call.arguments.get(name)) not in (None, "", False)
+            and (name != "answers" or operation is operations.RESOLVE_EXECUTION)
+        }
+    return c.AuditEvent(
+        actor="anonymous" if actor.kind is ActorKind.ANONYMOUS else actor.subject,
+        action=operation.permission if "." in operation.permission else operation.name,
+        operation=operation.name[:_NAME_LENGTH_MAX],
+        target=target[:_NAME_LENGTH_MAX],
+        environment=environment[:_NAME_LENGTH_MAX],
+        reason=_text(call.arguments.get("reason") or credentials.reason),
+        address=credentials.address,
+        request=credentials.request[:_NAME_LENGTH_MAX],
+        details=details,
+        count=1,
+    )
+
+
+def result_details(call: ApiCall, view: Mapping[str, Any]) -> dict[str, str]:
+    """Return the versions that a successful deployment left active."""
+    if call.operation is operations.APPLY:
+        versions = (f"{each['process']}@{each['version'][:12]}" for each in view["processes"])
+        return {"processes": _text(" ".join(versions))}
+    if call.operation in (operations.PROMOTE, operations.ROLL_BACK) and view.get("version"):
+        return {"version": _text(view["version"])}
+    return {}
+
+
+def _text(value: object) -> str:
+    text = value if isinstance(value, str) else orjson.dumps(value, default=str).decode()
+    return text[:_TEXT_LENGTH_MAX]

@@ -1,0 +1,107 @@
+"""Commit this node's audit events to the replicated log."""
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Sequence
+from itertools import islice
+from typing import Final
+
+from molecule.cluster.commands import COMMANDS
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.errors import MoleculeError
+from molecule.node.access.audit.event_buffer import WINDOW_MS, EventBuffer, Source
+from molecule.node.replication import rejections
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.replication.read_barrier import ReadBarrier
+from molecule.wire.v1 import commands_pb2 as c
+
+_EVENTS_PER_COMMAND_MAX: Final = 25
+_PAUSE_S: Final = 0.25
+"""The pause between background commits, which bounds the load that a flood causes."""
+
+
+def is_enabled(state: ClusterState) -> bool:
+    """Return whether the cluster's rules version has an audit log."""
+    return state.rules_version >= COMMANDS["append_audit"].since
+
+
+class AuditWriter:
+    """Commits events at once, or in the background. Requires `run`.
+
+    A commit with an unknown outcome is repeated, so an event may be recorded twice.
+    """
+
+    def __init__(
+        self,
+        *,
+        state: Callable[[], ClusterState],
+        forwarder: Forwarder,
+        barrier: ReadBarrier,
+        now_ms: Callable[[], int],
+    ) -> None:
+        self._state, self._forwarder, self._barrier, self.now_ms = state, forwarder, barrier, now_ms
+        self._buffer = EventBuffer()
+        self._queued, self._counting = asyncio.Event(), asyncio.Event()
+        self._flushing = asyncio.Lock()
+
+    async def commit(self, event: c.AuditEvent) -> int:
+        """Commit an event and return its sequence number, or 0 if the cluster has no audit log."""
+        if not is_enabled(self._state()):
+            # The upgrade may have just been finalized through another node.
+            await self._barrier.catch_up()
+        return await self._append([event]) if is_enabled(self._state()) else 0
+
+    def add(self, event: c.AuditEvent, source: Source | None = None) -> None:
+        """Record an event in the background. With a `source`, equal events are aggregated."""
+        state = self._state()
+        if state.epoch and not is_enabled(state):
+            return
+        if source is None:
+            self._buffer.add(event)
+        else:
+            self._buffer.aggregate(source, event, self.now_ms())
+        if self._buffer.queue:
+            self._queued.set()
+        self._counting.set()
+
+    async def flush(self, *, with_counts: bool = False) -> None:
+        """Commit the queued events, and optionally the counts. They stay queued after an error."""
+        if with_counts:
+            self._buffer.close_window(self.now_ms())
+        async with self._flushing:
+            queue = self._buffer.queue
+            while queue:
+                events = list(islice(queue, _EVENTS_PER_COMMAND_MAX))
+                if not self._state().epoch:
+                    await self._barrier.catch_up()
+                if is_enabled(self._state()):
+                    await self._append(events)
+                for _ in events:
+                    queue.popleft()
+
+    async def run(self) -> None:
+        """Commit queued events promptly, and counts once per window, until cancelled."""
+        async with asyncio.TaskGroup() as group:
+            group.create_task(self._close_windows())
+            while True:
+                await self._queued.wait()
+                with contextlib.suppress(MoleculeError):
+                    await self.flush()
+                    self._queued.clear()
+                await asyncio.sleep(_PAUSE_S)
+
+    async def _close_windows(self) -> None:
+        while True:
+            await self._counting.wait()
+            await asyncio.sleep(WINDOW_MS / 1000)
+            self._buffer.close_window(self.now_ms())
+            self._queued.set()
+            if not self._buffer.is_counting:
+                self._counting.clear()
+
+    async def _append(self, events: Sequence[c.AuditEvent]) -> int:
+        command = c.Command(version=1, append_audit=c.AppendAudit(events=events))
+        result = await self._forwarder.propose_with_retry(
+            [command], within_s=self._barrier.within_s
+        )
+        return rejections.require_applied(result).value
