@@ -2,13 +2,16 @@
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import NodeConfig
 from molecule.node.access.audit.auditor import Auditor
+from molecule.node.access.audit.environments import environment_of
 from molecule.node.access.audit.expiry import AuditExpiry
 from molecule.node.access.audit.queries import AuditQueries
 from molecule.node.access.audit.writer import AuditWriter
+from molecule.node.access.resource_locator import ResourceLocator
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.read_barrier import ReadBarrier
@@ -29,7 +32,9 @@ class AuditComponents:
         epoch: Callable[[], int | None],
     ) -> None:
         writer = AuditWriter(state=state, forwarder=forwarder, barrier=barrier, now_ms=wall_ms)
-        self.auditor = Auditor(config.id, writer)
+        self.auditor = Auditor(
+            config.id, writer, partial(environment_of, ResourceLocator(state, store))
+        )
         self.queries = AuditQueries(
             node=config.id, state=state, store=store, writer=writer, barrier=barrier
         )

@@ -7,7 +7,7 @@ cause commits, so a sign-in is recorded afterwards, before the caller receives t
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
@@ -40,8 +40,11 @@ class AuditedRequest:
 class Auditor:
     """Turns the requests that one node serves into audit events."""
 
-    def __init__(self, node: str, writer: AuditWriter) -> None:
-        self._node, self.writer = node, writer
+    def __init__(
+        self, node: str, writer: AuditWriter, locate: Callable[[ApiCall], Awaitable[str]]
+    ) -> None:
+        """Create an auditor; `locate` returns the environment that a call concerns."""
+        self._node, self.writer, self._locate = node, writer, locate
         self._late_denials: dict[tuple[str, str], Budget] = {}
         """Budgets for denials by a handler, which come after a commit, by actor and operation."""
 
@@ -51,7 +54,7 @@ class Auditor:
         try:
             yield
         except Denied as error:
-            self.record_denial(request, error)
+            await self.record_denial(request, error)
             raise
         except MoleculeError as error:
             self._record_failure(request, "failed" if error.definite else "unknown", error.code)
@@ -70,6 +73,7 @@ class Auditor:
             raise Overloaded(
                 f"too many such requests by {request.actor.subject} were denied: wait a minute"
             )
+        await self._find_environment(request)
         event = self._event(request, "started")
         if request.call.operation is operations.TRANSFER_LEADERSHIP:
             # A transfer is the way out when the leader cannot write, as on a full disk.
@@ -85,8 +89,10 @@ class Auditor:
                 "audit record in time"
             ) from None
 
-    def record_denial(self, request: AuditedRequest, error: MoleculeError) -> None:
+    async def record_denial(self, request: AuditedRequest, error: MoleculeError) -> None:
         """Record a denied request."""
+        if request.actor.kind is not ActorKind.ANONYMOUS:
+            await self._find_environment(request)
         event = self._event(request, "denied", error.code)
         if permission := error.facts.get("permission"):
             event.details["permission"] = str(permission)
@@ -122,6 +128,7 @@ class Auditor:
     async def _record_success(self, request: AuditedRequest) -> None:
         call = request.call
         if event_fields.is_change(call):
+            await self._find_environment(request)
             event = self._event(request, "succeeded")
             event.details.update(event_fields.result_details(call, request.view))
             if _is_public(request):
@@ -131,9 +138,14 @@ class Auditor:
         elif request.actor == ADMIN:
             self.count_admin_token("read", call.credentials)
         if request.revealed_payloads:
+            await self._find_environment(request)
             event = self._event(request, "succeeded")
             event.action = "payload.read"
             self.writer.add(event, Source.PAYLOAD_VIEW)
+
+    async def _find_environment(self, request: AuditedRequest) -> None:
+        with contextlib.suppress(MoleculeError):
+            request.environment = request.environment or await self._locate(request.call)
 
     def _event(self, request: AuditedRequest, outcome: str, error: str = "") -> c.AuditEvent:
         event = event_fields.describe(request.call, request.actor, request.environment)

@@ -1,0 +1,21 @@
+"""Describe submissions, which have no `Operation` of their own, as calls for the audit log."""
+
+from typing import Final
+
+from molecule.model.operation_scopes import Scope
+from molecule.model.operations import SUBMIT, ActionOperation, NoArguments, Operation
+from molecule.node.access.api_call import ApiCall
+from molecule.wire.v1 import door_pb2 as d
+
+_SUBMIT: Final = Operation("submit", permission=SUBMIT, scope=Scope.PROCESS)
+_RETRY: Final = ActionOperation(
+    "retry", NoArguments, idempotent=True, permission=SUBMIT, scope=Scope.EXECUTION
+)
+
+
+def as_call(request: d.SubmitRequest) -> ApiCall:
+    """Return the call for a submission. Only a retry is an action, and so recorded as a change."""
+    if request.retry_of:
+        return ApiCall(_RETRY, request.retry_of, {"version": request.version}, request.credentials)
+    arguments = {"environment": request.environment}
+    return ApiCall(_SUBMIT, request.process, arguments, request.credentials)
