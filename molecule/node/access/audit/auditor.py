@@ -35,6 +35,8 @@ class AuditedRequest:
     started: int = 0
     view: Mapping[str, Any] = field(default_factory=dict)
     revealed_payloads: bool = False
+    refusal: str = ""
+    """The code of an error that the response contains instead of raising it."""
 
 
 class Auditor:
@@ -127,14 +129,15 @@ class Auditor:
 
     async def _record_success(self, request: AuditedRequest) -> None:
         call = request.call
-        if event_fields.is_change(call):
+        if _is_public(request):
+            if "session" in request.view:
+                request.actor = Actor(ActorKind.USER, request.view["user"])
+            # Any other public action only prepares a sign-in, and anyone can repeat it.
+            if "session" in request.view or call.operation is operations.JOIN_CLUSTER:
+                await self.writer.commit(self._result_event(request))
+        elif event_fields.is_change(call):
             await self._find_environment(request)
-            event = self._event(request, "succeeded")
-            event.details.update(event_fields.result_details(call, request.view))
-            if _is_public(request):
-                await self.writer.commit(event)
-            else:
-                self.writer.add(event)
+            self.writer.add(self._result_event(request))
         elif request.actor == ADMIN:
             self.count_admin_token("read", call.credentials)
         if request.revealed_payloads:
@@ -142,6 +145,11 @@ class Auditor:
             event = self._event(request, "succeeded")
             event.action = "payload.read"
             self.writer.add(event, Source.PAYLOAD_VIEW)
+
+    def _result_event(self, request: AuditedRequest) -> c.AuditEvent:
+        event = self._event(request, "failed" if request.refusal else "succeeded", request.refusal)
+        event.details.update(event_fields.result_details(request.call, request.view))
+        return event
 
     async def _find_environment(self, request: AuditedRequest) -> None:
         with contextlib.suppress(MoleculeError):

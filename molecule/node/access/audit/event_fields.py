@@ -66,7 +66,7 @@ def describe(call: ApiCall, actor: Actor, environment: str) -> c.AuditEvent:
         }
     return c.AuditEvent(
         actor="anonymous" if actor.kind is ActorKind.ANONYMOUS else actor.subject,
-        action=operation.permission if "." in operation.permission else operation.name,
+        action=_action(operation),
         operation=operation.name[:_NAME_LENGTH_MAX],
         target=target[:_NAME_LENGTH_MAX],
         environment=environment[:_NAME_LENGTH_MAX],
@@ -79,13 +79,21 @@ def describe(call: ApiCall, actor: Actor, environment: str) -> c.AuditEvent:
 
 
 def result_details(call: ApiCall, view: Mapping[str, Any]) -> dict[str, str]:
-    """Return the versions that a successful deployment left active."""
+    """Return the versions that a deployment left active, or the ID of a session."""
     if call.operation is operations.APPLY:
         versions = (f"{each['process']}@{each['version'][:12]}" for each in view["processes"])
         return {"processes": _text(" ".join(versions))}
     if call.operation in (operations.PROMOTE, operations.ROLL_BACK) and view.get("version"):
         return {"version": _text(view["version"])}
+    if "session" in view and "provider" in view:
+        return {"session": view["session"], "provider": view["provider"]}
     return {}
+
+
+def _action(operation: operations.Operation) -> str:
+    if operation.name.endswith("sign_in"):
+        return "session.sign_in"
+    return operation.permission if "." in operation.permission else operation.name
 
 
 def _text(value: object) -> str:

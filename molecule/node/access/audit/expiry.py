@@ -38,8 +38,9 @@ class AuditExpiry:
         while True:
             await asyncio.sleep(max(self.retention.every_ms / 1000, 1))
             with contextlib.suppress(MoleculeError):
-                while self.epoch() is not None and await self.expire_some():
-                    await asyncio.sleep(0)
+                while self.epoch() is not None:
+                    if not await self.expire_some():
+                        break
 
     async def expire_some(self) -> bool:
         """Expire the oldest records that are due, and return whether there were any.

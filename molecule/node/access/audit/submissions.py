@@ -1,9 +1,9 @@
-"""Describe submissions, which have no `Operation` of their own, as calls for the audit log."""
+"""Describe submissions and waits, which have no `Operation`, as calls for the audit log."""
 
 from typing import Final
 
 from molecule.model.operation_scopes import Scope
-from molecule.model.operations import SUBMIT, ActionOperation, NoArguments, Operation
+from molecule.model.operations import GET_EXECUTION, SUBMIT, ActionOperation, NoArguments, Operation
 from molecule.node.access.api_call import ApiCall
 from molecule.wire.v1 import door_pb2 as d
 
@@ -11,6 +11,7 @@ _SUBMIT: Final = Operation("submit", permission=SUBMIT, scope=Scope.PROCESS)
 _RETRY: Final = ActionOperation(
     "retry", NoArguments, idempotent=True, permission=SUBMIT, scope=Scope.EXECUTION
 )
+WAIT: Final = Operation("wait", permission=GET_EXECUTION.permission, scope=Scope.EXECUTION)
 
 
 def as_call(request: d.SubmitRequest) -> ApiCall:
