@@ -28,6 +28,7 @@ def append(state: ClusterState, command: wire.AppendAudit, changes: Changes) -> 
             "at_ms": event.at_ms,
             "actor": event.actor,
             "action": event.action,
+            "operation": event.operation,
             "target": event.target,
             "environment": event.environment,
             "outcome": event.outcome,

@@ -144,7 +144,7 @@ class Authorizer:
 
     async def _check_lookup(self, actor: Actor, permission: str, scope: Scope, name: str) -> None:
         policy.require_somewhere(actor, permission)
-        resources = await _locate(self._require_locator(actor, permission), scope, name)
+        resources = await locate(self._require_locator(actor, permission), scope, name)
         target = f"{scope.name.lower().replace('_', ' ')} {name}"
         if not resources:
             raise NotFound(f"there is no {target}")
@@ -175,7 +175,7 @@ class Authorizer:
         return self._locator
 
 
-async def _locate(locator: ResourceLocator, scope: Scope, name: str) -> Collection[Resource]:
+async def locate(locator: ResourceLocator, scope: Scope, name: str) -> Collection[Resource]:
     """Return the resources that a name concerns, or none if the name is unknown."""
     state = locator.state()
     match scope:

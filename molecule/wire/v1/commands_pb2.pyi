@@ -5248,6 +5248,7 @@ class AuditEvent(_message.Message):
     AT_MS_FIELD_NUMBER: _builtins.int
     COUNT_FIELD_NUMBER: _builtins.int
     STARTED_FIELD_NUMBER: _builtins.int
+    OPERATION_FIELD_NUMBER: _builtins.int
     actor: _builtins.str
     action: _builtins.str
     target: _builtins.str
@@ -5264,6 +5265,8 @@ class AuditEvent(_message.Message):
     count: _builtins.int
     started: _builtins.int
     """The sequence number of the record that announced the change, or 0."""
+    operation: _builtins.str
+    """Tells apart the requests that need the same permission, `action`."""
     @_builtins.property
     def details(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]: ...
     def __init__(
@@ -5283,10 +5286,11 @@ class AuditEvent(_message.Message):
         at_ms: _builtins.int = ...,
         count: _builtins.int = ...,
         started: _builtins.int = ...,
+        operation: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["action", b"action", "actor", b"actor", "address", b"address", "at_ms", b"at_ms", "count", b"count", "details", b"details", "environment", b"environment", "error", b"error", "node", b"node", "outcome", b"outcome", "reason", b"reason", "request", b"request", "started", b"started", "target", b"target"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["action", b"action", "actor", b"actor", "address", b"address", "at_ms", b"at_ms", "count", b"count", "details", b"details", "environment", b"environment", "error", b"error", "node", b"node", "operation", b"operation", "outcome", b"outcome", "reason", b"reason", "request", b"request", "started", b"started", "target", b"target"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
