@@ -106,6 +106,7 @@ _COMMANDS: Final = (
         "Create, test, inspect, promote and pause processes.",
         _CLUSTER,
     ),
+    ("audit", "molecule.cli.access.audit:app", "List, verify and export the audit log.", _CLUSTER),
     (
         "environment",
         "molecule.cli.access.environment:app",

@@ -44,7 +44,7 @@ class Authenticator:
         because it is the emergency credential and does not depend on replicated state.
         """
         bearer = credentials.bearer
-        if self._is_admin(bearer):
+        if self.is_admin(bearer):
             return ADMIN
         if self._directory is not None and bearer.startswith((TOKEN_PREFIX, SESSION_PREFIX)):
             return await self._directory.resolve(bearer)
@@ -61,9 +61,10 @@ class Authenticator:
         """
         if not bearer:
             return ANONYMOUS
-        if self._is_admin(bearer):
+        if self.is_admin(bearer):
             return ADMIN
         raise Unauthenticated("the API token is not valid for this cluster")
 
-    def _is_admin(self, bearer: str) -> bool:
+    def is_admin(self, bearer: str) -> bool:
+        """Return whether `bearer` is the admin token."""
         return bool(bearer) and hmac.compare_digest(secret_digest(bearer), self._admin)

@@ -1,16 +1,19 @@
 """Pass every read and action through authentication and authorization."""
 
-from collections.abc import Awaitable, Callable, Iterable
+import contextlib
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextvars import ContextVar
 from typing import Final
 
 from molecule.access.policy import ANONYMOUS, Actor
-from molecule.model.errors import MoleculeError
+from molecule.model.errors import Denied, MoleculeError
 from molecule.node.access import visibility
 from molecule.node.access.api_call import ApiCall
+from molecule.node.access.audit import submissions
+from molecule.node.access.audit.auditor import AuditedRequest, Auditor
 from molecule.node.access.authentication import Authenticator
 from molecule.node.access.authorizer import Authorizer
-from molecule.node.access.payloads.payload_guard import PayloadGuard
+from molecule.node.access.payloads.payload_guard import PayloadGuard, reveals_payloads
 from molecule.node.operation_handlers import View
 from molecule.wire.v1 import door_pb2 as d
 
@@ -25,15 +28,60 @@ def current_caller() -> Actor:
 class RequestGuard:
     """Runs a handler only for a caller who may make the request."""
 
-    def __init__(self, authenticator: Authenticator, authorizer: Authorizer) -> None:
+    def __init__(
+        self, authenticator: Authenticator, authorizer: Authorizer, auditor: Auditor | None = None
+    ) -> None:
+        self.auditor = auditor
         self.authenticator, self.authorizer = authenticator, authorizer
         self.payloads = PayloadGuard(authorizer.locator)
 
     async def run(self, call: ApiCall, handle: Callable[[Actor], Awaitable[View]]) -> View:
         """Return the result of `handle` for the caller. Raises `Denied`."""
-        actor = await self.authenticator.authenticate(call.credentials)
-        await self.authorizer.authorize(actor, call)
-        self.payloads.check_request(actor, call)
+        async with self.audited(call) as request:
+            request.actor = actor = await self.authenticator.authenticate(call.credentials)
+            await self.authorizer.authorize(actor, call)
+            self.payloads.check_request(actor, call)
+            if self.auditor is not None:
+                await self.auditor.announce(request)
+            request.view = await self._handle(actor, call, handle)
+            request.revealed_payloads = reveals_payloads(request.view)
+            return request.view
+
+    @contextlib.asynccontextmanager
+    async def audited(self, call: ApiCall) -> AsyncIterator[AuditedRequest]:
+        """Record the outcome of the block in the audit log. The block sets the actor."""
+        request = AuditedRequest(call)
+        async with self.auditor.observe(request) if self.auditor else contextlib.nullcontext():
+            yield request
+
+    async def audit_submission(
+        self, request: d.SubmitRequest, submit: Callable[[], Awaitable[d.SubmitReply]]
+    ) -> d.SubmitReply:
+        """Return the result of `submit`, recording only retries, denials and the admin token."""
+        if self.auditor is None:
+            return await submit()
+        if request.retry_of:
+            async with self.audited(call := submissions.as_call(request)) as retry:
+                retry.actor = await self.authenticator.authenticate(request.credentials)
+                await self.authorizer.authorize(retry.actor, call)
+                await self.auditor.announce(retry)
+                reply = await submit()
+                retry.refusal = max((result.refused_code for result in reply.results), default="")
+                return reply
+        if self.authenticator.is_admin(request.credentials.bearer):
+            self.auditor.count_admin_token("submit", request.credentials, len(request.submissions))
+        try:
+            return await submit()
+        except Denied as error:
+            denied = AuditedRequest(submissions.as_call(request))
+            with contextlib.suppress(MoleculeError):
+                denied.actor = await self.authenticator.authenticate(request.credentials)
+            await self.auditor.record_denial(denied, error)
+            raise
+
+    async def _handle(
+        self, actor: Actor, call: ApiCall, handle: Callable[[Actor], Awaitable[View]]
+    ) -> View:
         token = _CALLER.set(actor)
         try:
             with visibility.limited_to(actor, call.operation.permission):

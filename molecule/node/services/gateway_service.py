@@ -5,7 +5,7 @@ The service is thin: it authenticates the caller, calls one handler and translat
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping
 from typing import Any
 
 import orjson
@@ -25,6 +25,7 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.ids import ExecutionId
 from molecule.node.access.api_call import ApiCall
+from molecule.node.access.audit import submissions
 from molecule.node.access.request_guard import RequestGuard
 from molecule.node.actions.bulk_runner import BulkRunner
 from molecule.node.actions.execution_retry import RetryBuilder
@@ -86,7 +87,9 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         age_s: Callable[[], float | None] = lambda: 0.0,
         volatile: SubmitVolatile | None = None,
         majority: MajorityCheck | None = None,
+        run_audit_log: Callable[[], Coroutine[Any, Any, None]] | None = None,
     ) -> None:
+        self._run_audit_log = run_audit_log
         self._majority = majority
         self._actions, self._barrier, self._queries = actions, actions.barrier, queries
         self._guard, self._authenticator, self._age_s = guard, guard.authenticator, age_s
@@ -101,8 +104,10 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         self._bulk_runner = bulk_runner
 
     async def run(self) -> None:
-        """Process bulk actions and deliver notifications while this node is the leader."""
+        """Write the audit log and, on the leader, process bulk actions and notifications."""
         async with asyncio.TaskGroup() as group:
+            if self._run_audit_log is not None:
+                group.create_task(self._run_audit_log())
             if self._bulk_runner is not None:
                 group.create_task(self._bulk_runner.run())
             if self.notifier is not None:
@@ -110,7 +115,9 @@ class GatewayService(door_pb2_grpc.DoorServicer):
 
     async def submit(self, request: d.SubmitRequest, left_s: float) -> d.SubmitReply:
         """Accept the submissions and, if requested, wait for them to finish."""
-        reply = await self._submit_and_wait(request, left_s)
+        reply = await self._guard.audit_submission(
+            request, lambda: self._submit_and_wait(request, left_s)
+        )
         await self._guard.filter_submission(request, reply)
         return reply
 
@@ -224,9 +231,17 @@ class GatewayService(door_pb2_grpc.DoorServicer):
 
     async def Await(self, request: d.AwaitRequest, context: Any) -> d.AwaitReply:  # noqa: N802
         """Wait for executions to finish, and return their status when the wait ends."""
-        actor = await self._guard.check_executions(
-            request.credentials, operations.GET_EXECUTION.permission, request.executions
-        )
+        call = ApiCall(submissions.WAIT, ",".join(request.executions), {}, request.credentials)
+        async with self._guard.audited(call) as audited:
+            audited.actor = await self._authenticator.authenticate(request.credentials)
+            await self._guard.authorizer.authorize_executions(
+                audited.actor, call.operation.permission, request.executions
+            )
+            reply = await self._wait(audited.actor, request, context)
+            audited.revealed_payloads = any(result.result for result in reply.results)
+            return reply
+
+    async def _wait(self, actor: Actor, request: d.AwaitRequest, context: Any) -> d.AwaitReply:
         if any(not self._is_known(execution) for execution in request.executions):
             # It was either just accepted through another node, or never existed.
             await self._barrier.catch_up()
@@ -245,9 +260,10 @@ class GatewayService(door_pb2_grpc.DoorServicer):
                 return d.ReadReply(json=orjson.dumps(self._health()))
             case operations.GET_METRICS.name:
                 if request.query.get("authorize"):
-                    actor = await self._authenticator.authenticate(request.credentials)
                     call = ApiCall(operations.GET_METRICS, "", {}, request.credentials)
-                    await self._guard.authorizer.authorize(actor, call)
+                    async with self._guard.audited(call) as audited:
+                        audited.actor = await self._authenticator.authenticate(call.credentials)
+                        await self._guard.authorizer.authorize(audited.actor, call)
                 text = await self._scrapes.text(MetricsFormat(request.query["form"] or "text"))
                 return d.ReadReply(json=orjson.dumps({"text": text.decode()}))
             case operations.LIST_LISTENERS.name:
@@ -302,7 +318,8 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         """Carry out an action and return what it changed."""
         if request.action == operations.AUTHENTICATE_LISTENER_REQUEST.name:
             # The gateway's own admission check, made before it processes a caller's request body.
-            await self._admit(request)
+            async with self._guard.audited(submissions.listener_call(request)):
+                await self._admit(request)
             return d.ReadReply()
         handler = self._actions.handlers.get(request.action)
         operation = (

@@ -14,6 +14,7 @@ from typing import Any, Final
 from molecule.access.policy import ADMIN, ANONYMOUS, Actor, ActorKind
 from molecule.model import operations
 from molecule.model.errors import Denied, MoleculeError, NoLeader, OutcomeUnknown, Overloaded
+from molecule.model.operation_scopes import Scope
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.audit import event_fields
 from molecule.node.access.audit.event_buffer import Budget, Source
@@ -93,7 +94,8 @@ class Auditor:
 
     async def record_denial(self, request: AuditedRequest, error: MoleculeError) -> None:
         """Record a denied request."""
-        if request.actor.kind is not ActorKind.ANONYMOUS:
+        # An anonymous caller must not be able to cause lookups on disk.
+        if request.actor != ANONYMOUS or request.call.operation.scope is Scope.PROCESS:
             await self._find_environment(request)
         event = self._event(request, "denied", error.code)
         if permission := error.facts.get("permission"):

@@ -2,6 +2,8 @@
 
 from typing import Final
 
+import orjson
+
 from molecule.model.operation_scopes import Scope
 from molecule.model.operations import GET_EXECUTION, SUBMIT, ActionOperation, NoArguments, Operation
 from molecule.node.access.api_call import ApiCall
@@ -20,3 +22,9 @@ def as_call(request: d.SubmitRequest) -> ApiCall:
         return ApiCall(_RETRY, request.retry_of, {"version": request.version}, request.credentials)
     arguments = {"environment": request.environment}
     return ApiCall(_SUBMIT, request.process, arguments, request.credentials)
+
+
+def listener_call(request: d.ActRequest) -> ApiCall:
+    """Return the call for a request that a listener authenticates with its own credentials."""
+    arguments = {"environment": orjson.loads(request.json)["environment"]}
+    return ApiCall(_SUBMIT, request.id, arguments, request.credentials)
