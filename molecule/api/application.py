@@ -20,6 +20,7 @@ from starlette.routing import Route
 
 from molecule import __version__
 from molecule.api.access import (
+    audit,
     encryption,
     environments,
     oidc,
@@ -129,6 +130,7 @@ def build(
         dry_runs,
         deployments,
         environments,
+        audit,
         outbound,
         roles,
         encryption,

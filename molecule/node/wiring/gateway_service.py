@@ -59,6 +59,7 @@ from molecule.node.services.gateway_service import GatewayService, Health
 from molecule.node.services.submission_service import SubmissionsService
 from molecule.node.submission.majority_check import MajorityCheck
 from molecule.node.submission.submitter import Submitter
+from molecule.node.wiring.audit import AuditComponents
 from molecule.node.wiring.identity import build_identity
 from molecule.node.wiring.roles import build_role_handlers
 from molecule.node.wiring.startup import LaunchParameters
@@ -125,7 +126,16 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         age_s=deps.age_s,
         oidc=deps.config.oidc,
     )
+    audit = AuditComponents(
+        deps.config,
+        state=deps.state,
+        store=deps.store,
+        forwarder=deps.forwarder,
+        barrier=barrier,
+        epoch=deps.epoch,
+    )
     access_handlers = (
+        audit.queries,
         *identity.handlers,
         *build_role_handlers(deps.records, deps.rights, identity.directory),
     )
@@ -134,7 +144,10 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
     queries = _build_queries(deps, sources, routes, access_handlers)
     dead_letters = _build_dead_letter_actions(deps, queries)
     return GatewayService(
-        guard=RequestGuard(identity.authenticator, Authorizer(queries.locator, barrier.catch_up)),
+        guard=RequestGuard(
+            identity.authenticator, Authorizer(queries.locator, barrier.catch_up), audit.auditor
+        ),
+        run_audit_log=audit.run,
         submitter=deps.submit,
         actions=_build_actions(deps, sources, routes, queries, dead_letters, access_handlers),
         queries=queries,
