@@ -128,7 +128,9 @@ async def test_the_first_admin_signs_in_and_gives_a_group_access(sso):
         assert_refused(await sso.browser_sign_in(ben, "ben"), 403, "user:ben has no access")
         assert (await ben.get("/api/v1/processes")).status_code == 401
 
-        csrf = {"molecule-csrf-token": (await sso.browser_sign_in(anna, "anna")).json()["csrf_token"]}
+        csrf = {
+            "molecule-csrf-token": (await sso.browser_sign_in(anna, "anna")).json()["csrf_token"]
+        }
         grant = {"subject": "group:support", "role": "viewer", "environment": "prod"}
         (await anna.post("/api/v1/grants", json=grant, headers=csrf)).raise_for_status()
 

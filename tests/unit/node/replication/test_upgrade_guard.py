@@ -11,6 +11,7 @@ from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.model.errors import InvalidInput, LimitExceeded, NeedsFinalize
 from molecule.node.replication import upgrade_guard
 from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
 from tests.unit.cluster.builders import Replica
 from tests.unit.node.replication.test_forwarder import Cluster
 
@@ -85,3 +86,12 @@ def test_a_deployment_gets_a_warning_while_older_nodes_run(replica: Replica) -> 
     replica.register("n2", software="0.2.0.dev0+rules.6", voter=True)
     (warning,) = upgrade_guard.old_node_warnings(replica.state)
     assert warning.startswith("these nodes run an older release: n2;")
+
+
+@pytest.mark.parametrize("auth", ["oidc", "mtls"])
+def test_new_listener_authentication_waits_for_the_end_of_the_upgrade(auth: str) -> None:
+    options = c.VersionOptions(listener=c.Listener(auth=auth))
+    versions = [w.BuiltVersion(process="orders", options=options)]
+    with pytest.raises(NeedsFinalize, match=f"auth: {auth} in orders .* upgrade finalize"):
+        upgrade_guard.check_components(Replica(rules=6).state, versions)
+    upgrade_guard.check_components(Replica(rules=7).state, versions)
