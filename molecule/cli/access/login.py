@@ -41,7 +41,7 @@ def login(
             code=ExitCode.WRONG_USAGE,
         )
     context = _select_context(url, ca, shared.context)
-    with ClusterClient(replace(context, bearer="")) as cluster:
+    with ClusterClient(replace(context, bearer=""), reason=shared.reason) as cluster:
         session = dict(
             device_login.sign_in(cluster) if oidc else _sign_in_with_password(cluster, user)
         )
@@ -62,7 +62,9 @@ def logout(*, shared: CommonOptions = SHARED) -> None:
         output.print_status("you are not signed in")
         return
     try:
-        with ClusterClient(replace(context, bearer=context.stored_token())) as cluster:
+        with ClusterClient(
+            replace(context, bearer=context.stored_token()), reason=shared.reason
+        ) as cluster:
             cluster.request(ApiRequest("sign out", "POST", "/api/v1/auth/logout"))
     except Failure as failure:
         if failure.problem != "unauthenticated":

@@ -1,6 +1,7 @@
 """The `molecule execution` operator actions: cancel, resolve, release, fail and retry."""
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Annotated, Any
 
 from cyclopts import Parameter
@@ -139,7 +140,7 @@ def retry(
         Parameter(help="Content hash of the process version to run. Default: the active version."),
     ] = "",
     reason: Annotated[
-        str, Parameter(help="Reason for a bulk retry, shown with the bulk action.")
+        str, Parameter(help="Reason, recorded in the audit log and with a bulk action.")
     ] = "",
     which: bulk_actions.ExecutionFilter = bulk_actions.NO_FILTER,
     how: bulk_actions.BulkOptions = bulk_actions.DEFAULT_BULK_OPTIONS,
@@ -161,7 +162,7 @@ def retry(
         body=non_empty(version=version),
         key=idempotency_key(key),
     )
-    shared.request_and_print(call)
+    replace(shared, reason=reason).request_and_print(call)
     return ExitCode.DONE
 
 

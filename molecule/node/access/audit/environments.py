@@ -19,6 +19,8 @@ async def environment_of(locator: ResourceLocator, call: ApiCall) -> str:
             resources = list(await authorizer.locate(locator, scope, call.name))
         case Scope.BULK_SELECTION:
             return str(call.arguments.get("filter", {}).get("environment", ""))
+        case _ if call.operation.permission.startswith("environment."):
+            return first
         case _:
             return "" if named == "*" else named
     environments = {resource.environment for resource in resources}

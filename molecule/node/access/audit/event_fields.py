@@ -10,6 +10,7 @@ import orjson
 
 from molecule.access.policy import Actor, ActorKind
 from molecule.model import operations
+from molecule.model.access_operations import roles
 from molecule.node.access.api_call import ApiCall
 from molecule.wire.v1 import commands_pb2 as c
 
@@ -20,6 +21,8 @@ _ARGUMENTS: Final = (
     *("assume", "action", "lever", "mode", "level", "for_ms", "classes", "older_than_ms"),
     *("node", "dead", "role", "subject", "process", "permissions", "lifetime_ms", "disabled"),
 )
+_POLICY_PERMISSIONS: Final = ("environment.", "grant.", "role.")
+"""The operations with these permissions take only policy, so all their arguments are copied."""
 _READ_ONLY_ACTIONS: Final = frozenset(
     operation.name
     for operation in (
@@ -38,6 +41,7 @@ _ACTIONS_WITH_PLAN: Final = (
     operations.REDRIVE_DEAD_LETTER,
     operations.START_BULK_ACTION,
     operations.PURGE_HISTORY,
+    roles.APPLY_ROLES,
 )
 _ROW_OPERATIONS: Final = (operations.GET_ROW, operations.PUT_ROW, operations.DELETE_ROW)
 
@@ -58,9 +62,10 @@ def describe(call: ApiCall, actor: Actor, environment: str) -> c.AuditEvent:
     target = "/".join(call.name.split("/")[:2]) if operation in _ROW_OPERATIONS else call.name
     details = {"owner": actor.owner.subject} if actor.owner else {}
     if is_change(call):
+        is_policy = operation.permission.startswith(_POLICY_PERMISSIONS)
         details |= {
             name: _text(value)
-            for name in _ARGUMENTS
+            for name in (call.arguments if is_policy else _ARGUMENTS)
             if (value := call.arguments.get(name)) not in (None, "", False)
             and (name != "answers" or operation is operations.RESOLVE_EXECUTION)
         }
