@@ -1,6 +1,41 @@
 """Operations on environments as tenants."""
 
-from molecule.model.operations import SIGNED_IN, ReadOperation
+from molecule.model.operation_scopes import Scope
+from molecule.model.operations import ActionOperation, ReadOperation, ReasonArguments
 
-LIST_ENVIRONMENTS = ReadOperation("environments", permission=SIGNED_IN, whole_list=True)
-GET_ENVIRONMENT = ReadOperation("environment", permission=SIGNED_IN)
+
+class QuotaArguments(ReasonArguments, total=False):
+    """The limits to change. A limit of 0 is removed."""
+
+    running: int
+    backlog: int
+    rate: int
+    rate_per_ms: int
+    storage_bytes: int
+
+
+class PromotionRuleArguments(ReasonArguments, total=False):
+    """The conditions to turn on or off."""
+
+    approval: bool
+    tests: bool
+    lint: bool
+    owner: bool
+
+
+LIST_ENVIRONMENTS = ReadOperation(
+    "environments", permission="environment.list", scope=Scope.FILTERED, whole_list=True
+)
+GET_ENVIRONMENT = ReadOperation(
+    "environment", permission="environment.read", scope=Scope.ENVIRONMENT
+)
+# These need a cluster-wide permission, so that a tenant's admin cannot lift the tenant's limits.
+SET_QUOTA = ActionOperation(
+    "set_quota", QuotaArguments, idempotent=True, permission="environment.set_quota"
+)
+SET_PROMOTION_RULE = ActionOperation(
+    "set_promotion_rule",
+    PromotionRuleArguments,
+    idempotent=True,
+    permission="environment.set_promotion_rule",
+)

@@ -1,0 +1,111 @@
+"""Serve `/promotions` and `/deployments`: requests for approval, and the deployment history."""
+
+from typing import Annotated, Final, Literal
+
+from fastapi import APIRouter, Path, Request
+from pydantic import BaseModel, ConfigDict, Field
+from starlette.responses import Response
+
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.http.query_parameters import FRESH, PAGE, Parameter, parameter_docs
+from molecule.api.schemas.requests import ReasonBody
+from molecule.model.access_operations import promotions
+
+_Id = Annotated[str, Path(min_length=1, max_length=256)]
+_ENVIRONMENT: Final = Parameter("environment", "Name of the environment.")
+_LIST: Final = (
+    _ENVIRONMENT,
+    Parameter("all", "If `true`, also list deployed and rejected requests.", "flag"),
+    *PAGE,
+)
+_HISTORY: Final = (_ENVIRONMENT, Parameter("process", "Name of a changed process."), *PAGE)
+_SHOW: Final = (FRESH,)
+
+
+class ProcessChangeShape(BaseModel):
+    """The change to one process. An empty version means that the process is not deployed."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    process: str
+    version: str
+    trigger_on: bool
+    previous_version: str
+    trigger_was_on: bool
+
+
+class ChangeSetShape(BaseModel):
+    """A promotion request or a past deployment, with its author and its approver."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    id: str
+    environment: str
+    status: Literal["pending", "outdated", "approved", "deployed", "rejected"]
+    action: str
+    author: str
+    reason: str
+    requested_at_ms: int
+    checks: list[str] = Field(description="The checks that the new versions have passed.")
+    decided_by: str
+    decided_at_ms: int
+    decision_reason: str
+    changes_settings: bool
+    processes: list[ProcessChangeShape]
+
+
+class ChangeSetWithDiff(ChangeSetShape):
+    """A promotion request or a past deployment, with the unified diff of its files."""
+
+    diff: str
+
+
+class ChangeSetPage(BaseModel):
+    """One page of promotion requests or deployments, newest first."""
+
+    model_config = ConfigDict(defer_build=True)
+
+    items: list[ChangeSetShape]
+    next: str | None
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for promotions and the deployment history."""
+    routes = APIRouter(tags=["promotions"])
+    decision = {**response_docs(ChangeSetShape), "openapi_extra": request_body_docs(ReasonBody)}
+
+    @routes.get("/promotions", **response_docs(ChangeSetPage), openapi_extra=parameter_docs(_LIST))
+    async def list_promotions(request: Request) -> Response:
+        """List the promotion requests that wait for approval."""
+        return await api.read(request, promotions.LIST_PROMOTIONS, query=_LIST)
+
+    @routes.get(
+        "/promotions/{promotion}",
+        **response_docs(ChangeSetWithDiff),
+        openapi_extra=parameter_docs(_SHOW),
+    )
+    async def show_promotion(request: Request, promotion: _Id) -> Response:
+        """Show a promotion request or an entry of the deployment history, with its diff."""
+        return await api.read(request, promotions.GET_PROMOTION, name=promotion, query=_SHOW)
+
+    @routes.post("/promotions/{promotion}/approve", **decision)
+    async def approve_promotion(request: Request, promotion: _Id) -> Response:
+        """Approve another user's request, which deploys it."""
+        operation = promotions.APPROVE_PROMOTION
+        return await api.run_action(request, operation, promotion, model=ReasonBody)
+
+    @routes.post("/promotions/{promotion}/reject", **decision)
+    async def reject_promotion(request: Request, promotion: _Id) -> Response:
+        """Reject a request."""
+        operation = promotions.REJECT_PROMOTION
+        return await api.run_action(request, operation, promotion, model=ReasonBody)
+
+    @routes.get(
+        "/deployments", **response_docs(ChangeSetPage), openapi_extra=parameter_docs(_HISTORY)
+    )
+    async def list_deployments(request: Request) -> Response:
+        """List past deployments, with who made and approved them, and why."""
+        return await api.read(request, promotions.LIST_DEPLOYMENTS, query=_HISTORY)
+
+    return routes

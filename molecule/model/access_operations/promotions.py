@@ -1,0 +1,29 @@
+"""Operations on promotion requests and the deployment history.
+
+The handlers check each permission for every process that a request changes.
+"""
+
+from molecule.model.operation_scopes import Scope
+from molecule.model.operations import ActionOperation, ReadOperation, ReasonArguments
+
+LIST_PROMOTIONS = ReadOperation(
+    "promotions", permission="promotion.list", scope=Scope.FILTERED, whole_list=True
+)
+GET_PROMOTION = ReadOperation("promotion", permission="promotion.read", scope=Scope.FILTERED)
+LIST_DEPLOYMENTS = ReadOperation(
+    "deployments", permission="process.history", scope=Scope.FILTERED, whole_list=True
+)
+APPROVE_PROMOTION = ActionOperation(
+    "approve_promotion",
+    ReasonArguments,
+    idempotent=False,
+    permission="promotion.approve",
+    scope=Scope.FILTERED,
+)
+REJECT_PROMOTION = ActionOperation(
+    "reject_promotion",
+    ReasonArguments,
+    idempotent=False,
+    permission="promotion.reject",
+    scope=Scope.FILTERED,
+)

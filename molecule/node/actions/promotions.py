@@ -1,0 +1,137 @@
+"""Approve and reject promotion requests. An approval deploys the stored content of the request."""
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from molecule.access import policy
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Rejected
+from molecule.config import Limits
+from molecule.model.access_operations import promotions
+from molecule.model.errors import Conflict, Forbidden, MoleculeError, OutcomeUnknown
+from molecule.model.operations import ReasonArguments
+from molecule.node.access import promotion_rules
+from molecule.node.actions import change_reason, deploy, deploy_batches
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.operation_handlers import ActionCall, View, handles_action
+from molecule.node.replication import rejections
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.tenants import change_sets
+from molecule.node.tenants.change_set_queries import summary
+from molecule.node.tenants.change_set_store import ChangeSetStore
+from molecule.node.tenants.change_sets import OPEN, ChangeSet, Status
+from molecule.wire.v1 import commands_pb2 as c
+
+
+class PromotionActions:
+    """Decides promotion requests."""
+
+    def __init__(
+        self,
+        *,
+        store: ChangeSetStore,
+        forwarder: Forwarder,
+        payloads: PayloadStore,
+        state: Callable[[], ClusterState],
+        limits: Limits,
+    ) -> None:
+        self._store = store
+        self._forwarder = forwarder
+        self._payloads = payloads
+        self._state = state
+        self._limits = limits
+
+    @handles_action(promotions.APPROVE_PROMOTION)
+    async def _approve(self, call: ActionCall[ReasonArguments]) -> View:
+        change, version = self._decision(call, "approved")
+        self._check_approval(call.actor, change)
+        commands = await self._commands(change)
+        # The approval commits first, so that a concurrent rejection and approval cannot both win.
+        await self._store.decide(call.actor, change, expected=version, within_s=call.within_s)
+        try:
+            entries = deploy_batches.split(self._state(), commands, self._limits)
+            result = await deploy_batches.commit(self._forwarder, entries, within_s=call.within_s)
+            for outcome in result.outcomes:
+                if isinstance(outcome, Rejected):
+                    raise rejections.rejection_error(
+                        outcome, environment=change.content.environment
+                    )
+            change = await self._store.add_to_history(
+                call.actor, change, index=result.index, within_s=call.within_s
+            )
+        except MoleculeError as error:
+            raise OutcomeUnknown(
+                f"promotion {change.id} is approved, but its deployment may be incomplete; "
+                f"approve it again: {error.message}"
+            ) from error
+        await call.wait_until_visible()
+        return summary(self._state(), change, list(change.content.processes))
+
+    @handles_action(promotions.REJECT_PROMOTION)
+    async def _reject(self, call: ActionCall[ReasonArguments]) -> View:
+        change, version = self._decision(call, "rejected")
+        await self._store.decide(call.actor, change, expected=version, within_s=call.within_s)
+        await call.wait_until_visible()
+        return summary(self._state(), change, list(change.content.processes))
+
+    def _decision(self, call: ActionCall[ReasonArguments], status: Status) -> tuple[ChangeSet, int]:
+        """Return the request with the caller's decision, and the version of its record."""
+        change, version = self._store.get(call.name)
+        for resource in change.content.resources():
+            policy.require(call.actor, call.operation.permission, resource)
+        if change.status not in OPEN:
+            raise Conflict(f"promotion {change.id} is already {change.status}")
+        decided = replace(
+            change,
+            status=status,
+            decided_by=call.actor.subject,
+            decided_at_ms=self._store.now_ms(),
+            decision_reason=change_reason.read(call.arguments, self._limits),
+        )
+        return decided, version
+
+    def _check_approval(self, actor: policy.Actor, change: ChangeSet) -> None:
+        if actor.person == change.person:
+            raise Forbidden(
+                f"{change.person} requested promotion {change.id}, so another user must approve it"
+            )
+        state, content = self._state(), change.content
+        part = change_sets.outdated_part(state, content)
+        rule = promotion_rules.rule_of(state, content.environment)
+        if rule is not None and content.new_versions and set(rule.checks) - set(change.checks):
+            part = "the promotion rule"
+        if part:
+            raise Conflict(
+                f"promotion {change.id} is outdated, because {part} of {content.environment} "
+                "changed after it was requested: reject it, and request the change again"
+            )
+
+    async def _commands(self, change: ChangeSet) -> list[c.Command]:
+        environment = change.content.environment
+        kind, _, name = change.author.partition(":")
+        author = c.Actor(kind=kind, name=name)
+        reason = f"{change.reason} (promotion {change.id}, approved by {change.decided_by})".strip()
+        commands = []
+        if change.content.changes_settings:
+            settings = self._store.settings(change)
+            commands.append(
+                await deploy.settings_command(author, environment, settings, self._payloads)
+            )
+        for item in change.content.processes:
+            if item.version:
+                activation = c.ActivateVersion(
+                    environment=environment,
+                    process=item.process,
+                    version=item.version,
+                    trigger_on=item.trigger_on,
+                    replaces=item.previous_version,
+                    actor=author,
+                    reason=reason,
+                )
+                commands.append(c.Command(version=1, activate_version=activation))
+            else:
+                deletion = c.DeleteProcess(
+                    environment=environment, process=item.process, actor=author, reason=reason
+                )
+                commands.append(c.Command(version=1, delete_process=deletion))
+        return commands

@@ -1,0 +1,1 @@
+"""Quotas, promotion rules and the deployment history of environments."""

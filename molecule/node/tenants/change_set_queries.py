@@ -1,0 +1,107 @@
+"""Query promotion requests and the deployment history."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import asdict
+
+from molecule.access import policy
+from molecule.access.grants import Resource
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model import operations
+from molecule.model.access_operations import promotions
+from molecule.node.access.request_guard import current_caller
+from molecule.node.operation_handlers import View, handles_read
+from molecule.node.queries.source_files import SourceQueries
+from molecule.node.tenants import change_sets, diffs
+from molecule.node.tenants.change_set_store import ChangeSetStore
+from molecule.node.tenants.change_sets import OPEN, ChangeSet
+
+
+class ChangeSetQueries:
+    """Reads change sets, limited to the processes that the caller may see."""
+
+    def __init__(
+        self, store: ChangeSetStore, sources: SourceQueries, state: Callable[[], ClusterState]
+    ) -> None:
+        self._store, self._sources, self._state = store, sources, state
+
+    @handles_read(promotions.LIST_PROMOTIONS)
+    async def _requests(self, _name: str, query: Mapping[str, str]) -> View:
+        requests = [
+            change
+            for change in self._store.all(query.get("environment", ""))
+            if change.status in OPEN or (change.decided_by and query.get("all") == "true")
+        ]
+        return self._page(requests, promotions.LIST_PROMOTIONS.permission)
+
+    @handles_read(promotions.LIST_DEPLOYMENTS)
+    async def _history(self, _name: str, query: Mapping[str, str]) -> View:
+        process = query.get("process", "")
+        history = [
+            change
+            for change in self._store.history(query.get("environment", ""))
+            if not process or any(item.process == process for item in change.content.processes)
+        ]
+        return self._page(history, promotions.LIST_DEPLOYMENTS.permission)
+
+    @handles_read(promotions.GET_PROMOTION)
+    async def _get(self, name: str, _query: Mapping[str, str]) -> View:
+        change, _ = self._store.get(name)
+        state, permission = self._state(), promotions.GET_PROMOTION.permission
+        visible = _visible_processes(change, permission)
+        if not visible:
+            policy.require(current_caller(), permission, Resource(change.content.environment))
+        parts = [await diffs.of_process(state, self._sources, item) for item in visible]
+        diff = await self._settings_diff(change) + "".join(parts)
+        return {**summary(state, change, visible), "diff": diff}
+
+    async def _settings_diff(self, change: ChangeSet) -> str:
+        environment = change.content.environment
+        if not change.content.changes_settings:
+            return ""
+        needed = (operations.EXPORT_FILES.permission, promotions.APPROVE_PROMOTION.permission)
+        if not any(policy.allows(current_caller(), each, Resource(environment)) for each in needed):
+            return f"[the diff of the settings needs the permission {needed[0]}]\n"
+        if change.status != "pending":
+            return change.settings_diff
+        current = await self._sources.settings(environment)
+        return await diffs.of_settings(current, self._store.settings(change))
+
+    def _page(self, changes: list[ChangeSet], permission: str) -> View:
+        items = [
+            summary(self._state(), change, visible)
+            for change in changes
+            if (visible := _visible_processes(change, permission))
+            or policy.allows(current_caller(), permission, Resource(change.content.environment))
+        ]
+        return {"items": items, "next": None}
+
+
+def _visible_processes(change: ChangeSet, permission: str) -> list[change_sets.ProcessChange]:
+    caller, environment = current_caller(), change.content.environment
+    return [
+        item
+        for item in change.content.processes
+        if policy.allows(caller, permission, Resource(environment, item.process))
+    ]
+
+
+def summary(
+    state: ClusterState, change: ChangeSet, processes: list[change_sets.ProcessChange]
+) -> View:
+    """Return the view of a change set without its diff."""
+    is_outdated = change.status in OPEN and change_sets.outdated_part(state, change.content)
+    return {
+        "id": change.id,
+        "environment": change.content.environment,
+        "status": "outdated" if is_outdated else change.status,
+        "action": change.action,
+        "author": change.author,
+        "reason": change.reason,
+        "requested_at_ms": change.requested_at_ms,
+        "checks": list(change.checks),
+        "decided_by": change.decided_by,
+        "decided_at_ms": change.decided_at_ms,
+        "decision_reason": change.decision_reason,
+        "changes_settings": change.content.changes_settings,
+        "processes": [asdict(item) for item in processes],
+    }

@@ -1,0 +1,124 @@
+"""A change to what an environment runs: first a promotion request, then an entry in its history."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Final, Literal
+
+from molecule.access.grants import Resource
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.naming.ids import ProcessName
+from molecule.node.access.record_store import RecordKind
+from molecule.wire.v1 import commands_pb2 as c
+
+Status = Literal["pending", "approved", "deployed", "rejected"]
+OPEN: Final = ("pending", "approved")
+"""An approved request stays open until its deployment has committed."""
+
+
+@dataclass(frozen=True, slots=True)
+class ProcessChange:
+    """The version and the trigger switch of a process. An empty version means not deployed."""
+
+    process: str
+    version: str
+    trigger_on: bool
+    previous_version: str
+    trigger_was_on: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Content:
+    """Everything that a change does. Versions and settings are named by their SHA-256."""
+
+    environment: str
+    settings: str
+    previous_settings: str
+    processes: tuple[ProcessChange, ...]
+
+    @property
+    def changes_settings(self) -> bool:
+        """Whether the environment's settings are replaced."""
+        return self.settings != self.previous_settings
+
+    @property
+    def new_versions(self) -> list[ProcessChange]:
+        """The changes that activate another version."""
+        return [item for item in self.processes if item.version not in ("", item.previous_version)]
+
+    def resources(self) -> list[Resource]:
+        """Return the resources that the change affects. Settings affect the whole environment."""
+        if self.changes_settings:
+            return [Resource(self.environment)]
+        return [Resource(self.environment, item.process) for item in self.processes]
+
+
+@dataclass(frozen=True, slots=True)
+class ChangeSet:
+    """A change with its author and its decision. Invariant: `content` never changes for an id."""
+
+    id: str
+    action: str
+    content: Content
+    author: str
+    person: str
+    """The user behind `author`, who cannot approve the change."""
+    reason: str
+    requested_at_ms: int
+    status: Status = "pending"
+    checks: tuple[str, ...] = ()
+    settings_diff: str = ""
+    decided_by: str = ""
+    decided_at_ms: int = 0
+    decision_reason: str = ""
+    index: int = 0
+    """The log index from which the change was in effect."""
+
+
+CHANGE_SETS: Final = RecordKind("change_set", ChangeSet)
+
+
+def content_of(state: ClusterState, environment: str, commands: Iterable[c.Command]) -> Content:
+    """Return what the commands of a deployment would change, in their order."""
+    settings = previous = _settings_digest(state, environment)
+    processes = []
+    for command in commands:
+        if command.HasField("put_environment"):
+            settings = command.put_environment.digest
+            continue
+        if command.HasField("activate_version"):
+            activation = command.activate_version
+            process, wanted = activation.process, (activation.version, activation.trigger_on)
+        elif command.HasField("delete_process"):
+            process, wanted = command.delete_process.process, ("", False)
+        else:
+            continue
+        if wanted != (active := _active(state, environment, process)):
+            processes.append(ProcessChange(process, *wanted, *active))
+    return Content(environment, settings, previous, tuple(processes))
+
+
+def outdated_part(state: ClusterState, content: Content) -> str:
+    """Name the part of the environment that another change has replaced; empty if there is none.
+
+    A part that is already as requested is accepted, so that an interrupted approval can be retried.
+    """
+    digest = _settings_digest(state, content.environment)
+    if digest not in (content.previous_settings, content.settings):
+        return "the settings"
+    for item in content.processes:
+        expected = ((item.previous_version, item.trigger_was_on), (item.version, item.trigger_on))
+        if _active(state, content.environment, item.process) not in expected:
+            return f"process {item.process}"
+    return ""
+
+
+def _settings_digest(state: ClusterState, environment: str) -> str:
+    current = state.environments.get(environment)
+    return current.digest if current else ""
+
+
+def _active(state: ClusterState, environment: str, process: str) -> tuple[str, bool]:
+    deployment = state.deployments.get((environment, ProcessName(process)))
+    if deployment is None or deployment.is_deleted:
+        return "", False
+    return deployment.version, deployment.trigger_on

@@ -1,0 +1,38 @@
+"""Compute the diffs of a change set, in a thread because files can be large."""
+
+import asyncio
+from collections.abc import Mapping
+
+import orjson
+
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.definition.resources import environment_export
+from molecule.model.encoding import unified_diff
+from molecule.model.naming.ids import ProcessName, VersionId
+from molecule.node.queries.source_files import SourceQueries
+from molecule.node.tenants.change_sets import ProcessChange
+
+
+async def of_process(state: ClusterState, sources: SourceQueries, change: ProcessChange) -> str:
+    """Return the diff between the files of the previous version and the new one."""
+    sides = []
+    for version in (change.previous_version, change.version):
+        name = (ProcessName(change.process), VersionId(version))
+        package = await sources.package(state.versions[name]) if version else None
+        sides.append(orjson.loads(package)["files"] if package else {})
+    return await asyncio.to_thread(unified_diff.of_files, *sides)
+
+
+async def of_settings(before: bytes, after: bytes) -> str:
+    """Return the diff between two stored settings, formatted as the files that they come from."""
+    return await asyncio.to_thread(
+        lambda: unified_diff.of_files(_settings_files(before), _settings_files(after))
+    )
+
+
+def _settings_files(stored: bytes) -> Mapping[str, str]:
+    if not stored:
+        return {}
+    settings = orjson.loads(stored)
+    path = f"environments/{settings['environment']}.yaml"
+    return {**settings.get("route_files", {}), path: environment_export.format_environment(settings)}

@@ -1,0 +1,152 @@
+"""Hold every deployment to its environment's promotion rule, and record it in the history.
+
+Invariant: `apply`, `promote`, `rollback` and `delete` commit only inside `PromotionGate.deploy`.
+"""
+
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Final, NoReturn
+
+import structlog
+
+from molecule.access.policy import Actor
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Rejected
+from molecule.config import Limits
+from molecule.model.errors import ApprovalRequired, MoleculeError, NeedsFinalize
+from molecule.model.naming.ids import ProcessName, VersionId
+from molecule.node.access import promotion_rules
+from molecule.node.queries.source_files import SourceQueries
+from molecule.node.replication import rejections
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.replication.proposer import GroupResult
+from molecule.node.tenants import change_sets, diffs
+from molecule.node.tenants.change_set_store import ChangeSetStore, new_id
+from molecule.node.tenants.change_sets import ChangeSet, Content, ProcessChange
+from molecule.node.tenants.version_checker import VersionChecker
+from molecule.wire.v1 import commands_pb2 as c
+
+_log = structlog.get_logger()
+
+_DIFF_BYTES_MAX: Final = 8_000
+"""The size of the settings diff that the history keeps. An approver sees all of it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Proposal:
+    """A validated deployment that has not been committed yet."""
+
+    actor: Actor
+    action: str
+    environment: str
+    commands: Sequence[c.Command]
+    reason: str = ""
+    files: Mapping[str, bytes] = field(default_factory=dict)
+    """The request's files, which contain the test cases."""
+    settings: bytes = b""
+    packages: Mapping[str, bytes] = field(default_factory=dict)
+    """The packages that may not be stored yet, by process."""
+
+
+class PromotionGate:
+    """Lets a deployment through, refuses it, or turns it into a request for approval."""
+
+    def __init__(
+        self,
+        *,
+        store: ChangeSetStore,
+        forwarder: Forwarder,
+        sources: SourceQueries,
+        state: Callable[[], ClusterState],
+        limits: Limits,
+    ) -> None:
+        self._store = store
+        self._forwarder = forwarder
+        self._sources = sources
+        self._state = state
+        self._limits = limits
+        self._checker = VersionChecker(limits)
+
+    async def deploy(
+        self, proposal: Proposal, commit: Callable[[], Awaitable[GroupResult]], *, within_s: float
+    ) -> GroupResult:
+        """Return the result of `commit` if the environment's rule allows the proposal now.
+
+        Raises `ChecksFailed`, or `ApprovalRequired` after storing a request.
+        """
+        state, environment = self._state(), proposal.environment
+        content = change_sets.content_of(state, environment, proposal.commands)
+        rule = promotion_rules.rule_of(state, environment)
+        if not content.processes and not content.changes_settings:
+            # Committing could revert a change that was approved in the meantime.
+            return await commit() if rule is None else GroupResult(state.index, ())
+        change = await self._describe(proposal, content)
+        if rule is not None and not self._is_cleared_rollback(change):
+            if rule.checks and content.new_versions:
+                packages = [await self._package(proposal, item) for item in content.new_versions]
+                await self._checker.require(environment, rule.checks, packages, proposal.files)
+                change = replace(change, checks=rule.checks)
+            if rule.approval:
+                await self._request_approval(proposal, change, within_s=within_s)
+        result = await commit()
+        if not any(isinstance(outcome, Rejected) for outcome in result.outcomes):
+            await self._record(proposal.actor, change, index=result.index, within_s=within_s)
+        return result
+
+    async def _describe(self, proposal: Proposal, content: Content) -> ChangeSet:
+        diff = b""
+        if content.changes_settings:
+            current = await self._sources.settings(content.environment)
+            diff = (await diffs.of_settings(current, proposal.settings)).encode()
+        if len(diff) > _DIFF_BYTES_MAX:
+            diff = diff[:_DIFF_BYTES_MAX] + b"\n[truncated]\n"
+        return ChangeSet(
+            id=new_id(),
+            action=proposal.action,
+            content=content,
+            author=proposal.actor.subject,
+            person=proposal.actor.person,
+            reason=proposal.reason[: self._limits.reason_length_max],
+            requested_at_ms=self._store.now_ms(),
+            settings_diff=diff.decode(errors="ignore"),
+        )
+
+    def _is_cleared_rollback(self, change: ChangeSet) -> bool:
+        state, content = self._state(), change.content
+        return change.action == "rollback" and all(
+            promotion_rules.is_cleared(state, content.environment, item.process, item.version)
+            for item in content.processes
+        )
+
+    async def _package(self, proposal: Proposal, item: ProcessChange) -> bytes:
+        name = (ProcessName(item.process), VersionId(item.version))
+        built = proposal.packages.get(item.process)
+        return built or await self._sources.package(self._state().versions[name])
+
+    async def _request_approval(
+        self, proposal: Proposal, change: ChangeSet, *, within_s: float
+    ) -> NoReturn:
+        # A stored version has no effect until it is activated.
+        for command in proposal.commands:
+            if command.HasField("put_version"):
+                result = await self._forwarder.propose_with_retry([command], within_s=within_s)
+                rejections.require_applied(result)
+        request = await self._store.request(
+            proposal.actor, change, proposal.settings, within_s=within_s
+        )
+        raise ApprovalRequired(
+            f"nothing is deployed yet: promotion {request.id} is pending until a user other than "
+            f"{request.person} runs `molecule promotion approve {request.id}`",
+            promotion=request.id,
+        )
+
+    async def _record(
+        self, actor: Actor, change: ChangeSet, *, index: int, within_s: float
+    ) -> None:
+        """Add to the history. The deployment has committed, so a failure is only logged."""
+        try:
+            await self._store.add_to_history(actor, change, index=index, within_s=within_s)
+        except NeedsFinalize:
+            return  # The history starts when the upgrade is finalized.
+        except MoleculeError as error:
+            _log.warning("deployment_not_in_history", index=index, reason=error.message)

@@ -1,0 +1,81 @@
+"""Run the tests, the lint and the owner check of a promotion rule in a subprocess.
+
+The subprocess keeps users' expressions off the node's event loop, and can be killed on a timeout.
+"""
+
+import asyncio
+import base64
+import os
+import subprocess
+import sys
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+import orjson
+
+from molecule.config import Limits
+from molecule.model.errors import ChecksFailed, TestsRequired
+
+_COMMAND: Final = (sys.executable, "-P", "-m", "molecule.rehearsal.version_check")
+_INHERITED: Final = ("PATH", "PYTHONPATH", "LD_LIBRARY_PATH", "HOME", "LANG", "TMPDIR")
+"""The only environment variables that the subprocess gets, because others may hold secrets."""
+_LISTED_MAX: Final = 20
+
+
+class VersionChecker:
+    """Runs one check at a time on this node."""
+
+    def __init__(self, limits: Limits) -> None:
+        self._limits = limits
+        self._turn = asyncio.Lock()
+
+    async def require(
+        self,
+        environment: str,
+        checks: Sequence[str],
+        packages: Sequence[bytes],
+        files: Mapping[str, bytes],
+    ) -> None:
+        """Raise `ChecksFailed` unless all packages pass. The test cases are taken from `files`."""
+        tests = {path: text for path, text in files.items() if path.startswith("tests/")}
+        if "tests" in checks and not tests:
+            raise TestsRequired(
+                f"{environment} requires passing process tests, but the request has no files "
+                "under tests/"
+            )
+        async with self._turn:
+            problems = await asyncio.to_thread(self._run, checks, packages, tests)
+        if problems:
+            unlisted = len(problems) - _LISTED_MAX
+            lines = [*problems[:_LISTED_MAX], *([f"and {unlisted} more"] if unlisted > 0 else [])]
+            summary = f"the change does not meet the promotion rule of {environment}:"
+            raise ChecksFailed("\n".join([summary, *lines]))
+
+    def _run(
+        self, checks: Sequence[str], packages: Sequence[bytes], tests: Mapping[str, bytes]
+    ) -> list[str]:
+        request = {
+            "checks": checks,
+            "packages": [package.decode() for package in packages],
+            "files": {path: base64.b64encode(text).decode() for path, text in tests.items()},
+            "limits": self._limits.model_dump(mode="json"),
+        }
+        # The gateway waits for `worker_reply_ms_max`, which also has to cover the build.
+        timeout_s = self._limits.worker_reply_ms_max * 3 // 4_000
+        try:
+            completed = subprocess.run(  # noqa: S603 - a fixed command
+                _COMMAND,
+                input=orjson.dumps(request),
+                capture_output=True,
+                check=False,
+                timeout=timeout_s,
+                env={name: os.environ[name] for name in _INHERITED if name in os.environ},
+            )
+        except subprocess.TimeoutExpired:
+            advice = "deploy fewer processes at a time, or raise worker_reply_ms_max"
+            return [f"the checks did not finish within {timeout_s} s ({advice})"]
+        if completed.returncode != 0:
+            last = completed.stderr.decode(errors="replace").strip().splitlines()[-1:]
+            return [f"the checks crashed: {' '.join(last) or completed.returncode}"]
+        problems: list[str] = orjson.loads(completed.stdout)
+        return problems
