@@ -178,6 +178,24 @@ class AlreadyExists(Conflict):
     code = "already_exists"
 
 
+class ApprovalRequired(Conflict):
+    """The deployment is stored as a promotion request, which another user must approve."""
+
+    code = "approval_required"
+
+
+class ChecksFailed(Conflict):
+    """A version fails the tests, the lint or the owner check that the environment requires."""
+
+    code = "checks_failed"
+
+
+class TestsRequired(Conflict):
+    """The environment requires passing process tests, and the request contains no test cases."""
+
+    code = "tests_required"
+
+
 class KeyConflict(Conflict):
     """The idempotency key was already used with a different request body."""
 

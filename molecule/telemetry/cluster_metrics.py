@@ -30,6 +30,8 @@ class ClusterGauges:
     in_doubt: Values = field(default_factory=dict)
     in_doubt_oldest_s: Values = field(default_factory=dict)
     quarantined: Values = field(default_factory=dict)
+    environment_usage: Values = field(default_factory=dict)
+    environment_quota: Values = field(default_factory=dict)
     queue_depth: Values = field(default_factory=dict)
     queue_oldest_s: Values = field(default_factory=dict)
     letters: Values = field(default_factory=dict)
@@ -76,6 +78,16 @@ _GAUGES: Final[Mapping[str, tuple[str, Labels, str]]] = {
         ("process",),
         "Age of the oldest unresolved dead letter",
     ),
+    "environment_usage": (
+        "environment_usage",
+        ("environment", "resource"),
+        "An environment's use of `running`, `backlog`, `rate` or `storage_bytes`",
+    ),
+    "environment_quota": (
+        "environment_quota",
+        ("environment", "resource"),
+        "An environment's quota for a resource, if it has one",
+    ),
     "queue_depth": ("queue_depth", ("environment", "queue"), "Items in a cluster queue"),
     "queue_oldest_s": (
         "queue_oldest_seconds",
@@ -101,14 +113,15 @@ class ClusterMetrics:
         self._processes = processes
         self._add_histograms(registry)
         self._queues = LabelLimiter(names_max, width=2)
-        limiters = {"process": processes, "environment": self._queues}
+        environments = LabelLimiter(names_max)
+        limiters = {("environment", "queue"): self._queues, ("environment", "resource"): environments}
         self._gauges = {
             field_name: SnapshotGauge(
                 f"molecule_{name}",
                 f"{text}; reported by the leader.",
                 labels,
                 registry=registry,
-                names=limiters.get(labels[0]),
+                names=processes if labels[0] == "process" else limiters.get(labels),
                 fold=max if name.endswith("_seconds") else total,
             )
             for field_name, (name, labels, text) in _GAUGES.items()

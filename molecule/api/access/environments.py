@@ -1,4 +1,4 @@
-"""Serve `/environments`: list the environments and show their use of the cluster."""
+"""Serve `/environments`: show the environments, and set their quotas and promotion rules."""
 
 from typing import Annotated, Final
 
@@ -6,6 +6,8 @@ from fastapi import APIRouter, Path, Request
 from pydantic import BaseModel, ConfigDict
 from starlette.responses import Response
 
+from molecule.api.http.openapi import request_body_docs
+from molecule.api.schemas.tenants import EnvironmentPage, EnvironmentShape, PromotionRuleBody, QuotaBody
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, parameter_docs
@@ -13,26 +15,6 @@ from molecule.model.access_operations import environments
 
 EnvironmentName = Annotated[str, Path(min_length=1, max_length=256)]
 _SHOW: Final = (FRESH,)
-
-
-class EnvironmentShape(BaseModel):
-    """An environment, and when and by whom its settings were last applied."""
-
-    model_config = ConfigDict(defer_build=True, extra="allow")
-
-    environment: str
-    processes: int
-    applied_at_ms: int
-    applied_by: str
-
-
-class EnvironmentPage(BaseModel):
-    """One page of environments, by name."""
-
-    model_config = ConfigDict(defer_build=True)
-
-    items: list[EnvironmentShape]
-    next: str | None
 
 
 def router(api: ApiContext) -> APIRouter:
@@ -52,7 +34,26 @@ def router(api: ApiContext) -> APIRouter:
         openapi_extra=parameter_docs(_SHOW),
     )
     async def show_environment(request: Request, environment: EnvironmentName) -> Response:
-        """Show an environment."""
+        """Show an environment with its usage, its quota and its promotion rule."""
         return await api.read(request, environments.GET_ENVIRONMENT, name=environment, query=_SHOW)
+
+    @routes.post(
+        "/environments/{environment}/quota",
+        **response_docs(EnvironmentShape),
+        openapi_extra=request_body_docs(QuotaBody),
+    )
+    async def set_quota(request: Request, environment: EnvironmentName) -> Response:
+        """Change the quotas that the body names."""
+        return await api.run_action(request, environments.SET_QUOTA, environment, model=QuotaBody)
+
+    @routes.post(
+        "/environments/{environment}/promotion-rule",
+        **response_docs(EnvironmentShape),
+        openapi_extra=request_body_docs(PromotionRuleBody),
+    )
+    async def set_promotion_rule(request: Request, environment: EnvironmentName) -> Response:
+        """Change the conditions for deploying that the body names."""
+        operation = environments.SET_PROMOTION_RULE
+        return await api.run_action(request, operation, environment, model=PromotionRuleBody)
 
     return routes

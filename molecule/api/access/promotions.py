@@ -9,7 +9,7 @@ from starlette.responses import Response
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter, parameter_docs
-from molecule.api.schemas.requests import ReasonBody
+from molecule.api.schemas.tenants import ChangeBody
 from molecule.model.access_operations import promotions
 
 _Id = Annotated[str, Path(min_length=1, max_length=256)]
@@ -73,7 +73,7 @@ class ChangeSetPage(BaseModel):
 def router(api: ApiContext) -> APIRouter:
     """Build the router for promotions and the deployment history."""
     routes = APIRouter(tags=["promotions"])
-    decision = {**response_docs(ChangeSetShape), "openapi_extra": request_body_docs(ReasonBody)}
+    decision = {**response_docs(ChangeSetShape), "openapi_extra": request_body_docs(ChangeBody)}
 
     @routes.get("/promotions", **response_docs(ChangeSetPage), openapi_extra=parameter_docs(_LIST))
     async def list_promotions(request: Request) -> Response:
@@ -93,13 +93,13 @@ def router(api: ApiContext) -> APIRouter:
     async def approve_promotion(request: Request, promotion: _Id) -> Response:
         """Approve another user's request, which deploys it."""
         operation = promotions.APPROVE_PROMOTION
-        return await api.run_action(request, operation, promotion, model=ReasonBody)
+        return await api.run_action(request, operation, promotion, model=ChangeBody)
 
     @routes.post("/promotions/{promotion}/reject", **decision)
     async def reject_promotion(request: Request, promotion: _Id) -> Response:
         """Reject a request."""
         operation = promotions.REJECT_PROMOTION
-        return await api.run_action(request, operation, promotion, model=ReasonBody)
+        return await api.run_action(request, operation, promotion, model=ChangeBody)
 
     @routes.get(
         "/deployments", **response_docs(ChangeSetPage), openapi_extra=parameter_docs(_HISTORY)

@@ -6,6 +6,7 @@ from typing import Final
 from fastapi import APIRouter, Request
 from starlette.responses import Response
 
+from molecule.api.routes import repository_files
 from molecule.api.http import bodies, query_parameters
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
@@ -54,7 +55,7 @@ def router(api: ApiContext) -> APIRouter:
             message = "the environment is required: /api/v1/apply?environment=NAME"
             raise InvalidInput(message, field="environment")
         body = await bodies.read(request, ApplyBody, limits=limits, limit="package_bytes_max")
-        files = _files(body, limits=limits)
+        files = repository_files.decode(body.files, limits=limits)
         arguments = operations.ApplyArguments(settings_only=query.get("settings_only") == "true")
         if query.get("prune") == "true":
             arguments["prune"] = True
@@ -75,31 +76,3 @@ def router(api: ApiContext) -> APIRouter:
         return await send_files(request, operations.PLAN_APPLY)
 
     return routes
-
-
-def _files(body: ApplyBody, *, limits: Limits) -> dict[str, bytes]:
-    if len(body.files) > limits.files_per_package_max:
-        raise LimitExceeded(
-            limit="files_per_package_max",
-            allowed=limits.files_per_package_max,
-            asked=len(body.files),
-        )
-    return {_validate_path(path): _content(path, file) for path, file in body.files.items()}
-
-
-def _validate_path(path: str) -> str:
-    """Return `path` unchanged, or raise `InvalidInput` if it could escape the repository root."""
-    parts = PurePosixPath(path).parts
-    if not parts or path != "/".join(parts) or {".", ".."} & set(parts) or "\\" in path:
-        message = f"files: {path!r} is not a relative path inside the repository"
-        raise InvalidInput(message, field="files")
-    if not path.isprintable():
-        raise InvalidInput(f"files: {path!r} contains unprintable characters", field="files")
-    return path
-
-
-def _content(path: str, file: str | FileInBase64) -> bytes:
-    try:
-        return file.encode() if isinstance(file, str) else file.content
-    except ValueError as error:
-        raise InvalidInput(f"files.{path}: {error}", field=f"files.{path}") from None

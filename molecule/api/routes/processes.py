@@ -1,10 +1,13 @@
 """Serve `/processes`: inspect, pause, promote and roll back deployed processes."""
 
-from typing import Annotated, Final
+from typing import Any, Annotated, Final
 
 from fastapi import APIRouter, Path, Request
 from starlette.responses import Response
 
+from molecule.api.schemas.requests import ActivationBody
+from molecule.api.http import bodies
+from molecule.api.routes import repository_files
 from molecule.api.http import query_parameters
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
@@ -133,6 +136,18 @@ def _add_actions(routes: APIRouter, api: ApiContext) -> None:
 
 
 def _add_versions(routes: APIRouter, api: ApiContext) -> None:
+    async def activate(
+        request: Request,
+        operation: operations.ActionOperation[Any],
+        process: str,
+        model: type[ActivationBody],
+    ) -> Response:
+        query_parameters.validate(request, (), limits=api.limits)
+        body = await bodies.read(request, model, limits=api.limits, limit="package_bytes_max")
+        arguments = body.model_dump(exclude_none=True, exclude={"files"})
+        files = repository_files.decode(body.files, limits=api.limits)
+        return await api.act(request, operation, process, arguments, files=files)
+
     @routes.post(
         "/processes/{process}/promote",
         **response_docs(Activated),
@@ -140,7 +155,7 @@ def _add_versions(routes: APIRouter, api: ApiContext) -> None:
     )
     async def promote(request: Request, process: ProcessText) -> Response:
         """Promote the active version of a process from one environment to another."""
-        return await api.run_action(request, operations.PROMOTE, process, model=PromoteBody)
+        return await activate(request, operations.PROMOTE, process, PromoteBody)
 
     @routes.post(
         "/processes/{process}/rollback",
@@ -149,7 +164,7 @@ def _add_versions(routes: APIRouter, api: ApiContext) -> None:
     )
     async def rollback(request: Request, process: ProcessText) -> Response:
         """Roll a process back to an earlier version. Running executions stay on their version."""
-        return await api.run_action(request, operations.ROLL_BACK, process, model=RollbackBody)
+        return await activate(request, operations.ROLL_BACK, process, RollbackBody)
 
 
 def _add_deletion(routes: APIRouter, api: ApiContext) -> None:

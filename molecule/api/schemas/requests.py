@@ -299,7 +299,30 @@ class LimitBody(LeverBody):
     )
 
 
-class PromoteBody(_Request):
+class FileInBase64(_Request):
+    """A base64-encoded file, for content that is not UTF-8 text."""
+
+    base64: str
+
+    @property
+    def content(self) -> bytes:
+        """The decoded bytes. Raises `ValueError` if the base64 is invalid."""
+        try:
+            return base64.b64decode(self.base64, validate=True)
+        except binascii.Error as error:
+            raise ValueError(str(error)) from None
+
+
+class ActivationBody(_Request):
+    """The part that a promotion and a rollback have in common."""
+
+    files: dict[str, str | FileInBase64] = Field(
+        default_factory=dict,
+        description="Files under `tests/` by path, if the environment requires passing tests.",
+    )
+
+
+class PromoteBody(ActivationBody):
     """A request to promote a process's active version from one environment to another."""
 
     from_environment: Name
@@ -323,7 +346,7 @@ class PromoteBody(_Request):
     )
 
 
-class RollbackBody(_Request):
+class RollbackBody(ActivationBody):
     """A request to roll a process back to an earlier version."""
 
     environment: Text = Field(
@@ -494,20 +517,6 @@ class ResolveBody(_Request):
             )
             raise ValueError(message)
         return self
-
-
-class FileInBase64(_Request):
-    """A base64-encoded file, for content that is not UTF-8 text."""
-
-    base64: str
-
-    @property
-    def content(self) -> bytes:
-        """The decoded bytes. Raises `ValueError` if the base64 is invalid."""
-        try:
-            return base64.b64decode(self.base64, validate=True)
-        except binascii.Error as error:
-            raise ValueError(str(error)) from None
 
 
 class ApplyBody(_Request):

@@ -7,6 +7,7 @@ from typing import Annotated, Any, Final
 
 from cyclopts import Parameter
 
+from molecule.cli.authoring import required_tests
 from molecule.cli.authoring import plan_output, undeploy
 from molecule.cli.client import output, repository_files
 from molecule.cli.client.api_client import REPOSITORY_TIMEOUT_S, ApiRequest
@@ -78,7 +79,7 @@ def apply(
                 names = ", ".join(entry["process"] for entry in deleted)
                 confirm(f"Delete {names} from {environment}?", assume_yes=yes)
         try:
-            answer = cluster.request(call)
+            result = required_tests.deploy(cluster, call, file)
         except Failure as failure:
             if failure.problem and failure.code is ExitCode.OUTCOME_UNKNOWN:
                 failure.then = (
@@ -86,21 +87,21 @@ def apply(
                 )
             raise
     if plan:
-        return plan_output.show(answer.value, form=shared.output)
-    for warning in answer.value.get("warnings", ()):
+        return plan_output.show(result, form=shared.output)
+    for warning in result.get("warnings", ()):
         output.print_status(f"warning: {warning}")
-    for entry in answer.value.get("deleted", ()):
+    for entry in result.get("deleted", ()):
         output.print_status(f"deleted {entry['process']} from {environment}")
     if settings_only:
         output.print_status(
             f"updated the settings of {environment}; every process stays on its current version"
         )
     if shared.output != "table":
-        output.show(answer.value, form=shared.output)
-    elif answer.value["processes"] or not settings_only:
-        rows = [{**entry, "trigger": _trigger_state(entry)} for entry in answer.value["processes"]]
+        output.show(result, form=shared.output)
+    elif result["processes"] or not settings_only:
+        rows = [{**entry, "trigger": _trigger_state(entry)} for entry in result["processes"]]
         output.print_table(rows, _COLUMNS)
-    _warn_disabled_triggers(answer.value["processes"], environment)
+    _warn_disabled_triggers(result["processes"], environment)
     return ExitCode.DONE
 
 
@@ -148,15 +149,4 @@ def collect_files(folder: Path, environment: str) -> dict[str, Any]:
     paths = settings + [
         path for name in _FOLDERS for path in repository_files.files_under(folder, name)
     ]
-    return {path.relative_to(folder).as_posix(): _content(path) for path in paths}
-
-
-def _content(path: Path) -> str | dict[str, str]:
-    try:
-        content = path.read_bytes()
-    except OSError as error:
-        raise Failure(f"cannot read {path}", why=error.strerror or str(error)) from None
-    try:
-        return content.decode()
-    except UnicodeDecodeError:
-        return {"base64": base64.b64encode(content).decode()}
+    return repository_files.encode(folder, paths)

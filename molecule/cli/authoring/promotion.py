@@ -4,15 +4,28 @@ Invariant: neither request is retried after an unknown outcome, because another 
 changed the active version in the meantime.
 """
 
+from pathlib import Path
 from typing import Annotated, Any
 
 from cyclopts import Parameter
 
+from molecule.cli.client.api_client import REPOSITORY_TIMEOUT_S
+from molecule.cli.authoring import required_tests
 from molecule.cli.client import output, version_lookup
 from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty
 
 _Process = Annotated[str, Parameter(help="Name of the process.")]
+_Repository = Annotated[
+    Path,
+    Parameter(
+        name=["--file", "-f"],
+        help=(
+            "Repository whose tests/ the cluster runs if the environment requires passing tests. "
+            "Default: the current folder."
+        ),
+    ),
+]
 
 
 def promote(
@@ -31,12 +44,13 @@ def promote(
     reason: Annotated[
         str, Parameter(help="Reason for the change, shown by `molecule cluster changes`.")
     ] = "",
+    file: _Repository = Path(),
     shared: CommonOptions = SHARED,
 ) -> None:
     """Activate in one environment the exact version that is active in another."""
     body = {"from_environment": from_, "environment": to}
     body |= non_empty(version=version_lookup.validate_prefix(version), reason=reason)
-    _activate(f"promote {process} from {from_} to {to}", f"{process}/promote", body, shared)
+    _activate(f"promote {process} from {from_} to {to}", f"{process}/promote", body, file, shared)
 
 
 def rollback(
@@ -57,21 +71,22 @@ def rollback(
     reason: Annotated[
         str, Parameter(help="Reason for the change, shown by `molecule cluster changes`.")
     ] = "",
+    file: _Repository = Path(),
     shared: CommonOptions = SHARED,
 ) -> None:
     """Reactivate the previous version of a process."""
     body = non_empty(
         environment=environment, version=version_lookup.validate_prefix(to), reason=reason
     )
-    _activate(f"roll back {process}", f"{process}/rollback", body, shared)
+    _activate(f"roll back {process}", f"{process}/rollback", body, file, shared)
 
 
-def _activate(action: str, path: str, body: dict[str, str], shared: CommonOptions) -> None:
+def _activate(action: str, path: str, body: dict[str, str], folder: Path, shared: CommonOptions) -> None:
     call = ApiRequest(
-        action, "POST", f"{version_lookup.PATH}/{path}", body=body, is_repeatable=False
+        action, "POST", f"{version_lookup.PATH}/{path}", body=body, is_repeatable=False, wait_s=REPOSITORY_TIMEOUT_S
     )
     with shared.cluster() as cluster:
-        result = cluster.request(call).value
+        result = required_tests.deploy(cluster, call, folder)
     output.show(result, form=shared.output)
     for warning in result["warnings"]:
         output.print_status(f"warning: {warning}")

@@ -13,6 +13,7 @@ from typing import Annotated, Any, Final
 
 from cyclopts import Parameter
 
+from molecule.model.encoding import unified_diff
 from molecule.cli.client import output, repository_files, version_lookup
 from molecule.cli.client.api_client import ApiRequest, ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
@@ -136,7 +137,7 @@ def _file_changes(before: DiffSide, after: DiffSide) -> list[dict[str, str]]:
         {
             "file": path,
             "change": _change(path, before.files, after.files),
-            "diff": "".join(_unified_diff(path, before, after)),
+            "diff": unified_diff.of_file(path, before.files.get(path), after.files.get(path), (before.name, after.name)),
         }
         for path in sorted(before.files.keys() | after.files.keys())
         if before.files.get(path) != after.files.get(path)
@@ -157,18 +158,6 @@ def _change(name: str, before: Mapping[str, Any], after: Mapping[str, Any]) -> s
     if name not in before:
         return "added"
     return "changed" if name in after else "removed"
-
-
-def _unified_diff(path: str, before: DiffSide, after: DiffSide) -> Iterator[str]:
-    texts = [side.files.get(path) for side in (before, after)]
-    names = [
-        f"{side.name}/{path}" if text is not None else "/dev/null"
-        for side, text in zip((before, after), texts, strict=True)
-    ]
-    # Split only on line feeds. Other Unicode line breaks may be part of the text.
-    old, new = (list(io.StringIO(text or "", newline="\n")) for text in texts)
-    for line in difflib.unified_diff(old, new, names[0], names[1]):
-        yield line if line.endswith("\n") else f"{line}\n\\ No newline at end of file\n"
 
 
 def _print_diff(

@@ -1,6 +1,7 @@
 """Read the files of a process repository, for commands that work without a cluster."""
 
-from collections.abc import Iterator
+import base64
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
@@ -44,6 +45,18 @@ def files_under(folder: Path, name: str) -> Iterator[Path]:
             what = f"the file name {printable_name} is not valid UTF-8"
             raise Failure(what, hint="rename the file")
         yield path
+
+
+def encode(folder: Path, paths: Iterable[Path]) -> dict[str, str | dict[str, str]]:
+    """Return files in the form of an API request, keyed by their path relative to `folder`."""
+    return {path.relative_to(folder).as_posix(): _encoded(_content(path)) for path in paths}
+
+
+def _encoded(content: bytes) -> str | dict[str, str]:
+    try:
+        return content.decode()
+    except UnicodeDecodeError:
+        return {"base64": base64.b64encode(content).decode()}
 
 
 def format_finding(finding: Finding, folder: Path) -> str:

@@ -75,6 +75,11 @@ for _place, _name, _help in (
         ),
     ),
     (
+        "molecule.cli.access.promotion:history",
+        "history",
+        "Show who deployed what, who approved it, and why.",
+    ),
+    (
         "molecule.cli.authoring.undeploy:delete",
         "delete",
         (

@@ -87,6 +87,17 @@ def storage_bytes(state: ClusterState, environment: str) -> int:
     )
 
 
+def used(state: ClusterState, environment: str, *, time_ms: int) -> dict[str, int]:
+    """Return how much of each quota an environment uses, by the field names of `Quota`."""
+    usage = usage_of(state, environment)
+    return {
+        "running": usage.running,
+        "backlog": usage.backlog,
+        "rate": recent_submissions(state, environment, time_ms=time_ms),
+        "storage_bytes": storage_bytes(state, environment),
+    }
+
+
 def is_at_running_quota(state: ClusterState, environment: str, *, planned: int = 0) -> bool:
     """Return whether no further execution may start, once `planned` more have started."""
     quota = quota_of(state, environment)

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, Protocol
 
+from molecule.cluster.rules import quotas
 from molecule.cluster.state import collection_timers
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
@@ -155,6 +156,7 @@ class ClusterMetricsCollector:
         counts = await _count_executions(state, now_ms)
         voters, alive = len(self._group.configuration.voters), len(self._group.voters_alive())
         depths, oldest_s = _queue_stats(state, now_ms)
+        usage, quota = _environment_stats(state, now_ms)
         letters_oldest_s: dict[Labels, float] = defaultdict(float)
         for process, _, _, at_ms in self._open_dead_letters:
             _keep_older(letters_oldest_s, (process,), now_ms - at_ms)
@@ -166,6 +168,8 @@ class ClusterMetricsCollector:
             in_doubt=counts.in_doubt,
             in_doubt_oldest_s=counts.in_doubt_oldest_s,
             quarantined=counts.quarantined,
+            environment_usage=usage,
+            environment_quota=quota,
             queue_depth=depths,
             queue_oldest_s=oldest_s,
             letters={
@@ -175,6 +179,21 @@ class ClusterMetricsCollector:
             voters={("up",): alive, ("down",): max(0, voters - alive)},
             lags={(peer,): entries for peer, entries in self._group.lags().items()},
         )
+
+
+def _environment_stats(
+    state: ClusterState, now_ms: int
+) -> tuple[dict[Labels, float], dict[Labels, float]]:
+    """Return the usage of each environment, and the quotas that are set, by resource."""
+    usage: dict[Labels, float] = {}
+    limits: dict[Labels, float] = {}
+    for name in state.environments:
+        quota = quotas.quota_of(state, name)
+        for resource, amount in quotas.used(state, name, time_ms=now_ms).items():
+            usage[name, resource] = amount
+            if limit := getattr(quota, resource, 0):
+                limits[name, resource] = limit
+    return usage, limits
 
 
 def _queue_stats(state: ClusterState, now_ms: int) -> tuple[Counter[Labels], dict[Labels, float]]:

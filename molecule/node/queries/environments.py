@@ -1,17 +1,19 @@
-"""Query the environments and their use of the cluster."""
+"""Query the environments, with their usage and their policies."""
 
 from collections.abc import Callable, Mapping
-from typing import Final
+from dataclasses import asdict
 
 from molecule.access import policy
 from molecule.access.grants import Resource
+from molecule.cluster.rules import quotas
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.quota import Quota
 from molecule.model.access_operations import environments
 from molecule.model.errors import NotFound
+from molecule.node.access import promotion_rules
 from molecule.node.access.request_guard import current_caller
+from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.operation_handlers import View, handles_read
-
-_READ: Final = "environment.read"
 
 
 class EnvironmentQueries:
@@ -22,25 +24,37 @@ class EnvironmentQueries:
 
     @handles_read(environments.LIST_ENVIRONMENTS)
     async def _list(self, _name: str, _query: Mapping[str, str]) -> View:
-        state, caller = self._state(), current_caller()
-        names = sorted(state.environments)
-        visible = (name for name in names if policy.allows(caller, _READ, Resource(name)))
-        return {"items": [_view(state, name) for name in visible], "next": None}
+        state, permission = self._state(), environments.LIST_ENVIRONMENTS.permission
+        items = [
+            _view(state, name)
+            for name in sorted(state.environments)
+            if policy.allows(current_caller(), permission, Resource(name))
+        ]
+        return {"items": items, "next": None}
 
     @handles_read(environments.GET_ENVIRONMENT)
     async def _get(self, name: str, _query: Mapping[str, str]) -> View:
-        policy.require(current_caller(), _READ, Resource(name))
-        state = self._state()
-        if name not in state.environments:
-            raise NotFound(f"there is no environment {name}: `molecule apply` creates one")
-        return _view(state, name)
+        require_environment(self._state(), name)
+        return _view(self._state(), name)
+
+
+def require_environment(state: ClusterState, name: str) -> None:
+    """Raise `NotFound` unless the environment exists."""
+    if name not in state.environments:
+        raise NotFound(f"there is no environment {name}: `molecule apply` creates one")
 
 
 def _view(state: ClusterState, name: str) -> View:
     environment = state.environments[name]
+    quota = asdict(quotas.quota_of(state, name) or Quota())
+    rule = promotion_rules.rule_of(state, name) or promotion_rules.PromotionRule()
     return {
         "environment": name,
         "processes": len(state.deployed_in(name)),
         "applied_at_ms": environment.put_at_ms,
         "applied_by": environment.actor,
+        "rate_per_ms": quota.pop("rate_per_ms"),
+        "usage": quotas.used(state, name, time_ms=max(wall_ms(), state.time_ms)),
+        "quota": quota,
+        "promotion_rule": [condition for condition, is_on in asdict(rule).items() if is_on],
     }

@@ -60,8 +60,8 @@ ERRORS: Final[Mapping[str, tuple[type[MoleculeError], str]]] = {
     "quota_tenant_share": (
         Overloaded,
         (
-            "environment {environment} has used up its share of the cluster's backlog "
-            "(tenant_share): retry when some of its executions have finished"
+            "environment {environment} has reached its tenant_share of the cluster's backlog: "
+            "retry when some of its executions have finished"
         ),
     ),
     "quota_backlog": (

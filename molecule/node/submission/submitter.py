@@ -12,6 +12,9 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 
+from molecule.cluster.rules import quotas
+from molecule.model.errors import Forbidden
+from molecule.node.access import promotion_rules
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.rules import maintenance_mode
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
@@ -347,6 +350,14 @@ class Submitter:
         version = state.versions.get((process, version_id))
         if version is None:
             raise NotFound(f"process {process} has no version {version_id}")
+        environment = deployment.environment
+        if version_id != deployment.version and not promotion_rules.is_cleared(
+            state, environment, process, version_id
+        ):
+            raise Forbidden(
+                f"version {version_id} of {process} has not met the promotion rule of "
+                f"{environment}: promote it first, or use the active version"
+            )
         return deployment, version
 
     async def _evaluate_keys(

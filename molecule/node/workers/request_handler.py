@@ -7,6 +7,7 @@ commands, the state machine checks this when it applies them.
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, Final
 
+from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.handlers import submission_commands
 from molecule.cluster.rules import fencing, item_queues
@@ -106,10 +107,12 @@ class WorkerStateReader:
         fill every disk.
         """
         state = self._state()
+        time_ms = max(wall_ms(), state.time_ms)
         for submission in submissions:
             name = (submission.environment, ProcessName(submission.process))
             may_fire = fencing.may_fire(state, name, submission.trigger_token)
-            if not (may_fire and submission_commands.is_overloaded(state, submission)):
+            is_full = submission_commands.is_overloaded(state, submission, time_ms=time_ms)
+            if not (may_fire and is_full):
                 return
         if submissions:
             raise Overloaded(f"too many executions of {submissions[0].process} are open")

@@ -52,6 +52,10 @@ FACTS: Mapping[str, str | int | bool] = {
     "rules": 6,
     "alert": "a1",
     "silence": "s1",
+    "allowed": 3,
+    "retry_after_ms": 5,
+    "kind": "user",
+    "name": "ada",
 }
 
 

@@ -1,0 +1,69 @@
+"""Define the request and response models for environments, quotas and promotion rules."""
+
+from typing import Annotated
+
+from pydantic import BaseModel, ConfigDict, Field
+
+_Count = Annotated[int, Field(ge=0, le=1_000_000_000)]
+
+
+class ChangeBody(BaseModel):
+    """A request that carries the reason for a change."""
+
+    model_config = ConfigDict(defer_build=True, extra="forbid", frozen=True, strict=True)
+
+    reason: str = Field("", description="Reason for the change.")
+
+
+class QuotaBody(ChangeBody):
+    """The quotas to change. A quota of 0 is removed."""
+
+    running: _Count | None = Field(None, description="Executions that may run at once.")
+    backlog: _Count | None = Field(None, description="Unfinished executions.")
+    rate: _Count | None = Field(None, description="Submissions in `rate_per_ms`.")
+    rate_per_ms: int | None = Field(None, ge=1, le=86_400_000, description="Default: 1 second.")
+    storage_bytes: int | None = Field(None, ge=0, le=2**53, description="Stored data.")
+
+
+class PromotionRuleBody(ChangeBody):
+    """The conditions for deploying to turn on or off."""
+
+    approval: bool | None = Field(None, description="A user other than the author approves.")
+    tests: bool | None = Field(None, description="Each new version has tests, and they pass.")
+    lint: bool | None = Field(None, description="Each new version has no lint warning.")
+    owner: bool | None = Field(None, description="Each new version names an owner.")
+
+
+class UsageShape(BaseModel):
+    """The amounts that quotas limit. Submissions are counted in `rate` only under a rate quota."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    running: int
+    backlog: int
+    rate: int
+    storage_bytes: int
+
+
+class EnvironmentShape(BaseModel):
+    """An environment, and when and by whom its settings were last applied."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    environment: str
+    processes: int
+    applied_at_ms: int
+    applied_by: str
+    usage: UsageShape
+    quota: UsageShape = Field(description="The limit for each usage; 0 means no limit.")
+    rate_per_ms: int = Field(description="The period of the rate quota.")
+    promotion_rule: list[str] = Field(description="The conditions for deploying.")
+
+
+class EnvironmentPage(BaseModel):
+    """One page of environments, by name."""
+
+    model_config = ConfigDict(defer_build=True)
+
+    items: list[EnvironmentShape]
+    next: str | None
