@@ -31,7 +31,8 @@ _VIEWER: Final = _permissions(
     metrics="read",
     node="list read checkup plan_drain",
     postmortem="list read",
-    process="list list_held read",
+    process="list list_held read history",
+    promotion="list read",
     queue="list items",
     retention="read",
     route="list read",
@@ -67,7 +68,7 @@ _DESIGNER: Final = _permissions(process="dry_run log_level")
 _DEPLOYER: Final = _permissions(
     credential="set delete",
     process="promote rollback",
-    promotion="approve",
+    promotion="approve reject",
 )
 _AUDITOR: Final = _permissions(
     audit="list verify export", grant="list", role="list read", user="list read"

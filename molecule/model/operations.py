@@ -150,6 +150,7 @@ PROMOTE = ActionOperation(
     "promote",
     PromoteArguments,
     idempotent=False,
+    needs_worker=True,
     permission="process.promote",
     scope=Scope.PROMOTION,
 )
@@ -157,6 +158,7 @@ ROLL_BACK = ActionOperation(
     "rollback",
     RollbackArguments,
     idempotent=False,
+    needs_worker=True,
     permission="process.rollback",
     scope=Scope.PROCESS,
 )

@@ -10,6 +10,7 @@ from typing import Any
 
 import orjson
 
+from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
@@ -52,8 +53,10 @@ class Deployer:
         ask_worker: AskWorker,
         state: Callable[[], ClusterState],
         sources: SourceQueries,
+        gate: PromotionGate,
         limits: Limits,
     ) -> None:
+        self._gate = gate
         self._state = state
         self._sources = sources
         self._forwarder = forwarder
@@ -70,6 +73,7 @@ class Deployer:
             within_s=call.within_s,
             settings_only=bool(call.arguments.get("settings_only")),
             prune=bool(call.arguments.get("prune")),
+            reason=call.reason,
         )
         await call.wait_until_visible()
         return result
@@ -83,6 +87,7 @@ class Deployer:
         within_s: float,
         settings_only: bool = False,
         prune: bool = False,
+        reason: str = "",
     ) -> Mapping[str, Any]:
         """Deploy the files of a user's repository to `environment`.
 
@@ -101,7 +106,12 @@ class Deployer:
         # Deletions precede activations, because they may release a listener's path.
         commands[1:1] = [undeploy.delete_command(actor, deployment) for deployment in pruned]
         entries = deploy_batches.split(self._state(), commands, self._limits)
-        result = await deploy_batches.commit(self._forwarder, entries, within_s=within_s)
+        packages = {built.process: built.package for built in reply.versions}
+        result = await self._gate.deploy(
+            Proposal(actor, "apply", environment, commands, reason, files, reply.environment_settings, packages),
+            lambda: deploy_batches.commit(self._forwarder, entries, within_s=within_s),
+            within_s=within_s,
+        )
         for outcome in result.outcomes:
             if isinstance(outcome, Rejected) and outcome.reason == "overtaken":
                 raise OutcomeUnknown(
@@ -330,14 +340,7 @@ class Deployer:
     ) -> list[c.Command]:
         wire_actor = wire_conversion.actor_to_wire(actor)
         settings = reply.environment_settings
-        put = c.PutEnvironment(
-            environment=environment,
-            settings=await self._payloads.payload(settings),
-            digest=hashlib.sha256(settings).hexdigest(),
-            drivers=required_software.drivers(orjson.loads(settings)["connections"]),
-            actor=wire_actor,
-        )
-        commands = [c.Command(version=1, put_environment=put)]
+        commands = [await settings_command(wire_actor, environment, settings, self._payloads)]
         state = self._state()
         for built in self._activation_order(environment, reply.versions):
             name = ProcessName(built.process)
@@ -368,6 +371,20 @@ class Deployer:
                 commands.append(c.Command(version=1, put_version=version))
             commands.append(c.Command(version=1, activate_version=activate))
         return commands
+
+
+async def settings_command(
+    actor: c.Actor, environment: str, settings: bytes, payloads: PayloadStore
+) -> c.Command:
+    """Store an environment's settings, and return the command that applies them."""
+    put = c.PutEnvironment(
+        environment=environment,
+        settings=await payloads.payload(settings),
+        digest=hashlib.sha256(settings).hexdigest(),
+        drivers=required_software.drivers(orjson.loads(settings)["connections"]),
+        actor=actor,
+    )
+    return c.Command(version=1, put_environment=put)
 
 
 def _findings(faults: Iterable[w.FoundFault]) -> tuple[Finding, ...]:

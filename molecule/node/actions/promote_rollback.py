@@ -7,11 +7,12 @@ Invariant: the command is never retried after an unknown outcome, because that c
 that an operator made in between.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 import orjson
 
+from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.access.policy import Actor
 from molecule.cluster.rules import placement
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
@@ -47,6 +48,8 @@ class _Activation:
     version: Version
     active: Deployment | None
     reason: str
+    action: str
+    files: Mapping[str, bytes]
 
 
 class VersionActions:
@@ -59,8 +62,10 @@ class VersionActions:
         forwarder: Forwarder,
         sources: SourceQueries,
         state: Callable[[], ClusterState],
+        gate: PromotionGate,
         limits: Limits,
     ) -> None:
+        self._gate = gate
         self._node = node
         self._forwarder = forwarder
         self._sources = sources
@@ -69,12 +74,12 @@ class VersionActions:
 
     @handles_action(operations.PROMOTE)
     async def _handle_promote(self, call: ActionCall[operations.PromoteArguments]) -> View:
-        result = await self.promote(call.actor, call.name, call.arguments, within_s=call.within_s)
+        result = await self.promote(call.actor, call.name, call.arguments, within_s=call.within_s, files=call.files)
         await call.wait_until_visible()
         return result
 
     async def promote(
-        self, actor: Actor, process: str, fields: operations.PromoteArguments, *, within_s: float
+        self, actor: Actor, process: str, fields: operations.PromoteArguments, *, within_s: float, files: Mapping[str, bytes] | None = None
     ) -> JsonObject:
         """Activate in one environment the version that is active in another."""
         state, name = self._state(), ProcessName(process)
@@ -96,6 +101,8 @@ class VersionActions:
             state.versions[name, source_deployment.version],
             None if current is None or current.is_deleted else current,
             change_reason.read(fields, self._limits),
+            "promote",
+            files or {},
         )
         _check_expected_version(activation, fields)
         fit = await self._check_fit(activation)
@@ -116,12 +123,12 @@ class VersionActions:
 
     @handles_action(operations.ROLL_BACK)
     async def _handle_roll_back(self, call: ActionCall[operations.RollbackArguments]) -> View:
-        result = await self.roll_back(call.actor, call.name, call.arguments, within_s=call.within_s)
+        result = await self.roll_back(call.actor, call.name, call.arguments, within_s=call.within_s, files=call.files)
         await call.wait_until_visible()
         return result
 
     async def roll_back(
-        self, actor: Actor, process: str, fields: operations.RollbackArguments, *, within_s: float
+        self, actor: Actor, process: str, fields: operations.RollbackArguments, *, within_s: float, files: Mapping[str, bytes] | None = None
     ) -> JsonObject:
         """Activate the previously active version, or the one named in `fields`."""
         state, name = self._state(), ProcessName(process)
@@ -137,7 +144,7 @@ class VersionActions:
         target = target or active.former[0].version
         version = find_version(state, name, target)
         reason = change_reason.read(fields, self._limits)
-        activation = _Activation(active.environment, version, active, reason)
+        activation = _Activation(active.environment, version, active, reason, "rollback", files or {})
         _check_expected_version(activation, fields)
         fit = await self._check_fit(activation)
         return await self._activate(actor, activation, fit, within_s=within_s)
@@ -175,10 +182,11 @@ class VersionActions:
             replaces=active.version if active else "",
             reason=activation.reason,
         )
-        result = await self._forwarder.propose_with_retry(
-            [c.Command(version=1, activate_version=command)],
+        commands = [c.Command(version=1, activate_version=command)]
+        result = await self._gate.deploy(
+            Proposal(actor, activation.action, activation.environment, commands, activation.reason, activation.files),
+            lambda: self._forwarder.propose_with_retry(commands, within_s=within_s, repeat_unknown=False),
             within_s=within_s,
-            repeat_unknown=False,
         )
         rejections.require_applied(
             result, process=version.process, environment=activation.environment

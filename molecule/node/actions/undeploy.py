@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Collection, Mapping
 
+from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.access.policy import Actor
 from molecule.cluster.rules import listener_routes, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
@@ -27,8 +28,10 @@ class ProcessDeleter:
         forwarder: Forwarder,
         sources: SourceQueries,
         state: Callable[[], ClusterState],
+        gate: PromotionGate,
         limits: Limits,
     ) -> None:
+        self._gate = gate
         self._forwarder = forwarder
         self._sources = sources
         self._state = state
@@ -43,8 +46,11 @@ class ProcessDeleter:
         deployment = await self._check(call)
         view = deletion_view(self._state(), deployment)
         reason = change_reason.read(call.arguments, self._limits)
-        result = await self._forwarder.propose_with_retry(
-            [delete_command(call.actor, deployment, reason=reason)], within_s=call.within_s
+        commands = [delete_command(call.actor, deployment, reason=reason)]
+        result = await self._gate.deploy(
+            Proposal(call.actor, "delete", deployment.environment, commands, reason),
+            lambda: self._forwarder.propose_with_retry(commands, within_s=call.within_s),
+            within_s=call.within_s,
         )
         rejections.require_applied(result, process=deployment.process)
         await call.wait_until_visible()

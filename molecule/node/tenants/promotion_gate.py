@@ -11,7 +11,7 @@ import structlog
 
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.command_outcome import Rejected
+from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.config import Limits
 from molecule.model.errors import ApprovalRequired, MoleculeError, NeedsFinalize
 from molecule.model.naming.ids import ProcessName, VersionId
@@ -79,7 +79,8 @@ class PromotionGate:
         rule = promotion_rules.rule_of(state, environment)
         if not content.processes and not content.changes_settings:
             # Committing could revert a change that was approved in the meantime.
-            return await commit() if rule is None else GroupResult(state.index, ())
+            unchanged = GroupResult(state.index, tuple(Applied() for _ in proposal.commands))
+            return await commit() if rule is None else unchanged
         change = await self._describe(proposal, content)
         if rule is not None and not self._is_cleared_rollback(change):
             if rule.checks and content.new_versions:

@@ -3,6 +3,9 @@
 from collections.abc import Mapping
 from typing import Any
 
+from molecule.node.clocks.cluster_clock import wall_ms
+from molecule.node.access.record_store import RecordStore
+from molecule.node.wiring.tenants import build_tenants
 from molecule.access.policy import ADMIN
 from molecule.component.registry import discover
 from molecule.node.actions.apply_plan import ApplyPlanner
@@ -56,7 +59,16 @@ class Site:
         self.sources = SourceQueries(
             state=lambda: node.state, read=packages.read, ask_worker=self.ask_worker
         )
+        self.tenants = build_tenants(
+            state=lambda: node.state,
+            records=RecordStore(lambda: node.state, node.forwarder, wall_ms),
+            forwarder=node.forwarder,
+            payloads=node.payloads,
+            sources=self.sources,
+            limits=node.limits,
+        )
         self.deploy = Deployer(
+            gate=self.tenants.gate,
             forwarder=node.forwarder,
             payloads=node.payloads,
             ask_worker=self.ask_worker,
@@ -69,6 +81,7 @@ class Site:
         )
 
         self.versions = VersionActions(
+            gate=self.tenants.gate,
             node="n1",
             forwarder=forwarder or node.forwarder,
             sources=self.sources,

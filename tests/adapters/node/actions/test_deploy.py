@@ -34,6 +34,7 @@ def make_deployer(node: OneNode, limits: Limits | None = None) -> Deployer:
         ask_worker=node.ask_worker,
         state=lambda: node.state,
         sources=Site(node).sources,
+        gate=Site(node).tenants.gate,
         limits=limits or node.limits,
     )
 

@@ -1,0 +1,48 @@
+"""Construct the promotion gate, and the handlers for quotas, promotions and deployment history."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.config import Limits
+from molecule.node.access.record_store import RecordStore
+from molecule.node.actions.promotions import PromotionActions
+from molecule.node.clocks.cluster_clock import wall_ms
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.queries.source_files import SourceQueries
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.tenants.change_set_queries import ChangeSetQueries
+from molecule.node.tenants.change_set_store import ChangeSetStore
+from molecule.node.tenants.policy_actions import EnvironmentPolicyActions
+from molecule.node.tenants.promotion_gate import PromotionGate
+
+
+@dataclass(frozen=True, slots=True)
+class TenantComponents:
+    """The gate that every deployment passes, and the owners of read and action handlers."""
+
+    gate: PromotionGate
+    handlers: tuple[object, ...]
+
+
+def build_tenants(
+    *,
+    state: Callable[[], ClusterState],
+    records: RecordStore,
+    forwarder: Forwarder,
+    payloads: PayloadStore,
+    sources: SourceQueries,
+    limits: Limits,
+) -> TenantComponents:
+    """Construct this node's components for environments as tenants."""
+    store = ChangeSetStore(records, wall_ms)
+    return TenantComponents(
+        PromotionGate(store=store, forwarder=forwarder, sources=sources, state=state, limits=limits),
+        (
+            EnvironmentPolicyActions(records, state),
+            ChangeSetQueries(store, sources, state),
+            PromotionActions(
+                store=store, forwarder=forwarder, payloads=payloads, state=state, limits=limits
+            ),
+        ),
+    )
