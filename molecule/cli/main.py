@@ -114,6 +114,12 @@ _COMMANDS: Final = (
         _CLUSTER,
     ),
     (
+        "promotion",
+        "molecule.cli.access.promotion:app",
+        "Review, approve and reject requested deployments.",
+        _CLUSTER,
+    ),
+    (
         "execution",
         "molecule.cli.commands.execution_actions:app",
         "Submit, inspect, signal, cancel and retry executions.",

@@ -114,7 +114,10 @@ class ClusterMetrics:
         self._add_histograms(registry)
         self._queues = LabelLimiter(names_max, width=2)
         environments = LabelLimiter(names_max)
-        limiters = {("environment", "queue"): self._queues, ("environment", "resource"): environments}
+        limiters: dict[Labels, LabelLimiter] = {
+            ("environment", "queue"): self._queues,
+            ("environment", "resource"): environments,
+        }
         self._gauges = {
             field_name: SnapshotGauge(
                 f"molecule_{name}",

@@ -3,14 +3,17 @@
 from typing import Annotated, Final
 
 from fastapi import APIRouter, Path, Request
-from pydantic import BaseModel, ConfigDict
 from starlette.responses import Response
 
-from molecule.api.http.openapi import request_body_docs
-from molecule.api.schemas.tenants import EnvironmentPage, EnvironmentShape, PromotionRuleBody, QuotaBody
 from molecule.api.http.api_context import ApiContext
-from molecule.api.http.openapi import response_docs
+from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, parameter_docs
+from molecule.api.schemas.tenants import (
+    EnvironmentPage,
+    EnvironmentShape,
+    PromotionRuleBody,
+    QuotaBody,
+)
 from molecule.model.access_operations import environments
 
 EnvironmentName = Annotated[str, Path(min_length=1, max_length=256)]

@@ -1,23 +1,21 @@
 """Serve `/apply` and `/environments`: deploy and export repository files."""
 
-from pathlib import PurePosixPath
 from typing import Final
 
 from fastapi import APIRouter, Request
 from starlette.responses import Response
 
-from molecule.api.routes import repository_files
 from molecule.api.http import bodies, query_parameters
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, Parameter
+from molecule.api.routes import repository_files
 from molecule.api.routes.processes import ProcessText
-from molecule.api.schemas.requests import ApplyBody, FileInBase64
+from molecule.api.schemas.requests import ApplyBody
 from molecule.api.schemas.responses import Applied
 from molecule.api.schemas.versions import ApplyPlanShape, EnvironmentFiles
-from molecule.config import Limits
 from molecule.model import operations
-from molecule.model.errors import InvalidInput, LimitExceeded
+from molecule.model.errors import InvalidInput
 
 _APPLY: Final = (
     Parameter("environment", "Environment to apply the files to. Required."),

@@ -1,18 +1,17 @@
 """Serve `/processes`: inspect, pause, promote and roll back deployed processes."""
 
-from typing import Any, Annotated, Final
+from typing import Annotated, Any, Final
 
 from fastapi import APIRouter, Path, Request
 from starlette.responses import Response
 
-from molecule.api.schemas.requests import ActivationBody
-from molecule.api.http import bodies
-from molecule.api.routes import repository_files
-from molecule.api.http import query_parameters
+from molecule.api.http import bodies, query_parameters
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
+from molecule.api.routes import repository_files
 from molecule.api.schemas.requests import (
+    ActivationBody,
     LogLevelBody,
     PauseBody,
     PromoteBody,

@@ -41,7 +41,9 @@ def list_(*, page: PageOptions = PAGE, shared: CommonOptions = SHARED) -> None:
 @app.command
 def show(environment: EnvironmentName, *, shared: CommonOptions = SHARED) -> None:
     """Show an environment's usage, quotas and promotion rule."""
-    print_environment(ApiRequest(f"show {environment}", "GET", environment_path(environment)), shared)
+    print_environment(
+        ApiRequest(f"show {environment}", "GET", environment_path(environment)), shared
+    )
 
 
 def print_environment(request: ApiRequest, shared: CommonOptions) -> None:

@@ -31,7 +31,9 @@ def quota(
     body: dict[str, Any] = {"running": running, "backlog": backlog}
     body |= _parse_rate(rate) if rate else {}
     body |= {"storage_bytes": _parse_size(storage)} if storage else {}
-    _update(environment, "quota", dict.fromkeys(_LIMITS * clear, 0), body, reason, shared)
+    _update(
+        environment, "quota", dict.fromkeys(_LIMITS * clear, 0), body, reason=reason, shared=shared
+    )
 
 
 def promotion(
@@ -57,7 +59,7 @@ def promotion(
     """Change the conditions for deploying to an environment."""
     body = {"approval": approval, "tests": tests, "lint": lint, "owner": owner}
     cleared = dict.fromkeys(_CONDITIONS * clear, False)
-    _update(environment, "promotion-rule", cleared, body, reason, shared)
+    _update(environment, "promotion-rule", cleared, body, reason=reason, shared=shared)
 
 
 def _update(
@@ -65,6 +67,7 @@ def _update(
     policy: str,
     cleared: Mapping[str, Any],
     options: Mapping[str, Any],
+    *,
     reason: str,
     shared: CommonOptions,
 ) -> None:

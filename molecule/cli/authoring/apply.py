@@ -1,14 +1,12 @@
 """The `molecule apply` command: deploy a process repository to one environment."""
 
-import base64
 from dataclasses import replace
 from pathlib import Path
 from typing import Annotated, Any, Final
 
 from cyclopts import Parameter
 
-from molecule.cli.authoring import required_tests
-from molecule.cli.authoring import plan_output, undeploy
+from molecule.cli.authoring import plan_output, required_tests, undeploy
 from molecule.cli.client import output, repository_files
 from molecule.cli.client.api_client import REPOSITORY_TIMEOUT_S, ApiRequest
 from molecule.cli.client.failures import ExitCode, Failure

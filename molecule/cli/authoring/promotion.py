@@ -9,10 +9,9 @@ from typing import Annotated, Any
 
 from cyclopts import Parameter
 
-from molecule.cli.client.api_client import REPOSITORY_TIMEOUT_S
 from molecule.cli.authoring import required_tests
 from molecule.cli.client import output, version_lookup
-from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.api_client import REPOSITORY_TIMEOUT_S, ApiRequest
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty
 
 _Process = Annotated[str, Parameter(help="Name of the process.")]
@@ -81,9 +80,16 @@ def rollback(
     _activate(f"roll back {process}", f"{process}/rollback", body, file, shared)
 
 
-def _activate(action: str, path: str, body: dict[str, str], folder: Path, shared: CommonOptions) -> None:
+def _activate(
+    action: str, path: str, body: dict[str, str], folder: Path, shared: CommonOptions
+) -> None:
     call = ApiRequest(
-        action, "POST", f"{version_lookup.PATH}/{path}", body=body, is_repeatable=False, wait_s=REPOSITORY_TIMEOUT_S
+        action,
+        "POST",
+        f"{version_lookup.PATH}/{path}",
+        body=body,
+        is_repeatable=False,
+        wait_s=REPOSITORY_TIMEOUT_S,
     )
     with shared.cluster() as cluster:
         result = required_tests.deploy(cluster, call, folder)

@@ -4,20 +4,18 @@ Each side is either a version stored in the cluster or the version that `apply` 
 folder.
 """
 
-import difflib
-import io
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Annotated, Any, Final
 
 from cyclopts import Parameter
 
-from molecule.model.encoding import unified_diff
 from molecule.cli.client import output, repository_files, version_lookup
 from molecule.cli.client.api_client import ApiRequest, ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions
+from molecule.model.encoding import unified_diff
 
 _STEP_COLUMNS: Final = ("change", "step", "type", "effect", "connection")
 _VERSION_HELP: Final = "Version to compare: a hash prefix, or an environment where it is active."
@@ -137,7 +135,9 @@ def _file_changes(before: DiffSide, after: DiffSide) -> list[dict[str, str]]:
         {
             "file": path,
             "change": _change(path, before.files, after.files),
-            "diff": unified_diff.of_file(path, before.files.get(path), after.files.get(path), (before.name, after.name)),
+            "diff": unified_diff.of_file(
+                path, before.files.get(path), after.files.get(path), (before.name, after.name)
+            ),
         }
         for path in sorted(before.files.keys() | after.files.keys())
         if before.files.get(path) != after.files.get(path)

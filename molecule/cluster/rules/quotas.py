@@ -168,5 +168,6 @@ def _interval_ns(quota: Quota) -> int:
 
 
 def _rejected(name: str, allowed: int, retry_after_ms: int) -> Rejected:
-    facts = {"quota": name, "allowed": allowed, "retry_after_ms": retry_after_ms}
-    return Rejected("overloaded", facts)
+    return Rejected(
+        "overloaded", {"quota": name, "allowed": allowed, "retry_after_ms": retry_after_ms}
+    )

@@ -10,7 +10,6 @@ from typing import Any
 
 import orjson
 
-from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
@@ -38,6 +37,7 @@ from molecule.node.replication import rejections, upgrade_guard, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.upgrade_guard import FINALIZE_COMMAND
 from molecule.node.submission.submitter import AskWorker
+from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -108,7 +108,16 @@ class Deployer:
         entries = deploy_batches.split(self._state(), commands, self._limits)
         packages = {built.process: built.package for built in reply.versions}
         result = await self._gate.deploy(
-            Proposal(actor, "apply", environment, commands, reason, files, reply.environment_settings, packages),
+            Proposal(
+                actor,
+                "apply",
+                environment,
+                commands,
+                reason,
+                files,
+                reply.environment_settings,
+                packages,
+            ),
             lambda: deploy_batches.commit(self._forwarder, entries, within_s=within_s),
             within_s=within_s,
         )

@@ -12,7 +12,6 @@ from dataclasses import dataclass
 
 import orjson
 
-from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.access.policy import Actor
 from molecule.cluster.rules import placement
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
@@ -37,6 +36,7 @@ from molecule.node.queries.source_files import (
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.submitter import find_deployment
+from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.wire.v1 import commands_pb2 as c
 
 
@@ -74,12 +74,20 @@ class VersionActions:
 
     @handles_action(operations.PROMOTE)
     async def _handle_promote(self, call: ActionCall[operations.PromoteArguments]) -> View:
-        result = await self.promote(call.actor, call.name, call.arguments, within_s=call.within_s, files=call.files)
+        result = await self.promote(
+            call.actor, call.name, call.arguments, within_s=call.within_s, files=call.files
+        )
         await call.wait_until_visible()
         return result
 
     async def promote(
-        self, actor: Actor, process: str, fields: operations.PromoteArguments, *, within_s: float, files: Mapping[str, bytes] | None = None
+        self,
+        actor: Actor,
+        process: str,
+        fields: operations.PromoteArguments,
+        *,
+        within_s: float,
+        files: Mapping[str, bytes] | None = None,
     ) -> JsonObject:
         """Activate in one environment the version that is active in another."""
         state, name = self._state(), ProcessName(process)
@@ -123,12 +131,20 @@ class VersionActions:
 
     @handles_action(operations.ROLL_BACK)
     async def _handle_roll_back(self, call: ActionCall[operations.RollbackArguments]) -> View:
-        result = await self.roll_back(call.actor, call.name, call.arguments, within_s=call.within_s, files=call.files)
+        result = await self.roll_back(
+            call.actor, call.name, call.arguments, within_s=call.within_s, files=call.files
+        )
         await call.wait_until_visible()
         return result
 
     async def roll_back(
-        self, actor: Actor, process: str, fields: operations.RollbackArguments, *, within_s: float, files: Mapping[str, bytes] | None = None
+        self,
+        actor: Actor,
+        process: str,
+        fields: operations.RollbackArguments,
+        *,
+        within_s: float,
+        files: Mapping[str, bytes] | None = None,
     ) -> JsonObject:
         """Activate the previously active version, or the one named in `fields`."""
         state, name = self._state(), ProcessName(process)
@@ -144,7 +160,9 @@ class VersionActions:
         target = target or active.former[0].version
         version = find_version(state, name, target)
         reason = change_reason.read(fields, self._limits)
-        activation = _Activation(active.environment, version, active, reason, "rollback", files or {})
+        activation = _Activation(
+            active.environment, version, active, reason, "rollback", files or {}
+        )
         _check_expected_version(activation, fields)
         fit = await self._check_fit(activation)
         return await self._activate(actor, activation, fit, within_s=within_s)
@@ -184,8 +202,17 @@ class VersionActions:
         )
         commands = [c.Command(version=1, activate_version=command)]
         result = await self._gate.deploy(
-            Proposal(actor, activation.action, activation.environment, commands, activation.reason, activation.files),
-            lambda: self._forwarder.propose_with_retry(commands, within_s=within_s, repeat_unknown=False),
+            Proposal(
+                actor,
+                activation.action,
+                activation.environment,
+                commands,
+                activation.reason,
+                activation.files,
+            ),
+            lambda: self._forwarder.propose_with_retry(
+                commands, within_s=within_s, repeat_unknown=False
+            ),
             within_s=within_s,
         )
         rejections.require_applied(

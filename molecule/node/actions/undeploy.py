@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Collection, Mapping
 
-from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.access.policy import Actor
 from molecule.cluster.rules import listener_routes, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
@@ -16,6 +15,7 @@ from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication import rejections, upgrade_guard, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.submitter import find_deployment
+from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.wire.v1 import commands_pb2 as c
 
 

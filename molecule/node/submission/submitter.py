@@ -12,9 +12,6 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 
-from molecule.cluster.rules import quotas
-from molecule.model.errors import Forbidden
-from molecule.node.access import promotion_rules
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.rules import maintenance_mode
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
@@ -22,6 +19,7 @@ from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.config import Limits
 from molecule.model.errors import (
     Conflict,
+    Forbidden,
     InvalidInput,
     LimitExceeded,
     MoleculeError,
@@ -32,6 +30,7 @@ from molecule.model.errors import (
 )
 from molecule.model.naming import execution_ids
 from molecule.model.naming.ids import NodeId, ProcessName, VersionId
+from molecule.node.access import promotion_rules
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.replication import rejections, wire_conversion

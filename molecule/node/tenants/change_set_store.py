@@ -98,7 +98,9 @@ class ChangeSetStore:
         self, actor: Actor, change: ChangeSet, *, expected: int, within_s: float
     ) -> None:
         """Store a decision. Raises `Conflict` if another decision was stored first."""
-        put = CHANGE_SETS.put(change.id, change, expected=expected, expires_at_ms=_expiry_ms(change))
+        put = CHANGE_SETS.put(
+            change.id, change, expected=expected, expires_at_ms=_expiry_ms(change)
+        )
         await self._records.commit(actor, [put], within_s=within_s)
 
     async def add_to_history(

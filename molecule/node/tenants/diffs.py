@@ -35,4 +35,7 @@ def _settings_files(stored: bytes) -> Mapping[str, str]:
         return {}
     settings = orjson.loads(stored)
     path = f"environments/{settings['environment']}.yaml"
-    return {**settings.get("route_files", {}), path: environment_export.format_environment(settings)}
+    return {
+        **settings.get("route_files", {}),
+        path: environment_export.format_environment(settings),
+    }

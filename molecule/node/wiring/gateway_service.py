@@ -59,10 +59,12 @@ from molecule.node.services.gateway_service import GatewayService, Health
 from molecule.node.services.submission_service import SubmissionsService
 from molecule.node.submission.majority_check import MajorityCheck
 from molecule.node.submission.submitter import Submitter
+from molecule.node.tenants.promotion_gate import PromotionGate
 from molecule.node.wiring.audit import AuditComponents
 from molecule.node.wiring.identity import build_identity
 from molecule.node.wiring.roles import build_role_handlers
 from molecule.node.wiring.startup import LaunchParameters
+from molecule.node.wiring.tenants import build_tenants
 from molecule.node.wiring.volatile import VolatileComponents
 from molecule.node.workers.grpc_service import WorkerHost
 from molecule.node.workers.streams import WorkerStreams
@@ -134,12 +136,21 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         barrier=barrier,
         epoch=deps.epoch,
     )
+    sources = _build_sources(deps)
+    tenants = build_tenants(
+        state=deps.state,
+        records=deps.records,
+        forwarder=deps.forwarder,
+        payloads=deps.payloads,
+        sources=sources,
+        limits=deps.config.limits,
+    )
     access_handlers = (
+        *tenants.handlers,
         audit.queries,
         *identity.handlers,
         *build_role_handlers(deps.records, deps.rights, identity.directory),
     )
-    sources = _build_sources(deps)
     routes = NotificationRoutes(state=deps.state, settings=sources.settings)
     queries = _build_queries(deps, sources, routes, access_handlers)
     dead_letters = _build_dead_letter_actions(deps, queries)
@@ -149,7 +160,15 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         ),
         run_audit_log=audit.run,
         submitter=deps.submit,
-        actions=_build_actions(deps, sources, routes, queries, dead_letters, access_handlers),
+        actions=_build_actions(
+            deps,
+            sources,
+            routes,
+            queries,
+            dead_letters,
+            access_handlers=access_handlers,
+            gate=tenants.gate,
+        ),
         queries=queries,
         bulk_runner=_build_bulk_runner(deps, queries, dead_letters),
         replica=deps.replica,
@@ -172,23 +191,30 @@ def _build_actions(
     routes: NotificationRoutes,
     queries: QueryRouter,
     dead_letters: DeadLetterActions,
+    *,
     access_handlers: Sequence[object],
+    gate: PromotionGate,
 ) -> ActionRouter:
     config, forwarder, state = deps.config, deps.forwarder, deps.state
     limits = config.limits
-    deploy = _build_deployer(deps, sources)
+    deploy = _build_deployer(deps, sources, gate)
     owners = (
         *access_handlers,
         deploy,
         ApplyPlanner(node=config.id, deployer=deploy, sources=sources, state=state),
         VersionActions(
-            node=config.id, forwarder=forwarder, sources=sources, state=state, limits=limits
+            node=config.id,
+            forwarder=forwarder,
+            sources=sources,
+            state=state,
+            gate=gate,
+            limits=limits,
         ),
         ExecutionActions(forwarder=forwarder, state=state, limits=limits),
         TableActions(forwarder=forwarder, state=state, limits=limits),
         _build_credential_actions(deps),
         _build_encryption(deps),
-        ProcessDeleter(forwarder=forwarder, sources=sources, state=state, limits=limits),
+        ProcessDeleter(forwarder=forwarder, sources=sources, state=state, gate=gate, limits=limits),
         ProcessActions(forwarder=forwarder, state=state, limits=limits),
         deps.volatile.build_dry_runs(deps.submit),
         ConnectionActions(
@@ -311,8 +337,11 @@ def _build_encryption(deps: GatewayDependencies) -> EncryptionHandlers:
     return EncryptionHandlers(deps.state, deps.records, vault, deps.catch_up, lagging_voters)
 
 
-def _build_deployer(deps: GatewayDependencies, sources: SourceQueries) -> Deployer:
+def _build_deployer(
+    deps: GatewayDependencies, sources: SourceQueries, gate: PromotionGate
+) -> Deployer:
     return Deployer(
+        gate=gate,
         forwarder=deps.forwarder,
         payloads=deps.payloads,
         ask_worker=deps.ask_worker,

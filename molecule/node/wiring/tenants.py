@@ -37,7 +37,9 @@ def build_tenants(
     """Construct this node's components for environments as tenants."""
     store = ChangeSetStore(records, wall_ms)
     return TenantComponents(
-        PromotionGate(store=store, forwarder=forwarder, sources=sources, state=state, limits=limits),
+        PromotionGate(
+            store=store, forwarder=forwarder, sources=sources, state=state, limits=limits
+        ),
         (
             EnvironmentPolicyActions(records, state),
             ChangeSetQueries(store, sources, state),

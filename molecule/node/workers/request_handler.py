@@ -7,7 +7,6 @@ commands, the state machine checks this when it applies them.
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, Final
 
-from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.handlers import submission_commands
 from molecule.cluster.rules import fencing, item_queues

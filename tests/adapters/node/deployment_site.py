@@ -3,16 +3,16 @@
 from collections.abc import Mapping
 from typing import Any
 
-from molecule.node.clocks.cluster_clock import wall_ms
-from molecule.node.access.record_store import RecordStore
-from molecule.node.wiring.tenants import build_tenants
 from molecule.access.policy import ADMIN
 from molecule.component.registry import discover
+from molecule.node.access.record_store import RecordStore
 from molecule.node.actions.apply_plan import ApplyPlanner
 from molecule.node.actions.deploy import Deployer
 from molecule.node.actions.promote_rollback import VersionActions
+from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.package_cache import StoredPackages
 from molecule.node.queries.source_files import SourceQueries
+from molecule.node.wiring.tenants import build_tenants
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.services import node_requests
