@@ -10,7 +10,7 @@ from typing import Any
 
 import orjson
 
-from molecule.access.policy import Actor
+from molecule.access.policy import ADMIN, Actor
 from molecule.cluster.rules import listener_routes
 from molecule.config import Limits
 from molecule.model import operations
@@ -197,9 +197,14 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         For a durable process, return each submission's result and the log index from which the
         accepted executions are visible.
         """
-        actor = await listener_requests.submitting_actor(
-            self._replica.state, request, self._authenticator
-        )
+        try:
+            actor = await listener_requests.submitting_actor(
+                self._replica.state, request, self._authenticator
+            )
+        except NoLeader as error:
+            # The caller's rights are unknown, so look for the keys in every scope.
+            self._raise_if_accepted_earlier(ADMIN, request, error)
+            raise
         self._guard.authorizer.authorize_submission(actor, request)
         if self._volatile is not None:
             ended = await self._volatile(actor, request, volatile_ms)
@@ -216,18 +221,23 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         try:
             await self._majority.wait(wait_ms / 1000 if request.wait_ms else self._barrier.within_s)
         except NoLeader as error:
-            state = self._replica.state
-            if any(
-                listener_requests.effective_key(state, request, actor, item.idempotency_key)
-                in state.keys
-                for item in request.submissions
-            ):
-                # A definite error would tell the caller that its accepted submission never ran.
-                raise OutcomeUnknown(
-                    "the idempotency key was accepted earlier, but its execution cannot be "
-                    f"confirmed: {error.message}"
-                ) from None
+            self._raise_if_accepted_earlier(actor, request, error)
             raise
+
+    def _raise_if_accepted_earlier(
+        self, actor: Actor, request: d.SubmitRequest, error: NoLeader
+    ) -> None:
+        state = self._replica.state
+        if any(
+            listener_requests.effective_key(state, request, actor, item.idempotency_key)
+            in state.keys
+            for item in request.submissions
+        ):
+            # A definite error would tell the caller that its accepted submission never ran.
+            raise OutcomeUnknown(
+                "the idempotency key was accepted earlier, but its execution cannot be "
+                f"confirmed: {error.message}"
+            ) from None
 
     async def Await(self, request: d.AwaitRequest, context: Any) -> d.AwaitReply:  # noqa: N802
         """Wait for executions to finish, and return their status when the wait ends."""

@@ -82,10 +82,11 @@ class IdentityDirectory:
                     self._barriers_started += 1
                     await self._barrier.catch_up()
                     self._barrier_passed = self._barriers_started
-        except (TimeoutError, NoLeader):
+        except (TimeoutError, NoLeader) as error:
             raise NoLeader(
                 "this node cannot reach a majority of voters to check that the credential is "
-                "still valid; try another node, or use the admin token"
+                "still valid; try another node, or use the admin token",
+                **(error.facts if isinstance(error, NoLeader) else {}),
             ) from None
 
     def _lookup(self, secret: str) -> _Resolved | None:

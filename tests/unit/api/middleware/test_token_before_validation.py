@@ -5,7 +5,13 @@ import re
 import httpx2
 import pytest
 
-PUBLIC = {"/api/v1/cluster/join", "/api/v1/cluster/authority"}
+PUBLIC = {
+    "/api/v1/cluster/join",
+    "/api/v1/cluster/authority",
+    "/api/v1/auth/login",
+    "/api/v1/auth/oidc/login",
+    "/api/v1/auth/oidc/device/token",
+}
 
 
 @pytest.mark.parametrize("authorization", ["", "Bearer wrong"])

@@ -54,7 +54,8 @@ def test_missing_argument_is_named_as_the_help_names_it(
     assert result.stderr.splitlines()[0] == f"error: {told}"
 
 
-def test_no_cluster_is_known_says_how_to_get_one(shell: Shell) -> None:
+def test_no_cluster_is_known_says_how_to_get_one(shell: Shell, monkeypatch) -> None:
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(shell.folder))
     (shell.folder / ".molecule" / "context.json").unlink()
     result = shell.run("cluster", "status")
 
@@ -64,6 +65,7 @@ def test_no_cluster_is_known_says_how_to_get_one(shell: Shell) -> None:
         f"  why:  there is no .molecule/context.json in {shell.folder} or any parent folder\n"
         "  next: start a local cluster with: molecule up\n"
         "        or select a context file with --context or MOLECULE_CONTEXT\n"
+        "        or sign in to a cluster with: molecule login --url URL --ca FILE\n"
     )
 
 
