@@ -125,6 +125,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         records=deps.records,
         rights=deps.rights,
         barrier=barrier,
+        majority=deps.majority,
         age_s=deps.age_s,
         oidc=deps.config.oidc,
     )

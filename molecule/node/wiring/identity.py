@@ -20,6 +20,7 @@ from molecule.node.access.record_store import RecordStore
 from molecule.node.access.rights_directory import RightsDirectory
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication.read_barrier import ReadBarrier
+from molecule.node.submission.majority_check import MajorityCheck
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,12 +40,24 @@ def build_identity(
     records: RecordStore,
     rights: RightsDirectory,
     barrier: ReadBarrier,
+    majority: MajorityCheck,
     age_s: Callable[[], float | None],
     oidc: OidcSettings | None = None,
 ) -> IdentityComponents:
     """Construct this node's identity components."""
+
+    async def catch_up() -> None:
+        # A node without links to a majority refuses at once, so that clients try another node.
+        await majority.wait(barrier.within_s)
+        await barrier.catch_up()
+
     directory = IdentityDirectory(
-        state=state, records=records, rights=rights, barrier=barrier, age_s=age_s, now_ms=wall_ms
+        state=state,
+        records=records,
+        rights=rights,
+        barrier=ReadBarrier(catch_up, barrier.within_s),
+        age_s=age_s,
+        now_ms=wall_ms,
     )
     sessions = SessionStore(records, wall_ms)
     hasher = PasswordHasher()
