@@ -71,7 +71,12 @@ _DEPLOYER: Final = _permissions(
     promotion="approve reject",
 )
 _AUDITOR: Final = _permissions(
-    audit="list verify export", grant="list", role="list read", user="list read"
+    audit="list verify export",
+    grant="list",
+    role="list read",
+    session="list",
+    token="list",
+    user="list read",
 )
 
 

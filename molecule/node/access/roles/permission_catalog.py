@@ -8,7 +8,7 @@ from molecule.access.built_in_roles import BUILT_IN_ROLES
 from molecule.access.grants import ANY
 from molecule.model import access_operations, operations
 
-_CHECKED_BY_HANDLERS: Final = ("session.read", "session.revoke", "token.read", "token.revoke")
+_CHECKED_BY_HANDLERS: Final = ("session.list", "session.revoke", "token.list", "token.revoke")
 """The permissions that neither an operation nor a built-in role names."""
 
 
