@@ -24,7 +24,7 @@ from molecule.model.naming.ids import Digest
 TENANT_SHARE: Final = "tenant_share"
 """The name of the limit that keeps a tenant from filling the cluster-wide backlog."""
 _NS_PER_MS: Final = 1_000_000
-_RETRY_AFTER_MS: Final = {"backlog": 1_000, "storage": 60_000}
+_STORAGE_RETRY_MS: Final = 60_000
 
 
 def quota_of(state: ClusterState, environment: str) -> Quota | None:
@@ -125,23 +125,32 @@ def rejection(
     if quota is None:
         return None
     if 0 < quota.backlog <= usage_of(state, environment).backlog:
-        return _rejected("backlog", quota.backlog, _RETRY_AFTER_MS["backlog"])
+        return rejected("backlog", quota.backlog)
     if not is_stored and 0 < quota.storage_bytes <= storage_bytes(state, environment):
-        return _rejected("storage", quota.storage_bytes, _RETRY_AFTER_MS["storage"])
+        return rejected("storage", quota.storage_bytes, _STORAGE_RETRY_MS)
     if quota.rate and time_ms is not None:
-        booked_ns = _booked_ns(state, environment, time_ms) + _interval_ns(quota)
-        early_ns = booked_ns - (time_ms + quota.rate_per_ms) * _NS_PER_MS
-        if early_ns > 0:
-            return _rejected("rate", quota.rate, -(-early_ns // _NS_PER_MS))
+        return book(quota, _booked_ns(state, environment), time_ms)[1]
     return None
 
 
+def book(quota: Quota, booked_ns: int, time_ms: int) -> tuple[int, Rejected | None]:
+    """Count one submission with the generic cell rate algorithm, allowing a period's burst.
+
+    `booked_ns` is the time until which the rate is used up. Return its new value, and the rejection
+    if the submission is too early.
+    """
+    booked_ns = max(booked_ns, time_ms * _NS_PER_MS) + _interval_ns(quota)
+    early_ns = booked_ns - (time_ms + quota.rate_per_ms) * _NS_PER_MS
+    wait_ms = -(-early_ns // _NS_PER_MS)
+    return booked_ns, rejected("rate", quota.rate, wait_ms) if wait_ms > 0 else None
+
+
 def charge_rate(state: ClusterState, environment: str, changes: Changes) -> None:
-    """Count an accepted submission against the rate quota (the generic cell rate algorithm)."""
+    """Count an accepted submission against the rate quota."""
     quota = quota_of(state, environment)
     if quota is None or not quota.rate:
         return
-    booked_ns = _booked_ns(state, environment, state.time_ms) + _interval_ns(quota)
+    booked_ns, _ = book(quota, _booked_ns(state, environment), state.time_ms)
     record = AccessRecord(b"%d" % booked_ns, state.index, state.time_ms, "")
     state.access.kinds.setdefault(RATE_KIND, {})[environment] = record
     changes.dirty.mark("access", join_row_key((RATE_KIND, environment)))
@@ -152,22 +161,22 @@ def recent_submissions(state: ClusterState, environment: str, *, time_ms: int) -
     quota = quota_of(state, environment)
     if quota is None or not quota.rate:
         return 0
-    ahead_ns = _booked_ns(state, environment, time_ms) - time_ms * _NS_PER_MS
+    ahead_ns = max(_booked_ns(state, environment) - time_ms * _NS_PER_MS, 0)
     return -(-ahead_ns // _interval_ns(quota))
 
 
-def _booked_ns(state: ClusterState, environment: str, time_ms: int) -> int:
+def _booked_ns(state: ClusterState, environment: str) -> int:
     """Return the time until which accepted submissions have used up the rate."""
     record = state.access.get(RATE_KIND, environment)
-    booked_ns = int(record.value) if record is not None and record.value.isdigit() else 0
-    return max(booked_ns, time_ms * _NS_PER_MS)
+    return int(record.value) if record is not None and record.value.isdigit() else 0
 
 
 def _interval_ns(quota: Quota) -> int:
     return max(quota.rate_per_ms * _NS_PER_MS // quota.rate, 1)
 
 
-def _rejected(name: str, allowed: int, retry_after_ms: int) -> Rejected:
+def rejected(name: str, allowed: int, retry_after_ms: int = 1_000) -> Rejected:
+    """Return the rejection for a quota that is used up."""
     return Rejected(
         "overloaded", {"quota": name, "allowed": allowed, "retry_after_ms": retry_after_ms}
     )

@@ -71,6 +71,10 @@ ERRORS: Final[Mapping[str, tuple[type[MoleculeError], str]]] = {
             "executions: retry when some have finished"
         ),
     ),
+    "quota_running": (
+        Overloaded,
+        "environment {environment} has reached its running quota of {allowed} executions",
+    ),
     "quota_rate": (
         Overloaded,
         "environment {environment} has reached its rate quota: retry in {retry_after_ms} ms",

@@ -21,6 +21,7 @@ from molecule.model.errors import (
     NoLeader,
     NotFound,
     OutcomeUnknown,
+    Overloaded,
     StorageFull,
 )
 from molecule.model.naming.ids import ExecutionId
@@ -168,7 +169,9 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         """Submit, and retry after catching up if a lagging replica may have caused a rejection."""
         try:
             outcome = await self._try_submit(request, volatile_ms)
-        except _STALE_REPLICA_ERRORS:
+        except (*_STALE_REPLICA_ERRORS, Overloaded) as error:
+            if isinstance(error, Overloaded) and "quota" not in error.facts:
+                raise
             # Nothing was proposed. A deployment, or a submission with the same key, may have gone
             # through another node and not be applied here yet.
             await self._barrier.catch_up()

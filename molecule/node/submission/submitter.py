@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 
 from molecule.access.policy import Actor, ActorKind
-from molecule.cluster.rules import maintenance_mode
+from molecule.cluster.rules import maintenance_mode, quotas
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.config import Limits
@@ -147,6 +147,7 @@ class Submitter:
             blocking_error = _deleted_error(deployment)
             stamps: Sequence[w.DoorStamp] = [w.DoorStamp() for _ in request.submissions]
         else:
+            self._check_quota(actor, request, deployment.environment)
             stamps = await self._evaluate_keys(request, deployment, version)
         commands: list[c.Command | None] = []
         reserved: Counter[NodeId] = Counter()
@@ -321,17 +322,25 @@ class Submitter:
                 self._check_disk_space(actor, largest_bytes)
             except StorageFull as full:
                 blocking_error = full
-        if blocking_error is None or listener_requests.derives_keys(state, request):
+        if blocking_error is None or self._may_repeat(actor, request):
             return blocking_error
-        for submission in request.submissions:
-            if (
-                listener_requests.effective_key(
-                    self._state(), request, actor, submission.idempotency_key
-                )
-                in state.keys
-            ):
-                return blocking_error
         raise blocking_error
+
+    def _may_repeat(self, actor: Actor, request: d.SubmitRequest) -> bool:
+        """Return whether a submission in the request may have a known idempotency key."""
+        state = self._state()
+        return listener_requests.derives_keys(state, request) or any(
+            listener_requests.effective_key(state, request, actor, item.idempotency_key)
+            in state.keys
+            for item in request.submissions
+        )
+
+    def _check_quota(self, actor: Actor, request: d.SubmitRequest, environment: str) -> None:
+        """Refuse a request over quota before its input reaches the log or the document store."""
+        state = self._state()
+        rejection = quotas.rejection(state, environment, time_ms=max(wall_ms(), state.time_ms))
+        if rejection is not None and not self._may_repeat(actor, request):
+            raise rejections.rejection_error(rejection, environment=environment)
 
     def _check_disk_space(self, actor: Actor, largest_bytes: int) -> None:
         """Reject the batch if disk space is too low for its largest submission."""

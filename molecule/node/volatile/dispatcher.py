@@ -29,6 +29,7 @@ from molecule.node.submission import listener_requests
 from molecule.node.submission.submitter import Submitter, new_execution_id
 from molecule.node.volatile.history_recorder import VolatileRecorder
 from molecule.node.volatile.local_runner import OnVolatileReply, VolatileHost, most_actionable_error
+from molecule.node.volatile.quota_limiter import VolatileQuotaLimiter
 from molecule.telemetry.volatile_metrics import VolatileMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
@@ -98,6 +99,7 @@ class VolatileDispatcher:
         self._records = records
         self._metrics = metrics
         self._limits = limits
+        self._quotas = VolatileQuotaLimiter()
         self._calls: dict[str, set[asyncio.Timeout]] = {}
         """The calls in flight to each other node, as timeout handles that can abort the wait."""
         self._group = asyncio.TaskGroup()
@@ -229,7 +231,11 @@ class VolatileDispatcher:
             on_reply(report)
 
         try:
-            report = await self._run_with_retries(pending, forward_reply)
+            order = pending.order
+            with self._quotas.admit(
+                self._state(), order.environment, time_ms=order.submitted_at_ms
+            ):
+                report = await self._run_with_retries(pending, forward_reply)
         except MoleculeError as refused:
             self._metrics.ended(process, "refused")
             return _rejection_result(refused)

@@ -32,7 +32,7 @@ from molecule.wire.v1 import worker_pb2 as w
 NOW_MS = 1_700_000_000_000
 ENVIRONMENT = "test"
 PACKAGE = b"package of orders"
-SETTINGS = b"settings of test"
+SETTINGS = b'{"environment":"test","values":{},"connections":{},"triggers":{}}'
 SETTINGS_DIGEST = hashlib.sha256(SETTINGS).hexdigest()
 WITHIN_S = 60.0
 

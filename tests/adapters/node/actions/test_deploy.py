@@ -21,7 +21,7 @@ from molecule.node.actions.deploy import Deployer
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from tests.adapters.node.deployment_site import Site
-from tests.adapters.node.one_node import ENVIRONMENT, WITHIN_S, OneNode
+from tests.adapters.node.one_node import ENVIRONMENT, SETTINGS, WITHIN_S, OneNode
 
 FILES = {"processes/late.yaml": b"process: late"}
 LATE = ProcessName("late")
@@ -53,7 +53,9 @@ def built(
         package=package,
         trigger_on=True,
     )
-    settings = orjson.dumps({"connections": {name: {} for name in addressed}})
+    settings = orjson.dumps(
+        orjson.loads(SETTINGS) | {"connections": {name: {} for name in addressed}}
+    )
     return w.WorkerReply(versions=[version], environment_settings=settings)
 
 
@@ -124,7 +126,7 @@ async def test_apply_that_the_state_refuses_says_what_is_invalid(node: OneNode) 
     node.replies = [
         w.WorkerReply(
             versions=[w.BuiltVersion(process="", version="v7")],
-            environment_settings=b'{"connections": {}}',
+            environment_settings=SETTINGS,
         )
     ]
     with pytest.raises(InvalidInput, match="process is invalid"):
