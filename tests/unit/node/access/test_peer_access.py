@@ -1,0 +1,96 @@
+"""What a voter lets a worker node read and propose. The only voter is n1."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from molecule.cluster.state.command_outcome import Applied, Rejected
+from molecule.model.errors import Forbidden
+from molecule.model.naming.queue_names import query_name
+from molecule.node.access.peer_access import PeerAccess
+from molecule.node.replication.proposer import GroupResult
+from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
+from tests.unit.cluster.builders import ENVIRONMENT, Replica, stored
+
+OWN, OTHER, PART = "a" * 64, "b" * 64, "c" * 64
+
+
+def access_to(replica, *, on_catch_up=lambda: None, tests=()):
+    async def catch_up():
+        on_catch_up()
+
+    return PeerAccess(
+        state=lambda: replica.state,
+        addresses=SimpleNamespace(voters=("n1",), learners=()),
+        catch_up=catch_up,
+        tests_on=lambda _node: tests,
+    )
+
+
+@pytest.fixture
+def replica():
+    made = Replica()
+    made.register("w1", voter=False, slots=4)
+    return made
+
+
+async def test_documents_of_other_work_are_refused_until_the_node_uploads_the_same(replica):
+    replica.start("own", "w1", input=stored(OWN, 100, PART))
+    replica.start("other", "n1", input=stored(OTHER))
+    access = access_to(replica)
+    await access.require_document("w1", OWN)
+    await access.require_document("w1", PART)
+    await access.require_document("n1", OWN)
+    with pytest.raises(Forbidden, match="no work assigned"):
+        await access.require_document("w1", OTHER)
+    access.record_upload("w1", OTHER)
+    await access.require_document("w1", OTHER)
+
+
+async def test_a_lagging_voter_catches_up_before_it_refuses(replica):
+    credentials = (f"credentials:{ENVIRONMENT}", "sealed")
+    with pytest.raises(Forbidden):
+        await access_to(replica).require_package("w1", *credentials)
+    lagging = access_to(replica, on_catch_up=lambda: replica.start("own", "w1"))
+    await lagging.require_package("w1", *credentials)
+
+
+async def test_a_connection_test_opens_only_its_own_version(replica):
+    access = access_to(replica, tests=[w.TestConnection(environment="e", process="p", version="1")])
+    await access.require_package("w1", "version/p/1", "package")
+    with pytest.raises(Forbidden):
+        await access.require_package("w1", "version/p/2", "package")
+
+
+async def test_a_queue_needs_a_trigger_in_its_environment(replica):
+    with pytest.raises(Forbidden):
+        await access_to(replica).require_group("w1", query_name(ENVIRONMENT, "parcels"))
+
+
+def test_commands_must_belong_to_the_nodes_own_work(replica):
+    own, other = replica.start("own", "w1"), replica.start("other", "n1")
+    access = access_to(replica)
+    access.check_commands("w1", [c.Command(take_items={"execution": "own", "token": own})])
+    access.check_commands("w1", [c.Command(end_attempt={"execution": "other", "token": own})])
+    elsewhere = {"execution": "own", "token": own, "submission": {"environment": "elsewhere"}}
+    for command in (
+        c.Command(take_items={"execution": "other", "token": other}),
+        c.Command(dispatch_execution=elsewhere),
+        c.Command(submit_execution={"execution": "new"}),
+    ):
+        with pytest.raises(Forbidden, match="not assigned"):
+            access.check_commands("w1", [command])
+
+
+def test_token_commands_return_credentials_only_for_the_nodes_environments(replica):
+    replica.start("own", "w1")
+    commands = [c.Command(lock_tokens={"environment": name}) for name in (ENVIRONMENT, "other")]
+    secret = Applied(0, {"value": "encrypted"})
+    result = access_to(replica).visible_result("w1", commands, GroupResult(1, (secret, secret)))
+    assert result.outcomes == (secret, Rejected("unknown_credential"))
+
+
+def test_only_known_worker_nodes_are_kept_out_of_raft(replica):
+    access = access_to(replica)
+    assert [node for node in ("n1", "w1", "joining") if access.is_outsider(node)] == ["w1"]
