@@ -4,6 +4,7 @@ The keys are reloaded on every use, which is rare, so replacing the key file nee
 """
 
 import asyncio
+import contextlib
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -43,6 +44,13 @@ class Vault:
     async def load(self) -> None:
         """Read the keys in a thread, so that the other methods need not wait for Vault Transit."""
         await asyncio.to_thread(self.master_keys)
+
+    async def preload(self) -> None:
+        """Unwrap the keys early, so that they are in memory if Vault becomes unreachable."""
+        if self._server is not None:
+            # The first use of a credential tries again and reports the error.
+            with contextlib.suppress(CredentialUnavailable):
+                await self.load()
 
     @property
     def encryption_key_id(self) -> str:

@@ -134,9 +134,11 @@ async def _run(
                 yield batch.messages
 
     hello = w.WorkerHello(worker=worker, pid=os.getpid(), software=molecule.__version__)
+    unwrapping = asyncio.create_task(vault.preload())
     try:
         await host.run(hello, open_stream)
     finally:
+        unwrapping.cancel()
         processing.close()
         with contextlib.suppress(Exception):
             await packages.close()
