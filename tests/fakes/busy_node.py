@@ -59,6 +59,8 @@ def _set_gauges(node: NodeMetrics) -> None:
             in_doubt=_ONE,
             in_doubt_oldest_s=_ONE,
             quarantined=_ONE,
+            environment_usage={("prod", "running"): 1},
+            environment_quota={("prod", "running"): 2},
             queue_depth={("prod", "parcels"): 1},
             queue_oldest_s={("prod", "parcels"): 1},
             letters={(PROCESS, "data"): 1},

@@ -61,6 +61,8 @@ class RecordStore:
     ) -> None:
         self._state, self._forwarder, self._now_ms = state, forwarder, now_ms
         self._decoded: dict[str, tuple[AccessRecords, int, Mapping[str, Any]]] = {}
+        self._sources: dict[str, Mapping[str, AccessRecord]] = {}
+        """The records from which each kind's values were decoded."""
 
     def get(self, kind: RecordKind[ValueT], name: str) -> ValueT | None:
         """Return the value of a record, or None if it is absent or has expired."""
@@ -90,7 +92,15 @@ class RecordStore:
         cached = self._decoded.get(kind.name)
         if cached is None or cached[0] is not access or cached[1] != serial:
             records = access.kinds.get(kind.name, {})
-            values = {name: kind.decode(records[name]) for name in sorted(records)}
+            # Decoding a whole kind after each change would block the event loop.
+            sources = self._sources.get(kind.name, {})
+            values = {
+                name: cached[2][name]
+                if cached and sources.get(name) is record
+                else kind.decode(record)
+                for name, record in sorted(records.items())
+            }
+            self._sources[kind.name] = dict(records)
             cached = self._decoded[kind.name] = (access, serial, values)
         return cached[2]
 
