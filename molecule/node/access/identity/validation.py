@@ -10,7 +10,7 @@ from molecule.access.policy import ADMIN, Actor
 from molecule.model.errors import InvalidInput
 
 _NAME: Final = re.compile(r"[a-z0-9][a-z0-9._@+-]{0,127}")
-_PATTERN: Final = re.compile(r"[\w.*?-]{1,128}", re.ASCII)
+_PATTERN: Final = re.compile(r"[\w.*-]{1,128}", re.ASCII)
 
 
 def check_name(noun: str, name: str) -> None:
