@@ -38,6 +38,7 @@ _VIEWER: Final = _permissions(
     route="list read",
     row="list read",
     table="list",
+    token="create",
     trigger="list read",
     upgrade="read",
     version="read",
@@ -46,6 +47,7 @@ _LAUNCHER: Final = _permissions(
     execution="submit signal list read timeline explain",
     payload="read",
     process="list read",
+    token="create",
 )
 _OPERATOR: Final = _permissions(
     alert="acknowledge silence unsilence test",
