@@ -16,6 +16,12 @@ from molecule.node.access import version_checks
 from molecule.wire.v1 import worker_pb2 as w
 
 
+def may_change_everything(actor: Actor, environment: str) -> bool:
+    """Return whether `actor` may apply any files, so that the changes need no inspection."""
+    needed = (operations.APPLY.permission, operations.DELETE_PROCESS.permission, operations.USE_CONNECTION)
+    return all(policy.allows(actor, permission, Resource(environment)) for permission in needed)
+
+
 class ApplyChanges:
     """The differences between an environment and the files that a worker has built for it."""
 

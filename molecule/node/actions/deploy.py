@@ -28,7 +28,7 @@ from molecule.model.errors import (
     Unavailable,
 )
 from molecule.model.naming.ids import ProcessName, VersionId
-from molecule.node.access.apply_checks import ApplyChanges
+from molecule.node.access import apply_checks
 from molecule.node.actions import deploy_batches, outbound_lists, required_software, undeploy
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action
@@ -97,10 +97,10 @@ class Deployer:
         reply = await self.build(environment, files, settings_only=settings_only, prune=prune)
         await self.check_outbound(environment, reply)
         pruned = await self.pruned(actor, environment, reply) if prune else []
-        current_settings = await self._sources.settings(environment)
-        ApplyChanges(self._state(), environment, current_settings, reply).require_apply(
-            actor, pruned
-        )
+        if not apply_checks.may_change_everything(actor, environment):
+            settings = await self._sources.settings(environment)
+            changes = apply_checks.ApplyChanges(self._state(), environment, settings, reply)
+            changes.require_apply(actor, pruned)
         deleted = [undeploy.deletion_view(self._state(), deployment) for deployment in pruned]
         commands = await self._commands(actor, environment, reply, settings_only=settings_only)
         # Deletions precede activations, because they may release a listener's path.

@@ -9,6 +9,7 @@ from molecule.access.policy import Actor, ActorKind
 from molecule.api.application import build
 from molecule.wire.v1 import door_pb2 as d
 from tests.adapters.node.gateway_fixture import CallContext, GatewayFixture
+from tests.fakes.virtual_time import VirtualTime
 
 
 def user(role, environment="*", process="*", *extra: Right) -> Actor:
@@ -22,7 +23,7 @@ class Api:
     def __init__(self, gateway: GatewayFixture) -> None:
         self.service, self.actor = gateway.service, None
         self.service._guard.authenticator.validators.append(self._authenticate)
-        transport = httpx2.ASGITransport(app=build(self, gateway.node.limits))
+        transport = httpx2.ASGITransport(app=build(self, gateway.node.limits, retry_timing=VirtualTime().retry_timing()))
         self._http = httpx2.AsyncClient(transport=transport, base_url="https://gateway.test")
 
     async def request(self, actor, method, path, body=None, **headers) -> httpx2.Response:

@@ -75,14 +75,14 @@ async def test_a_filtered_list_has_full_pages(api, path, sizes):
     assert {item["environment"] for page in pages for item in page["items"]} == {ENVIRONMENT}
 
 
-async def test_a_viewer_of_one_environment_sees_nothing_of_another(api, gateway):
+async def test_a_user_of_one_environment_sees_nothing_of_another(api, gateway):
     await gateway.act("begin_bulk", "", action="cancel", filter={"environment": HIDDEN})
     await gateway.act("table_put", f"{HIDDEN}/table/key", value=1)
     await gateway.act("credential_set", f"{HIDDEN}/key", value="secret")
     paths = "cluster cluster/changes processes processes/orders alerts tables credentials"
     for path in (*paths.split(), "bulk-actions"):
-        assert HIDDEN in (await get(api, user("viewer"), path)).text, path
-        assert HIDDEN not in (await get(api, VIEWER, path)).text, path
+        assert HIDDEN in (await get(api, user("operator"), path)).text, path
+        assert HIDDEN not in (await get(api, OPERATOR, path)).text, path
     assert (await get(api, VIEWER, "cluster")).json()["counts"]["PENDING"] == 3
     assert f"{ENVIRONMENT}/orders" in (await get(api, VIEWER, "cluster/changes")).text
     await get(api, VIEWER, "executions/e3/why")
@@ -95,8 +95,8 @@ async def test_a_process_pattern_limits_lists(api):
 
 
 async def test_an_idempotency_key_neither_reveals_nor_blocks_another_environment(api):
-    hidden = (await submit(api, user("admin"), HIDDEN)).json()["id"]
-    first = (await submit(api, OPERATOR, ENVIRONMENT)).json()["id"]
+    hidden = (await submit(api, user("admin"), HIDDEN)).json()["execution"]
+    first = (await submit(api, OPERATOR, ENVIRONMENT)).json()["execution"]
     assert first != hidden
     found = (await get(api, OPERATOR, "executions?key=order-1")).json()["items"]
     assert [item["id"] for item in found] == [first]
@@ -106,15 +106,15 @@ async def test_an_idempotency_key_neither_reveals_nor_blocks_another_environment
         (user("admin"), ENVIRONMENT, first),
         (user("launcher", HIDDEN), HIDDEN, hidden),
     ):
-        assert (await submit(api, actor, environment)).json()["id"] == execution
+        assert (await submit(api, actor, environment)).json()["execution"] == execution
 
 
 async def test_running_a_version_that_the_environment_never_had_needs_apply(api, gateway):
     await gateway.node.commit_command(
-        put_version=c.PutVersion(process="orders", version="v2", package=c.Payload(inline=PACKAGE))
+        put_version=c.PutVersion(process="orders", version="abcdef", package=c.Payload(inline=PACKAGE))
     )
-    assert "process.apply" in (await submit(api, OPERATOR, ENVIRONMENT, version="v2")).text
-    assert (await submit(api, user("designer"), ENVIRONMENT, version="v2")).is_success
+    assert "process.apply" in (await submit(api, OPERATOR, ENVIRONMENT, version="abcdef")).text
+    assert (await submit(api, user("designer"), ENVIRONMENT, version="abcdef")).is_success
 
 
 async def test_a_bulk_action_needs_the_permission_of_its_action_for_every_item(api):

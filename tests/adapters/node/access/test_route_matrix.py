@@ -26,7 +26,7 @@ from tests.adapters.node.one_node import ENVIRONMENT
 
 ROLES = frozenset(BUILT_IN_ROLES)
 ROLE_SETS = {"all": ROLES, "public": ROLES, "viewers": ROLES - {"launcher"}}
-REACHED = "the handler was reached"
+REACHED = ("the handler was reached", "the credential is not a session", "only a finished")
 MODULES = [
     importlib.import_module(f"{access_operations.__name__}.{module.name}")
     for module in pkgutil.iter_modules(access_operations.__path__)
@@ -60,7 +60,7 @@ def operations_of(*modules):
 
 
 async def reached(*_arguments):
-    raise Conflict(REACHED)
+    raise Conflict(REACHED[0])
 
 
 @pytest.fixture
@@ -73,7 +73,9 @@ async def names(gateway: GatewayFixture) -> dict[str, str]:
     bulk = await gateway.act("begin_bulk", "", action="cancel", filter={"process": "orders"})
     labels = {"environment": ENVIRONMENT}
     node.state.alerts.fired["orders"] = AlertInstance("orders", "a", "page", labels, "", 1)
-    for operation in operations_of(operations, *MODULES):
+    gateway.service._health = lambda: {"ready": True, "started": True}
+    # Submissions read their execution back, so that handler stays.
+    for operation in operations_of(operations, *MODULES) - {operations.GET_EXECUTION}:
         is_read = isinstance(operation, operations.ReadOperation)
         router = gateway.service._queries if is_read else gateway.service._actions
         router.handlers[operation.name] = Handler(operation, CatchUp.SKIP, reached)
@@ -97,6 +99,7 @@ def test_every_route_has_exactly_one_row():
 def test_built_in_roles_name_only_permissions_that_exist():
     known = {operation.permission for operation in operations_of(operations, *MODULES)}
     known |= {"*", "payload.read", operations.SUBMIT, operations.USE_CONNECTION}
+    known |= {"session.list", "token.list"}  # Their handlers check these for other users' entries.
     assert {name for role in BUILT_IN_ROLES.values() for name in role.permissions} - known == set()
 
 
@@ -113,7 +116,7 @@ async def test_each_role_may_call_exactly_its_routes(gateway, names):
         }
         for caller, (actor, expected) in cases.items():
             response = await api.request(actor, row.method, url, body)
-            is_allowed = response.status_code < 400 or REACHED in response.text
+            is_allowed = response.status_code < 400 or any(text in response.text for text in REACHED)
             is_clear = response.status_code != 403 or re.search(r"permission \w+\.", response.text)
             if ("allowed" if is_allowed else response.status_code) != expected or not is_clear:
                 wrong.append(f"{row.method} {row.path}, {caller}: {response.text[:200]}")
