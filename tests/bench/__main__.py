@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from tests.bench import (
+    access_control,
     backlog,
     disk_usage,
     documents,
@@ -55,6 +56,8 @@ WORKLOADS: Final = {
     "W8": Workload(servers.w8),
     "W9": Workload(servers.w9),
     "W10": Workload(disk_usage.w10),
+    # Its pairs of measurements are the repetitions.
+    "W11": Workload(access_control.w11, is_repeated=False),
 }
 
 
@@ -72,6 +75,7 @@ workloads:
   W8   loading a CSV file into PostgreSQL
   W9   consuming messages from RabbitMQ
   W10  disk space per finished execution
+  W11  CPU added by access control, with 1,000 users and 10,000 grants
 """
 
 

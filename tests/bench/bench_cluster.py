@@ -211,7 +211,7 @@ class BenchCluster:
         job = Job(
             kind=kind,
             ca=str(place.ca),
-            token=place.token,
+            token=settings.pop("token", place.token),
             addresses=[self.nodes[node].http for node in at or list(self.nodes)],
             **settings,
         )

@@ -18,7 +18,11 @@ from molecule.wire.v1 import worker_pb2 as w
 
 def may_change_everything(actor: Actor, environment: str) -> bool:
     """Return whether `actor` may apply any files, so that the changes need no inspection."""
-    needed = (operations.APPLY.permission, operations.DELETE_PROCESS.permission, operations.USE_CONNECTION)
+    needed = (
+        operations.APPLY.permission,
+        operations.DELETE_PROCESS.permission,
+        operations.USE_CONNECTION,
+    )
     return all(policy.allows(actor, permission, Resource(environment)) for permission in needed)
 
 

@@ -23,7 +23,9 @@ class Api:
     def __init__(self, gateway: GatewayFixture) -> None:
         self.service, self.actor = gateway.service, None
         self.service._guard.authenticator.validators.append(self._authenticate)
-        transport = httpx2.ASGITransport(app=build(self, gateway.node.limits, retry_timing=VirtualTime().retry_timing()))
+        transport = httpx2.ASGITransport(
+            app=build(self, gateway.node.limits, retry_timing=VirtualTime().retry_timing())
+        )
         self._http = httpx2.AsyncClient(transport=transport, base_url="https://gateway.test")
 
     async def request(self, actor, method, path, body=None, **headers) -> httpx2.Response:

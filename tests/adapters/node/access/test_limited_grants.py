@@ -111,7 +111,9 @@ async def test_an_idempotency_key_neither_reveals_nor_blocks_another_environment
 
 async def test_running_a_version_that_the_environment_never_had_needs_apply(api, gateway):
     await gateway.node.commit_command(
-        put_version=c.PutVersion(process="orders", version="abcdef", package=c.Payload(inline=PACKAGE))
+        put_version=c.PutVersion(
+            process="orders", version="abcdef", package=c.Payload(inline=PACKAGE)
+        )
     )
     assert "process.apply" in (await submit(api, OPERATOR, ENVIRONMENT, version="abcdef")).text
     assert (await submit(api, user("designer"), ENVIRONMENT, version="abcdef")).is_success
@@ -145,7 +147,9 @@ async def test_apply_changes_only_the_processes_that_a_grant_matches(node):
 async def test_deploying_needs_the_use_of_each_connection(node):
     site = Site(node)
     await site.apply()
-    without = user("viewer", "*", "*", Right(("process.*",)), Right(("connection.use",), "*", "crm"))
+    without = user(
+        "viewer", "*", "*", Right(("process.*",)), Right(("connection.use",), "*", "crm")
+    )
     message = r"connection\.use for connection desk"
     with pytest.raises(Forbidden, match=message):
         await apply(site, without, orders=ORDERS.replace("5s", "6s"))

@@ -4,6 +4,7 @@ The routes and the guard are real. The handlers are replaced, so that no request
 """
 
 import importlib
+import itertools
 import json
 import pkgutil
 import re
@@ -106,6 +107,7 @@ def test_built_in_roles_name_only_permissions_that_exist():
 @pytest.mark.slow
 async def test_each_role_may_call_exactly_its_routes(gateway, names):
     api, wrong = Api(gateway), []
+    keys = map(str, itertools.count())
     for row in ROWS:
         url = re.sub(r"\{(\w+)\}", lambda match: names.get(match[1], "orders"), row.url)
         body = json.loads(row.body) if row.method in ("POST", "PUT") else None
@@ -115,8 +117,10 @@ async def test_each_role_may_call_exactly_its_routes(gateway, names):
             for where in ("*", ENVIRONMENT, "other")
         }
         for caller, (actor, expected) in cases.items():
-            response = await api.request(actor, row.method, url, body)
-            is_allowed = response.status_code < 400 or any(text in response.text for text in REACHED)
+            response = await api.request(actor, row.method, url, body, idempotency_key=next(keys))
+            is_allowed = response.status_code < 400 or any(
+                text in response.text for text in REACHED
+            )
             is_clear = response.status_code != 403 or re.search(r"permission \w+\.", response.text)
             if ("allowed" if is_allowed else response.status_code) != expected or not is_clear:
                 wrong.append(f"{row.method} {row.path}, {caller}: {response.text[:200]}")
