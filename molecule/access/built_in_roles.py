@@ -38,7 +38,7 @@ _VIEWER: Final = _permissions(
     route="list read",
     row="list read",
     table="list",
-    token="create",
+    token="create",  # noqa: S106
     trigger="list read",
     upgrade="read",
     version="read",
@@ -47,7 +47,7 @@ _LAUNCHER: Final = _permissions(
     execution="submit signal list read timeline explain",
     payload="read",
     process="list read",
-    token="create",
+    token="create",  # noqa: S106
 )
 _OPERATOR: Final = _permissions(
     alert="acknowledge silence unsilence test",
@@ -77,7 +77,7 @@ _AUDITOR: Final = _permissions(
     grant="list",
     role="list read",
     session="list",
-    token="list",
+    token="list",  # noqa: S106
     user="list read",
 )
 
