@@ -97,6 +97,12 @@ async def let_go(cluster: Cluster, accepted: dict[str, tuple[str, str]]) -> None
         assert cluster.recorder.count(name) == 1
 
 
+async def assert_audit_log_is_intact(cluster: Cluster, node: str) -> None:
+    """Check that the chain includes the pauses from before the loss."""
+    assert "problem" not in await cluster.read("/api/v1/audit/verify", at=node)
+    assert (await cluster.read("/api/v1/audit", at=node, action="pause"))["items"]
+
+
 async def is_refused(cluster: Cluster, node: str) -> None:
     """A node of the generation before comes back, and is told why it may not."""
     cluster.local.start(cluster.place(node))
@@ -158,6 +164,7 @@ async def test_an_hour_old_backup_is_restored_while_the_targets_go_on(
             assert shown["accepted_at_ms"] < last_ms - _HOUR_MS // 2
             assert cluster.recorder.count(name) == 1
         await let_go(cluster, accepted)
+        await assert_audit_log_is_intact(cluster, "n1")
         await is_refused(cluster, "n2")
 
 
@@ -190,6 +197,7 @@ async def recover_from_one(cluster: ResizableCluster) -> None:
     await is_refused(cluster, "n3")
     # Others come back as newcomers, with all that n1 has.
     await cluster.join("n4", at="n1")
+    await assert_audit_log_is_intact(cluster, "n4")
     name = cluster.name("both")
     await cluster.all_completed([await cluster.accepted("once", name, at="n4")])
     assert cluster.recorder.count(name) == 1
