@@ -118,6 +118,9 @@ async def test_every_change_waits_for_a_second_user(cluster, admin):
 
     await set_policy(admin, "guarded", "promotion-rule", approval=False)
     assert (await roll_back())["version"] == first["gated"]
+    audited = (await admin.get("/audit", params={**query, "fresh": "true"})).json()["items"]
+    events = [(event["action"], event["details"].get("approval")) for event in audited]
+    assert {("environment.set_promotion_rule", "false"), ("promotion.approve", None)} <= set(events)
 
 
 async def test_the_cluster_tests_the_version_that_it_deploys(cluster, admin):

@@ -10,16 +10,15 @@ from molecule.config import Limits
 from molecule.model.access_operations import promotions
 from molecule.model.errors import Conflict, Forbidden, MoleculeError, OutcomeUnknown
 from molecule.model.operations import ReasonArguments
-from molecule.node.access import promotion_rules
+from molecule.node.access import change_sets, promotion_rules
+from molecule.node.access.change_sets import OPEN, ChangeSet, Status
 from molecule.node.actions import change_reason, deploy, deploy_batches
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.replication import rejections
 from molecule.node.replication.forwarder import Forwarder
-from molecule.node.tenants import change_sets
 from molecule.node.tenants.change_set_queries import summary
 from molecule.node.tenants.change_set_store import ChangeSetStore
-from molecule.node.tenants.change_sets import OPEN, ChangeSet, Status
 from molecule.wire.v1 import commands_pb2 as c
 
 

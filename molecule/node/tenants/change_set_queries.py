@@ -8,12 +8,13 @@ from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model import operations
 from molecule.model.access_operations import promotions
+from molecule.node.access import change_sets
+from molecule.node.access.change_sets import OPEN, ChangeSet
 from molecule.node.access.request_guard import current_caller
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.source_files import SourceQueries
-from molecule.node.tenants import change_sets, diffs
+from molecule.node.tenants import diffs
 from molecule.node.tenants.change_set_store import ChangeSetStore
-from molecule.node.tenants.change_sets import OPEN, ChangeSet
 
 
 class ChangeSetQueries:

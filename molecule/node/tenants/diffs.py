@@ -9,8 +9,8 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.definition.resources import environment_export
 from molecule.model.encoding import unified_diff
 from molecule.model.naming.ids import ProcessName, VersionId
+from molecule.node.access.change_sets import ProcessChange
 from molecule.node.queries.source_files import SourceQueries
-from molecule.node.tenants.change_sets import ProcessChange
 
 
 async def of_process(state: ClusterState, sources: SourceQueries, change: ProcessChange) -> str:

@@ -15,14 +15,14 @@ from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.config import Limits
 from molecule.model.errors import ApprovalRequired, MoleculeError, NeedsFinalize
 from molecule.model.naming.ids import ProcessName, VersionId
-from molecule.node.access import promotion_rules
+from molecule.node.access import change_sets, promotion_rules
+from molecule.node.access.change_sets import ChangeSet, Content, ProcessChange
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication import rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.proposer import GroupResult
-from molecule.node.tenants import change_sets, diffs
+from molecule.node.tenants import diffs
 from molecule.node.tenants.change_set_store import ChangeSetStore, new_id
-from molecule.node.tenants.change_sets import ChangeSet, Content, ProcessChange
 from molecule.node.tenants.version_checker import VersionChecker
 from molecule.wire.v1 import commands_pb2 as c
 

@@ -3,6 +3,7 @@
 from molecule.model.operation_scopes import Scope
 from molecule.node.access import authorizer
 from molecule.node.access.api_call import ApiCall
+from molecule.node.access.change_sets import CHANGE_SETS
 from molecule.node.access.resource_locator import ResourceLocator
 
 
@@ -21,6 +22,9 @@ async def environment_of(locator: ResourceLocator, call: ApiCall) -> str:
             return str(call.arguments.get("filter", {}).get("environment", ""))
         case _ if call.operation.permission.startswith("environment."):
             return first
+        case _ if call.operation.permission.startswith("promotion."):
+            record = locator.state().access.get(CHANGE_SETS.name, call.name)
+            return CHANGE_SETS.decode(record).content.environment if record else ""
         case _:
             return "" if named == "*" else named
     environments = {resource.environment for resource in resources}

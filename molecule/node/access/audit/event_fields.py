@@ -63,10 +63,12 @@ def describe(call: ApiCall, actor: Actor, environment: str) -> c.AuditEvent:
     details = {"owner": actor.owner.subject} if actor.owner else {}
     if is_change(call):
         is_policy = operation.permission.startswith(_POLICY_PERMISSIONS)
+        # In an environment's policy, `false` and 0 lift a restriction.
+        unset = (None, "") if operation.permission.startswith("environment.") else (None, "", False)
         details |= {
             name: _text(value)
             for name in (call.arguments if is_policy else _ARGUMENTS)
-            if (value := call.arguments.get(name)) not in (None, "", False)
+            if (value := call.arguments.get(name)) not in unset
             and (name != "answers" or operation is operations.RESOLVE_EXECUTION)
         }
     return c.AuditEvent(
