@@ -126,13 +126,12 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + left_s
         if request.retry_of:
-            await self._guard.check_executions(
+            actor = await self._guard.check_executions(
                 request.credentials, operations.SUBMIT, [request.retry_of]
             )
             # The original execution may have just finished on another node.
             await self._barrier.catch_up()
-            keys = self._replica.state.keys
-            is_known = all(item.idempotency_key in keys for item in request.submissions)
+            is_known = await self._is_repeated_retry(actor, request)
             request = await self._retries.build_request(request, is_known=is_known)
         volatile_ms = _clamp_wait(request.wait_ms, deadline_s - loop.time())
         outcome = await self._submit_with_catch_up(request, volatile_ms)
@@ -162,6 +161,19 @@ class GatewayService(door_pb2_grpc.DoorServicer):
                 f"{error.message}"
             ) from error
         return reply
+
+    async def _is_repeated_retry(self, actor: Actor, request: d.SubmitRequest) -> bool:
+        """Return whether the idempotency keys of a retry have already been accepted."""
+        original = await self._queries.locator.execution(request.retry_of)
+        if original is None:
+            return False
+        state = self._replica.state
+        target = d.SubmitRequest(environment=original.environment, process=original.process)
+        return all(
+            listener_requests.effective_key(state, target, actor, item.idempotency_key)
+            in state.keys
+            for item in request.submissions
+        )
 
     async def _submit_with_catch_up(
         self, request: d.SubmitRequest, volatile_ms: int

@@ -147,10 +147,10 @@ def effective_key(state: ClusterState, request: d.SubmitRequest, actor: Actor, k
     execution elsewhere.
     """
     # Generated keys contain a timestamp and are too random to guess.
-    if created_at_ms(key) is not None:
-        return key
+    is_generated = created_at_ms(key) is not None
     if actor.kind is ActorKind.TRIGGER:
-        return scoped_key(request.environment, request.process, key) if request.listener else key
+        is_scoped = request.listener and not is_generated
+        return scoped_key(request.environment, request.process, key) if is_scoped else key
     # A caller's rights may change between two attempts, so a key that is in use takes precedence.
     limited = limited_caller_key(request.environment, request.process, key)
     if limited in state.keys:
@@ -159,9 +159,11 @@ def effective_key(state: ClusterState, request: d.SubmitRequest, actor: Actor, k
         return key
     execution = state.keys.get(IdempotencyKey(key))
     known = execution and (state.executions.get(execution) or state.ended.get(execution))
-    if known and (known.environment, known.process) == (request.environment, request.process):
-        return key
-    return limited
+    if not known:
+        # Only an unchanged key can be rejected as too old.
+        return key if is_generated else limited
+    is_own = (known.environment, known.process) == (request.environment, request.process)
+    return key if is_own else limited
 
 
 def limited_caller_key(environment: str, process: str, key: str) -> str:

@@ -6,6 +6,7 @@ from molecule.access.grants import Right
 from molecule.access.policy import ADMIN
 from molecule.cluster.state.alert import AlertInstance
 from molecule.model.errors import Forbidden
+from molecule.model.naming.idempotency_keys import make_key
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.access.callers import Api, user
 from tests.adapters.node.deployment_site import DEV, GREET, ORDERS, Site, repository
@@ -107,6 +108,21 @@ async def test_an_idempotency_key_neither_reveals_nor_blocks_another_environment
         (user("launcher", HIDDEN), HIDDEN, hidden),
     ):
         assert (await submit(api, actor, environment)).json()["execution"] == execution
+
+
+async def test_a_generated_key_from_another_environment_is_not_a_conflict(api, gateway):
+    key = make_key(gateway.node.at_ms, bytes(10))
+    hidden = (await submit(api, user("launcher", HIDDEN), HIDDEN, key)).json()["execution"]
+    own = [(await submit(api, OPERATOR, ENVIRONMENT, key)).json()["execution"] for _ in range(2)]
+    assert hidden != own[0] == own[1]
+
+
+async def test_promotion_needs_rights_in_both_environments(api):
+    body = {"from_environment": HIDDEN, "environment": ENVIRONMENT}
+    for environment, missing in ((ENVIRONMENT, "version.read"), (HIDDEN, "process.promote")):
+        deployer = user("deployer", environment)
+        refused = await api.request(deployer, "POST", "/api/v1/processes/orders/promote", body)
+        assert (refused.status_code, missing in refused.text) == (403, True)
 
 
 async def test_running_a_version_that_the_environment_never_had_needs_apply(api, gateway):
