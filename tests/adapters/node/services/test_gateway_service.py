@@ -105,14 +105,14 @@ async def test_results_that_are_too_large_together_are_read_one_by_one(tmp_path:
 async def test_results_of_volatile_ones_that_are_too_large_together_are_left_out(
     tmp_path: Path,
 ) -> None:
-    async def ended(_request: d.SubmitRequest, _wait_ms: int) -> d.SubmitReply:
+    async def ended(_actor, _request: d.SubmitRequest, _wait_ms: int) -> d.SubmitReply:
         done = d.SubmitResult(state="COMPLETED", result=b'["done"]')
         return d.SubmitReply(results=[done, done])
 
     async with one_node(tmp_path, Limits(document_bytes_max=10)) as node:
         gateway = GatewayFixture(node)
         gateway.service._volatile = ended
-        results = (await gateway.service.submit(d.SubmitRequest(), 60.0)).results
+        results = (await gateway.service.submit(d.SubmitRequest(credentials=ADMIN), 60.0)).results
     assert [one.error_code for one in results] == ["", "limit_exceeded"]
 
 
