@@ -25,8 +25,10 @@ async def test_requests_are_recorded_on_every_node_and_survive_the_leader(
     user = await create_user(cluster, role="viewer")
     await cli("user", "enable", user, "--reason", "back from Zürich")
     session = await sign_in(cluster, user, leader)
-    denied = await send(cluster, "POST /api/v1/processes/once/pause", session, at=leader)
-    assert denied.status_code == 403
+    denied = await send(
+        cluster, "POST /api/v1/processes/once/pause", session, at=leader, reason="x"
+    )
+    assert denied.status_code == 403, denied.text
     await send(cluster, "POST /api/v1/auth/login", {}, at=leader, user=user, password="wrong")
     for node in NODES:
         await retry_until_success(lambda node=node: cluster.get("/api/v1/audit", at=node))

@@ -99,8 +99,8 @@ async def let_go(cluster: Cluster, accepted: dict[str, tuple[str, str]]) -> None
 
 async def assert_audit_log_is_intact(cluster: Cluster, node: str) -> None:
     """Check that the chain includes the pauses from before the loss."""
-    assert "problem" not in await cluster.read("/api/v1/audit/verify", at=node)
-    assert (await cluster.read("/api/v1/audit", at=node, action="pause"))["items"]
+    assert "problem" not in await cluster.read("audit/verify", at=node)
+    assert (await cluster.read("audit", at=node, action="pause"))["items"]
 
 
 async def is_refused(cluster: Cluster, node: str) -> None:
