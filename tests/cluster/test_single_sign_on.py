@@ -138,7 +138,7 @@ async def test_the_first_admin_signs_in_and_gives_a_group_access(sso):
         assert (returned.status_code, returned.headers["location"]) == (303, "/a.b?c=d%20e")
         assert list(ben.cookies) == ["__Host-molecule-session"]
         assert len((await ben.get("/api/v1/processes")).json()["items"]) == len(LISTENERS)
-        assert_refused(await ben.get("/api/v1/users"), 403, "user.read")
+        assert_refused(await ben.get("/api/v1/users"), 403, "user.list")
 
 
 async def test_a_sign_in_stays_on_this_cluster_and_in_its_browser(sso):
