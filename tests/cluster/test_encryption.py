@@ -77,6 +77,7 @@ async def test_a_marker_is_in_no_file_after_a_failover_a_restart_and_a_restore(
             path = "/api/v1/environments/prod/encryption"
             enabled = await retry_until_success(lambda: cluster.put(path, {}))
             assert enabled.json()["encrypted"] is True
+            assert enabled.json()["unconfirmed_voters"] == []
             first = await submit(cluster, f"{MARKER}-1")
             second = await submit(cluster, f"{MARKER}-2", large=MARKER * 20_000)
 

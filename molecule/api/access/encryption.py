@@ -27,6 +27,14 @@ class EncryptionShape(BaseModel):
     enabled_by: str | None
 
 
+class EnabledShape(EncryptionShape):
+    """The result of enabling encryption."""
+
+    unconfirmed_voters: list[str] = Field(
+        description="Voters that may not encrypt yet. Repeat the request until there are none."
+    )
+
+
 def router(api: ApiContext) -> APIRouter:
     """Build the router for encryption at rest."""
     routes = APIRouter(tags=["environments"])
@@ -36,7 +44,7 @@ def router(api: ApiContext) -> APIRouter:
         """Show whether an environment's data is encrypted on disk."""
         return await api.read(request, encryption.GET_ENCRYPTION, name=environment, query=_SHOW)
 
-    @routes.put(_PATH, **response_docs(EncryptionShape), openapi_extra={})
+    @routes.put(_PATH, **response_docs(EnabledShape), openapi_extra={})
     async def enable_encryption(request: Request, environment: EnvironmentName) -> Response:
         """Encrypt all data that the voters write from now on. This cannot be undone."""
         return await api.run_action(request, encryption.ENABLE_ENCRYPTION, environment)

@@ -5,8 +5,9 @@ from typing import Annotated
 from cyclopts import App, Parameter
 
 from molecule.cli.access.environment import EnvironmentName, environment_path
-from molecule.cli.client import options
+from molecule.cli.client import options, output
 from molecule.cli.client.api_client import ApiRequest
+from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions
 
 app = App(name="encryption", help="Encrypt an environment's data on disk.")
@@ -32,4 +33,12 @@ def enable(
         assume_yes=yes,
     )
     path = f"{environment_path(environment)}/encryption"
-    shared.request_and_print(ApiRequest(f"enable encryption for {environment}", "PUT", path))
+    with shared.cluster() as cluster:
+        request = ApiRequest(f"enable encryption for {environment}", "PUT", path)
+        enabled = cluster.request(request).value
+    output.show(enabled, form=shared.output)
+    if unconfirmed := enabled["unconfirmed_voters"]:
+        raise Failure(
+            f"encryption is enabled, but {', '.join(unconfirmed)} did not confirm it",
+            hint="check that each voter runs and has the master key, then repeat this command",
+        )

@@ -9,7 +9,7 @@ import structlog
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.access_operations import encryption
-from molecule.model.errors import MoleculeError, NotFound, Unavailable
+from molecule.model.errors import MoleculeError, NotFound
 from molecule.model.operations import NoArguments
 from molecule.node.access.record_store import RecordKind, RecordStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
@@ -55,12 +55,8 @@ class EncryptionHandlers:
             await self.catch_up()
         # Worker nodes send documents to voters outside the log, so a voter that has not seen the
         # record yet would store them unencrypted.
-        if missing := await self.lagging_voters():
-            raise Unavailable(
-                f"encryption is enabled, but not confirmed by {', '.join(missing)}: check that "
-                "each voter runs and has a master key, then repeat this command"
-            )
-        return self._view(call.name)
+        unconfirmed = list(await self.lagging_voters())
+        return {**self._view(call.name), "unconfirmed_voters": unconfirmed}
 
     def _require_environment(self, name: str) -> None:
         if name not in self.state().environments:
