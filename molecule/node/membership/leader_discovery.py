@@ -8,7 +8,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import NamedTuple
 
-from molecule.model.errors import MoleculeError
+from molecule.model.errors import Forbidden, MoleculeError
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.raft.model.configuration import Configuration, Member
 from molecule.wire.v1 import peer_pb2 as p
@@ -94,6 +94,9 @@ class LeaderDiscovery:
         """Ask `voter` for the leader and update the members. Return None if it does not respond."""
         try:
             reply = await self._fetch_members(voter)
+        except Forbidden:
+            # A removed node learns of its removal when it registers, which needs a leader.
+            return _LeaderHint(voter, voter) if voter == self.leader else None
         except MoleculeError:
             return None
         members = (Member(entry.node, entry.address) for entry in reply.voters)
