@@ -20,7 +20,7 @@ from tests.cluster.cluster import Cluster
 from tests.cluster.polling import retry_until_success
 from tests.connectors import oidc_server
 
-pytestmark = pytest.mark.server
+pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="session")]
 
 PARTNER_CA = certificates.create_authority("partners")
 LISTENER = """molecule: 1
