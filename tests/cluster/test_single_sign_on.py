@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from molecule.cli.client import context_file
 from molecule.rpc import certificates
 from tests.cluster.cluster import Cluster
-from tests.cluster.polling import retry_until_success
+from tests.cluster.polling import retry_until_success, wait_for
 from tests.connectors import oidc_server
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="session")]
@@ -139,6 +139,14 @@ async def test_the_first_admin_signs_in_and_gives_a_group_access(sso):
         assert list(ben.cookies) == ["__Host-molecule-session"]
         assert len((await ben.get("/api/v1/processes")).json()["items"]) == len(LISTENERS)
         assert_refused(await ben.get("/api/v1/users"), 403, "user.list")
+
+    async def sign_ins():
+        records = (await sso.read("audit", action="session.sign_in"))["items"]
+        seen = {(record["actor"], record["outcome"]) for record in records}
+        return seen if ("user:ben", "denied") in seen else None
+
+    recorded = await wait_for(sign_ins, "the audit record of the refusal", 30, lambda: "")
+    assert {("user:anna", "succeeded"), ("user:ben", "succeeded")} <= recorded
 
 
 async def test_a_sign_in_stays_on_this_cluster_and_in_its_browser(sso):

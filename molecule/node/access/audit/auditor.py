@@ -100,6 +100,8 @@ class Auditor:
         event = self._event(request, "denied", error.code)
         if permission := error.facts.get("permission"):
             event.details["permission"] = str(permission)
+        if subject := error.facts.get("refused_user"):
+            event.actor = str(subject)  # The identity provider has authenticated this user.
         if request.started:
             key = (request.actor.subject, request.call.operation.name)
             self._late_denials.setdefault(key, Budget(LATE_DENIALS_BURST)).take(event.at_ms)

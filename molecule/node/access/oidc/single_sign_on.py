@@ -103,7 +103,7 @@ class SingleSignOn:
             raise Forbidden(
                 f"{identity.name} is the name of a local user, so it cannot be used through "
                 "single sign-on; ask an admin to delete the local user",
-                subject=f"user:{identity.name}",
+                refused_user=f"user:{identity.name}",
             )
         actor = self._directory.user_actor(identity.name, identity.groups)
         if not actor.rights:
@@ -111,7 +111,7 @@ class SingleSignOn:
             raise Forbidden(
                 f"{actor.subject} has no access to this cluster; ask an admin to grant a role to "
                 f"the user or to one of their groups ({groups})",
-                subject=actor.subject,
+                refused_user=actor.subject,
             )
         return actor
 
