@@ -61,10 +61,17 @@ async def sign_in(cluster, user, node):
 async def test_a_revocation_reaches_every_node_and_a_session_survives_a_failover(cluster):
     leader = await cluster.leader()
     others = [node for node in NODES if node != leader]
-    name, token = await create_token(cluster, leader, role="viewer")
+    name, token = await create_token(cluster, leader, role="launcher")
     for node in (*others, leader):
         assert (await whoami(cluster, token, node)).status_code == 200
     session = await sign_in(cluster, await create_user(cluster, role="viewer"), leader)
+
+    def submit():
+        headers, body = {**token, "idempotency-key": name}, {"input": {"name": name}}
+        request = "POST /api/v1/executions?wait=1s"
+        return send(cluster, request, headers, at=leader, process="once", **body)
+
+    await cluster.ended((await retry_until_success(submit)).json()["execution"])
 
     cluster.isolate(leader)
     await cluster.leader(other_than=leader, at=others[0])
@@ -78,6 +85,7 @@ async def test_a_revocation_reaches_every_node_and_a_session_survives_a_failover
         assert (await whoami(cluster, session, node)).status_code == 200
     # The former leader still has the token in its replica.
     assert (await whoami(cluster, token, leader)).status_code == 503
+    assert (await submit()).json()["definite"] is False, "the key was accepted earlier"
     assert (await whoami(cluster, None, leader)).json()["subject"] == "token:admin"
 
     cluster.heal()
