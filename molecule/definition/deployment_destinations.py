@@ -18,22 +18,20 @@ def collect(
 
     `package` may be empty. A package or route that cannot be opened connects to nothing.
     """
-    connections = []
-    found = []
+    found: list[tuple[str, Destination]] = []
     if package:
         with contextlib.suppress(InvalidProcess):
             opened = packages.open_package(package, settings, registry, limits)
-            connections = list(opened.connections.values())
+            for name, connection in opened.connections.items():
+                used = destinations.of_connection(connection)
+                found += ((f"connections.{name}", destination) for destination in used)
     environment = environment_codec.decode(settings)
     for route in routes_from_settings(environment.name, environment.routes):
+        used = []
         with contextlib.suppress(InvalidProcess, NotFound):
-            connections.append(
-                environment_codec.open_route(settings, route.name, registry, limits)[1]
-            )
+            _, connection = environment_codec.open_route(settings, route.name, registry, limits)
+            used = destinations.of_connection(connection)
         if route.credential and (secret := destinations.of_secret(route.credential)):
-            found.append((f"routes.{route.name}", secret))
-    return found + [
-        (f"connections.{connection.name}", destination)
-        for connection in connections
-        for destination in destinations.of_connection(connection)
-    ]
+            used.append(secret)
+        found += ((f"routes.{route.name}", destination) for destination in used)
+    return found

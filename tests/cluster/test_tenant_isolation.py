@@ -134,6 +134,26 @@ async def test_a_changed_list_reaches_a_running_execution_and_stops_deployments(
     await pair.all_completed([await start(pair, "twice", name=pair.name("allowed"))])
 
 
+async def test_a_refused_route_stops_an_apply_but_not_a_rollback(pair):
+    files = shop(pair, "routed")
+    settings = json.loads(files["environments/routed.yaml"])
+    settings["connections"]["hook"] = {"base_url": pair.fragile.url}
+    settings["routes"] = {"team": {"by": "webhook", "connection": "hook", "path": "/told/team"}}
+    files["environments/routed.yaml"] = json.dumps(settings)
+    files["connections/hook.yaml"] = "connection: hook\nconnector: http\n"
+    await pair.deployed(files, "routed")
+    await pair.deployed(files | {"processes/twice.yaml": TWICE + "# changed\n"}, "routed")
+    entries = {"hosts": ["127.0.0.1"], "ports": [pair.recorder.url.rpartition(":")[2]]}
+    await retry_until_success(lambda: pair.put("/api/v1/environments/routed/outbound", entries))
+
+    applied = await pair.post("/api/v1/apply", {"files": files}, environment="routed")
+    assert "routes.team: the outbound allow list of routed refuses" in applied.text
+    tested = await pair.post("/api/v1/routes/routed/team/test", {})
+    assert {item["error_code"] for item in tested.json()["items"]} == {"outbound_refused"}
+    rolled_back = await pair.post("/api/v1/processes/twice/rollback", {"environment": "routed"})
+    assert rolled_back.is_success
+
+
 async def test_a_worker_node_gets_the_large_documents_and_queues_of_its_work(pair):
     rows = [{"id": number, "text": "r" * 2_000} for number in range(200)]
     name = pair.name("queued")

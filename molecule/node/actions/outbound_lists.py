@@ -81,6 +81,8 @@ async def check_deployment(
     environment: str,
     packages: Iterable[bytes],
     settings: bytes,
+    *,
+    with_routes: bool = True,
 ) -> None:
     """Raise `InvalidProcess` if a package or a notification route uses a refused destination."""
     stored = outbound_views.stored_list(state, environment)
@@ -90,6 +92,8 @@ async def check_deployment(
     findings: dict[Finding, None] = {}
     for package in list(packages) or [b""]:
         for where, used in (await sources.describe(package, settings))["destinations"]:
+            if where.startswith("routes.") and not with_routes:
+                continue
             if (refusal := allowed.refusal(Destination(**used))) is not None:
                 file = f"environments/{environment}.yaml"
                 findings[Finding(file, 1, 1, where, refusal.message(environment))] = None

@@ -172,7 +172,12 @@ class VersionActions:
         settings = await self._sources.settings(activation.environment)
         package = await self._sources.package(activation.version)
         await outbound_lists.check_deployment(
-            self._state(), self._sources, activation.environment, [package], settings
+            self._state(),
+            self._sources,
+            activation.environment,
+            [package],
+            settings,
+            with_routes=False,
         )
         description = await self._sources.describe(package, settings)
         fit: JsonObject = description["fit"]
