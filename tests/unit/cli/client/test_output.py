@@ -168,7 +168,10 @@ def test_column_of_instants_has_no_unit_in_its_heading(capsys: pytest.CaptureFix
         (
             "unauthenticated",
             "nodes",
-            "sign in with: molecule login\nor check MOLECULE_TOKEN and the token file configured in here",
+            (
+                "sign in with: molecule login\n"
+                "or check MOLECULE_TOKEN and the token file configured in here"
+            ),
         ),
     ],
 )
