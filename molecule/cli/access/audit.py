@@ -39,7 +39,7 @@ def list_records(
     action: Annotated[str, Parameter(help="Only this action, such as process.*.")] = "",
     environment: Annotated[str, Parameter(help="Only this environment.")] = "",
     target: Annotated[str, Parameter(help="Only this process, execution or other target.")] = "",
-    outcome: Annotated[str, Parameter(help="started, succeeded, failed, denied or unknown.")] = "",
+    outcome: Annotated[str, Parameter(help="Only this outcome, such as succeeded or denied.")] = "",
     since: Annotated[str, Parameter(help="From this time, such as 2h or 2026-01-31T12:00Z.")] = "",
     until: Annotated[str, Parameter(help="Before this time.")] = "",
     page: PageOptions = PAGE,

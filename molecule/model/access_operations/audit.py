@@ -5,7 +5,7 @@ from typing import Final
 from molecule.model.operation_scopes import Scope
 from molecule.model.operations import ReadOperation
 
-OUTCOMES: Final = ("started", "succeeded", "failed", "denied", "unknown")
+OUTCOMES: Final = ("started", "succeeded", "pending", "failed", "denied", "unknown")
 
 LIST_AUDIT = ReadOperation("audit", permission="audit.list", scope=Scope.FILTERED)
 # The chain spans all environments, so only the whole log can be verified.

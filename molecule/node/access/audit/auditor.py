@@ -13,7 +13,14 @@ from typing import Any, Final
 
 from molecule.access.policy import ADMIN, ANONYMOUS, Actor, ActorKind
 from molecule.model import operations
-from molecule.model.errors import Denied, MoleculeError, NoLeader, OutcomeUnknown, Overloaded
+from molecule.model.errors import (
+    ApprovalRequired,
+    Denied,
+    MoleculeError,
+    NoLeader,
+    OutcomeUnknown,
+    Overloaded,
+)
 from molecule.model.operation_scopes import Scope
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.audit import event_fields
@@ -58,6 +65,11 @@ class Auditor:
             yield
         except Denied as error:
             await self.record_denial(request, error)
+            raise
+        except ApprovalRequired as error:
+            event = self._event(request, "pending", error.code)
+            event.details["promotion"] = str(error.facts.get("promotion", ""))
+            self.writer.add(event)
             raise
         except MoleculeError as error:
             self._record_failure(request, "failed" if error.definite else "unknown", error.code)

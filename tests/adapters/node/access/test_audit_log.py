@@ -13,6 +13,7 @@ from molecule.access.policy import Actor, ActorKind
 from molecule.model import operations
 from molecule.model.access_operations import audit, identity
 from molecule.model.errors import (
+    ApprovalRequired,
     Conflict,
     Denied,
     Forbidden,
@@ -127,6 +128,7 @@ async def test_a_change_is_recorded_before_it_starts_and_again_with_its_outcome(
     [
         (Conflict("MARKER"), "failed"),
         (OutcomeUnknown("MARKER"), "unknown"),
+        (ApprovalRequired("MARKER"), "pending"),
         (Forbidden("MARKER"), "denied"),
         (asyncio.CancelledError(), "unknown"),
     ],
