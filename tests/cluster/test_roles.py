@@ -3,13 +3,18 @@
 import asyncio
 import re
 
+import pytest
 import pytest_asyncio
 
+from tests.cluster.members import restore_health
 from tests.cluster.polling import retry_until_success
+
+pytestmark = pytest.mark.asyncio(loop_scope="session")
 
 PAYLOAD, SECRET = "payload-marker-4711", "secret-marker-0815"
 ENVIRONMENT = "redacted"
 FILES = {
+    f"environments/{ENVIRONMENT}.yaml": f"environment: {ENVIRONMENT}\n",
     "processes/marked.yaml": """molecule: 1
 process: marked
 trigger: {type: manual}
@@ -40,17 +45,18 @@ steps:
 }
 
 
+@pytest_asyncio.fixture(scope="module", loop_scope="session")
+async def cluster(shared):
+    await restore_health(shared)
+    await shared.deployed(FILES, ENVIRONMENT)
+    return shared
+
+
 @pytest_asyncio.fixture(loop_scope="session")
 async def admin(cluster):
-    await cluster.deployed(FILES, ENVIRONMENT)
-    async with client_of(cluster) as client:
+    async with cluster.local.client(timeout_s=60) as client:
+        client.base_url = f"{cluster.place('n1').url}/api/v1"
         yield client
-
-
-def client_of(cluster):
-    client = cluster.local.client(timeout_s=60)
-    client.base_url = f"{cluster.place('n1').url}/api/v1"
-    return client
 
 
 async def token(admin, name, role, environment="*"):
@@ -76,21 +82,20 @@ async def test_a_viewer_sees_no_payload_and_no_secret(cluster, admin):
     for name in ("marked", "reviewed"):
         executions.append((await submit(admin, name, wait=""))["execution"])
     approval = await pending_approval(cluster, executions[-1])
-    selection = {"process": "marked", "track.name": PAYLOAD}
-    bulk = (
-        await admin.post("/bulk-actions", json={"action": "release", "filter": selection})
-    ).json()
-    letters = await cluster.read("/api/v1/deadletters", process="marked")
+    selection = {"process": "failing", "error": PAYLOAD}
+    bulk = (await admin.post("/bulk-actions", json={"action": "retry", "filter": selection})).json()
+    assert "id" in bulk, bulk
+    letters = await cluster.read("deadletters", process="marked")
     names = {
         "execution": executions,
         "approval": [approval],
         "process": ["marked"],
         "environment": [ENVIRONMENT],
         "dead_letter": [letters["items"][0]["id"]],
-        "bulk": [bulk.get("id", "none")],
+        "bulk": [bulk["id"]],
     }
     paths = []
-    for template, methods in (await cluster.read("/api/openapi.json"))["paths"].items():
+    for template, methods in (await cluster.get("/api/openapi.json")).json()["paths"].items():
         expanded = [template] if "get" in methods and "/auth/oidc" not in template else []
         for field in re.findall(r"\{(\w+)\}", template):
             values = names.get(field, ["marked"])
@@ -111,15 +116,15 @@ async def test_a_viewer_sees_no_payload_and_no_secret(cluster, admin):
     assert revealing >= {"executions", "approvals", "deadletters", "tables", "queues", "processes"}
 
     failed = (await admin.get(f"/executions/{executions[1]}", headers=scoped)).json()
-    assert (failed["error_code"], failed["step"]) == ("BAD", "/bad")
+    assert (failed["error_code"], failed["step"]) == ("BAD", "bad")
     search = await admin.get("/executions", params={"track.name": PAYLOAD}, headers=scoped)
     assert (search.status_code, "payload.read" in search.text) == (403, True)
     operator = await token(admin, "operator-scoped", "operator", ENVIRONMENT)
     for path in (f"/executions/{executions[1]}/timeline", f"/executions?track.name={PAYLOAD}"):
         response = await admin.get(path, headers=operator)
         assert (response.status_code, PAYLOAD in response.text) == (200, True)
-    await admin.post(f"/executions/{executions[2]}/cancel", json={})
     await admin.post(f"/executions/{executions[3]}/cancel", json={})
+    await admin.post(f"/deadletters/{names['dead_letter'][0]}/discard", json={})
 
 
 async def test_a_submitter_without_payload_read_gets_only_the_state(admin):

@@ -66,7 +66,7 @@ class PayloadGuard:
         if not is_bulk and call.operation not in (ops.LIST_EXECUTIONS, ops.LIST_DEAD_LETTERS):
             return
         filters = (call.arguments.get("filter") or {}) if is_bulk else call.arguments
-        if any(name == "key" or name.startswith("track.") for name in filters):
+        if any(name in ("key", "error") or name.startswith("track.") for name in filters):
             self._check_search(actor, call.operation.permission, labelled_resource(filters))
 
     def _check_search(self, actor: Actor, permission: str, searched: Resource) -> None:
@@ -82,7 +82,7 @@ class PayloadGuard:
             and policy.allows(actor, permission, resource)
         ]
         if not _may_read(actor, visible):
-            raise policy.denial(actor, READ_PAYLOADS, "to search by a key")
+            raise policy.denial(actor, READ_PAYLOADS, "to search by a key or an error message")
 
     async def filter_view(self, actor: Actor, call: ApiCall, view: View) -> View:
         """Return the response to `call` without the payloads that `actor` may not read."""
