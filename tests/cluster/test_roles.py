@@ -79,8 +79,8 @@ async def pending_approval(cluster, execution):
 async def test_a_viewer_sees_no_payload_and_no_secret(cluster, admin):
     await admin.put(f"/credentials/{ENVIRONMENT}/marked", json={"value": SECRET})
     executions = [(await submit(admin, name))["execution"] for name in ("marked", "failing")]
-    for name in ("marked", "reviewed"):
-        executions.append((await submit(admin, name, wait=""))["execution"])
+    waiting = [await submit(admin, name, wait="") for name in ("marked", "reviewed")]
+    executions += [reply["execution"] for reply in waiting]
     approval = await pending_approval(cluster, executions[-1])
     selection = {"process": "failing", "error": PAYLOAD}
     bulk = (await admin.post("/bulk-actions", json={"action": "retry", "filter": selection})).json()

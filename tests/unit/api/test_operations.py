@@ -45,6 +45,7 @@ async def sent(
             applies = method == "post" and "settings_only" in names
             query = {"environment": "dev"} if applies else {}
             await http.request(method, re.sub(r"\{.*?\}", "x", template), params=query, json={})
+    await http.post("/api/v1/auth/logout", headers={"authorization": "Bearer mol_session_x"})
     return node_client.calls
 
 
