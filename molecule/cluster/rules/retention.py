@@ -70,22 +70,17 @@ def retain(
     if not digests:
         return
     name = document_class(execution.state)
-    owner = (
-        (execution.environment, execution.process)
-        if _uses_process_cutoff(state, execution)
-        else None
-    )
+    process = execution.process if _uses_process_cutoff(state, execution) else ""
+    is_attributed = process or state.rules_version >= _ENVIRONMENT_RULES
+    environment = execution.environment if is_attributed else ""
     changes.dirty.mark("retained", execution.id)
-    environment = (
-        execution.environment if owner or state.rules_version >= _ENVIRONMENT_RULES else ""
-    )
     record = RetainedExecution(
-        execution.id, name, state.time_ms, serial, digests, owner, environment
+        execution.id, name, state.time_ms, serial, digests, environment, process
     )
     state.retained[name][execution.id] = record
     _count_storage(state, record, 1)
-    if owner is not None:
-        state.retained_of.setdefault(owner, OrderedDict())[execution.id] = None
+    if record.owner is not None:
+        state.retained_of.setdefault(record.owner, OrderedDict())[execution.id] = None
 
 
 def _count_storage(state: ClusterState, record: RetainedExecution, change: int) -> None:

@@ -263,8 +263,8 @@ def _load_retained(state: ClusterState, key: str, value: bytes) -> None:
         row.ended_at_ms,
         row.serial,
         tuple(Digest(digest) for digest in row.digests),
-        (row.environment, ProcessName(row.process)) if row.process else None,
         row.environment,
+        row.process,
     )
 
 

@@ -282,15 +282,14 @@ def _encode_retained(state: ClusterState, key: str) -> bytes | None:
     record = retention.find(state, ExecutionId(key))
     if record is None:
         return None
-    environment, process = record.owner or (record.environment, "")
     return state_pb2.RetainedRow(
         id=record.id,
         retention_class=record.retention_class,
         ended_at_ms=record.ended_at_ms,
         serial=record.serial,
         digests=record.digests,
-        environment=environment,
-        process=process,
+        environment=record.environment,
+        process=record.process,
     ).SerializeToString(deterministic=True)
 
 

@@ -27,9 +27,14 @@ class RetainedExecution:
     ended_at_ms: int
     serial: int
     digests: tuple[Digest, ...]
-    owner: tuple[str, ProcessName] | None = None
-    """The (environment, process) whose `retain` option also limits how long the documents are kept;
-    None if only cluster-wide retention applies.
-    """
     environment: str = ""
     """The environment whose storage the documents count toward; empty if it was not recorded."""
+    process: str = ""
+    """The process whose `retain` option also limits how long the documents are kept; empty if only
+    cluster-wide retention applies.
+    """
+
+    @property
+    def owner(self) -> tuple[str, ProcessName] | None:
+        """The deployment whose `retain` option applies, if any."""
+        return (self.environment, ProcessName(self.process)) if self.process else None
