@@ -64,6 +64,8 @@ nav:
           - Helm values: operations/chart.md
           - operations/firewalls.md
           - operations/sizing.md
+      - Access control:
+          - access/*
       - Operations:
           - operations/*
           - chaos.md
