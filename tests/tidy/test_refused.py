@@ -119,7 +119,11 @@ def test_the_rule_finds_a_planted_line(line: str) -> None:
 
 @pytest.mark.parametrize(
     "line",
-    ["x = y  # type: ignore[attr-defined]", "uv pip compile --no-emit-index-url", "/tmp/example/data"],
+    [
+        "x = y  # type: ignore[attr-defined]",
+        "uv pip compile --no-emit-index-url",
+        "/tmp/example/data",
+    ],
 )
 def test_the_rule_lets_an_innocent_line_pass(line: str) -> None:
     assert refused.text_violations("molecule/x.py", line, checkout_parent="/tmp") == []
