@@ -3,7 +3,7 @@
 import pytest_asyncio
 
 from tests.cluster.polling import retry_until_success
-from tests.cluster.test_roles import client_of, token
+from tests.cluster.test_roles import token
 
 PROCESS = """\
 molecule: 1
@@ -22,7 +22,8 @@ OTHER_CASES = "process: elsewhere\ncases: []\n"
 
 @pytest_asyncio.fixture(loop_scope="session")
 async def admin(cluster):
-    async with client_of(cluster) as client:
+    async with cluster.local.client(timeout_s=60) as client:
+        client.base_url = f"{cluster.place('n1').url}/api/v1"
         yield client
 
 
