@@ -134,11 +134,12 @@ async def _run(
                 yield batch.messages
 
     hello = w.WorkerHello(worker=worker, pid=os.getpid(), software=molecule.__version__)
-    unwrapping = asyncio.create_task(vault.preload())
     try:
-        await host.run(hello, open_stream)
+        async with asyncio.TaskGroup() as tasks:
+            unwrapping = tasks.create_task(vault.preload())
+            await host.run(hello, open_stream)
+            unwrapping.cancel()
     finally:
-        unwrapping.cancel()
         processing.close()
         with contextlib.suppress(Exception):
             await packages.close()

@@ -15,8 +15,8 @@ from molecule.cluster.apply import StateMachine
 from molecule.cluster.state.due_times import DueTimes
 from tests.properties import logs
 
-_BEGIN_ANEW: Final = {"shares", "turn"}
-"""How fair turns were is nobody's state: only the leader reads it, to plan."""
+_NOT_RESTORED: Final = {"ClusterState.shares", "ClusterState.turn", "Usage.token_last"}
+"""Fair-share history, which only the leader's scheduler reads."""
 _UNORDERED: Final = {"parked"}
 """Whoever reads it sorts."""
 
@@ -29,7 +29,7 @@ def _plain(value: Any) -> Any:
         return {
             one.name: _plain(set(found) if one.name in _UNORDERED else found)
             for one in fields(value)
-            if one.name not in _BEGIN_ANEW
+            if f"{type(value).__name__}.{one.name}" not in _NOT_RESTORED
             for found in [getattr(value, one.name)]
         }
     if isinstance(value, OrderedDict):

@@ -36,8 +36,8 @@ HOMES = re.compile(r"(?<![\w.])/(?:root|home/\w+|Users/\w+)/")
 ORDINARY_FOLDERS = frozenset({"/", "/tmp", "/srv", "/opt", "/home", "/var", "/var/tmp", "/usr/src"})
 """Parent directories of a checkout that are too common to identify a machine."""
 
-_DETACHED_TASKS = ("oauth2/token_cache.py",)
-"""Modules whose tasks must outlive their caller: a cancelled refresh would lose its new token."""
+_DETACHED_TASKS = ("oauth2/token_cache.py", "oidc/discovery.py", "vault/kv_secrets.py")
+"""Caches whose refresh must outlive the caller that started it, because others share its result."""
 
 
 def module_violations(files: Iterable[Source], modules: frozenset[str]) -> list[str]:

@@ -1,7 +1,7 @@
 """Format the differences between two sets of text files as a unified diff."""
 
 import difflib
-import io
+import re
 from collections.abc import Mapping
 
 
@@ -12,7 +12,7 @@ def of_file(path: str, before: str | None, after: str | None, names: tuple[str, 
         for name, text in zip(names, (before, after), strict=True)
     ]
     # Split only on line feeds. Other Unicode line breaks may be part of the text.
-    old, new = (list(io.StringIO(text or "", newline="\n")) for text in (before, after))
+    old, new = (re.findall(r"[^\n]*\n|[^\n]+", text or "") for text in (before, after))
     return "".join(
         line if line.endswith("\n") else f"{line}\n\\ No newline at end of file\n"
         for line in difflib.unified_diff(old, new, labels[0], labels[1])

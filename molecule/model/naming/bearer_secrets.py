@@ -1,16 +1,12 @@
 """The format of the secrets of API tokens and sessions."""
 
 import hashlib
-import secrets
 from typing import Final
 
 TOKEN_PREFIX: Final = "mol_token_"  # noqa: S105
 SESSION_PREFIX: Final = "mol_session_"
-
-
-def new_secret(prefix: str) -> str:
-    """Return a secret with 256 random bits, which makes a slow hash unnecessary."""
-    return prefix + secrets.token_urlsafe(32)
+SECRET_BYTES: Final = 32
+"""The random part of a secret, which is long enough to make a slow hash unnecessary."""
 
 
 def secret_digest(secret: str) -> str:

@@ -17,7 +17,7 @@ def test_fault_before_installing_is_rejected_and_alarms(monkeypatch: pytest.Monk
     replica = Replica()
     before = replica.machine.state_hash()
 
-    def broken(_: object, __: object, ___: object) -> Outcome:
+    def broken(_: object, __: object, ___: object, **_options: object) -> Outcome:
         raise KeyError("bug")
 
     monkeypatch.setattr(submission_commands, "submit_execution", broken)
@@ -30,7 +30,7 @@ def test_fault_before_installing_is_rejected_and_alarms(monkeypatch: pytest.Monk
 def test_fault_while_installing_stops_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
     replica = Replica()
 
-    def broken(_: object, __: object, changes: Changes) -> Outcome:
+    def broken(_: object, __: object, changes: Changes, **_options: object) -> Outcome:
         changes.dirty.mark("executions", "e1")
         raise KeyError("bug")
 

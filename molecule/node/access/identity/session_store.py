@@ -1,13 +1,14 @@
 """Create the sessions of local users and of users of an identity provider."""
 
+import secrets
 from collections.abc import Callable, Sequence
 from typing import Final
 
 from molecule.access.policy import Actor, ActorKind
 from molecule.model.errors import Forbidden
 from molecule.model.naming.bearer_secrets import (
+    SECRET_BYTES,
     SESSION_PREFIX,
-    new_secret,
     secret_digest,
     session_id,
 )
@@ -46,7 +47,7 @@ class SessionStore:
                 f"{user} is the name of a local user; sign in with the password, or ask an "
                 "administrator to delete the local user"
             )
-        secret, now_ms = new_secret(SESSION_PREFIX), self._now_ms()
+        secret, now_ms = SESSION_PREFIX + secrets.token_urlsafe(SECRET_BYTES), self._now_ms()
         session = Session(
             digest=secret_digest(secret),
             user=user,

@@ -1,5 +1,6 @@
 """Create, list and revoke API tokens."""
 
+import secrets
 from collections.abc import Callable, Mapping
 from typing import Final
 
@@ -8,7 +9,7 @@ from molecule.access.grants import Grant, Right
 from molecule.access.policy import ADMIN, Actor, ActorKind
 from molecule.model.access_operations import identity
 from molecule.model.errors import AlreadyExists, Forbidden, NotFound
-from molecule.model.naming.bearer_secrets import TOKEN_PREFIX, new_secret, secret_digest
+from molecule.model.naming.bearer_secrets import SECRET_BYTES, TOKEN_PREFIX, secret_digest
 from molecule.model.operations import NoArguments
 from molecule.node.access.identity import validation
 from molecule.node.access.identity.records import TOKENS, USERS, ApiToken
@@ -53,7 +54,7 @@ class TokenApi:
             )
         owner = "" if actor == ADMIN else actor.name
         user = self._records.get(USERS, owner)
-        secret = new_secret(TOKEN_PREFIX)
+        secret = TOKEN_PREFIX + secrets.token_urlsafe(SECRET_BYTES)
         token = ApiToken(
             digest=secret_digest(secret),
             role=scope.role,
