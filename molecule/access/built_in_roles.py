@@ -38,7 +38,6 @@ _VIEWER: Final = _permissions(
     route="list read",
     row="list read",
     table="list",
-    token="create",  # noqa: S106
     trigger="list read",
     upgrade="read",
     version="read",
@@ -47,7 +46,6 @@ _LAUNCHER: Final = _permissions(
     execution="submit signal list read timeline explain",
     payload="read",
     process="list read",
-    token="create",  # noqa: S106
 )
 _OPERATOR: Final = _permissions(
     alert="acknowledge silence unsilence test",

@@ -149,6 +149,8 @@ async def test_only_a_listed_approver_other_than_the_submitter_decides(cluster, 
 
 
 async def test_concurrent_revocations_leave_one_admin(cluster, admin):
+    for name in ("first", "second"):
+        await admin.post("/users", json={"name": name, "password": "correct horse"})
     admins = [{"subject": f"user:{name}", "role": "admin"} for name in ("first", "second")]
     applied = await admin.post("/role-definitions", json={"grants": admins})
     assert applied.status_code == 200

@@ -10,7 +10,7 @@ from fastapi import APIRouter, Request
 from pydantic import BaseModel, ConfigDict, Field
 from starlette.responses import RedirectResponse, Response
 
-from molecule.api.access.session_cookie import csrf_token, set_session_cookie
+from molecule.api.access.session_cookie import COOKIE_PREFIX, csrf_token, set_session_cookie
 from molecule.api.access.sessions import NewSessionShape
 from molecule.api.access.users import client_host
 from molecule.api.http import query_parameters
@@ -20,7 +20,7 @@ from molecule.api.http.query_parameters import Parameter
 from molecule.model.access_operations import oidc
 from molecule.model.errors import InvalidInput
 
-_COOKIE: Final = "__Host-molecule-oidc"
+_COOKIE: Final = f"{COOKIE_PREFIX}oidc"
 """Holds the secret of a sign-in and the path to return to, separated by a dot."""
 _SIGN_IN_WITHIN_S: Final = 600
 _NEXT: Final = Parameter("next", "Path on this cluster to which the browser returns afterwards.")

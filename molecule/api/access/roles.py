@@ -101,6 +101,12 @@ class GrantShape(_Response):
     process: str
 
 
+class NewGrantShape(GrantShape):
+    """A grant that was just made. It has a warning if it names an unknown user."""
+
+    warnings: list[str] = []
+
+
 class GrantPage(_Response):
     """One page of grants, by role."""
 
@@ -123,6 +129,7 @@ class RoleChanges(_Response):
     deleted_roles: list[RoleShape]
     added_grants: list[GrantShape]
     revoked_grants: list[GrantShape]
+    warnings: list[str] = []
 
 
 class PermissionCheck(_Response):
@@ -190,7 +197,9 @@ def router(api: ApiContext) -> APIRouter:
         """List the grants."""
         return await api.read(request, operations.LIST_GRANTS, query=_GRANTS)
 
-    @routes.post("/grants", **response_docs(GrantShape), openapi_extra=request_body_docs(GrantBody))
+    @routes.post(
+        "/grants", **response_docs(NewGrantShape), openapi_extra=request_body_docs(GrantBody)
+    )
     async def grant_role(request: Request) -> Response:
         """Grant a role. The caller must hold all of its permissions in the grant's scope."""
         return await api.run_action(request, operations.CREATE_GRANT, model=GrantBody)

@@ -16,7 +16,9 @@ from molecule.api.http.problems import problem_from_error
 from molecule.model.errors import Forbidden
 from molecule.model.naming.bearer_secrets import SESSION_PREFIX
 
-COOKIE: Final = "__Host-molecule-session"
+COOKIE_PREFIX: Final = "__Host-molecule-"
+"""Starts the name of every cookie of the API. A process can neither read nor set these."""
+COOKIE: Final = f"{COOKIE_PREFIX}session"
 CSRF_HEADER: Final = "molecule-csrf-token"
 _API: Final = "/api/v1/"
 _SIGN_IN_PATHS: Final = ("/api/v1/auth/login", "/api/v1/auth/oidc")
@@ -34,6 +36,11 @@ def set_session_cookie(response: Response, secret: str, *, lifetime_ms: int) -> 
     response.set_cookie(
         COOKIE, secret, max_age=lifetime_ms // 1000, secure=True, httponly=True, samesite="strict"
     )
+
+
+def without_api_cookies(header: str) -> str:
+    """Return a `Cookie` header without the cookies of the API."""
+    return ";".join(pair for pair in header.split(";") if COOKIE_PREFIX not in pair).strip()
 
 
 class SessionCookieMiddleware:

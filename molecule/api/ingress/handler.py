@@ -24,7 +24,7 @@ from molecule.api.http.disconnect import cancel_on_disconnect
 from molecule.api.http.node_client import build_act_request
 from molecule.api.http.problems import Problem
 from molecule.api.http.submissions import SubmissionOutcome, SubmissionTarget
-from molecule.api.ingress import client_certificate, request_parser
+from molecule.api.ingress import client_certificate, origin_isolation, request_parser
 from molecule.api.ingress.rate_limit import ListenerRateLimiter
 from molecule.api.ingress.route_table import ListenerRoute, RouteTable
 from molecule.api.middleware.large_body_auth import LargeBodyAuthenticator
@@ -157,7 +157,7 @@ def _build_response(answer: SubmissionOutcome, route: ListenerRoute, request: Re
         body = {"execution": result.execution, "idempotency_key": headers[_KEY_HEADER]}
         return json_response(body, status=202, headers=headers)
     if result.HasField("answer"):
-        return _explicit_response(result, headers)
+        return _explicit_response(result, route, headers)
     if result.state == ExecutionState.COMPLETED and submissions.is_result_retained(result):
         return json_response(_values(result), headers=headers)
     response = _problem_response(_execution_problem(result), request=name)
@@ -165,12 +165,15 @@ def _build_response(answer: SubmissionOutcome, route: ListenerRoute, request: Re
     return response
 
 
-def _explicit_response(result: SubmitResult, headers: dict[str, str]) -> Response:
+def _explicit_response(
+    result: SubmitResult, route: ListenerRoute, headers: dict[str, str]
+) -> Response:
     """Return the response set by a `respond` step, regardless of how the execution ended."""
     answer = result.answer
     response = Response(answer.body, status_code=answer.status)
-    for header in answer.headers:
-        response.headers[header.name] = header.value
+    requested = {header.name: header.value for header in answer.headers}.items()
+    for name, value in origin_isolation.response_headers(requested, has_sign_in=route.has_sign_in):
+        response.headers.append(name, value)
     response.headers.update(headers)
     return response
 

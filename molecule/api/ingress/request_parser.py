@@ -16,6 +16,7 @@ from urllib.parse import parse_qsl, unquote_to_bytes
 import orjson
 from starlette.requests import Request
 
+from molecule.api.access.session_cookie import CSRF_HEADER, without_api_cookies
 from molecule.api.http.bodies import parse
 from molecule.api.http.problems import UnsupportedMediaType
 from molecule.api.ingress import multipart
@@ -28,7 +29,7 @@ from molecule.model.errors import InvalidInput
 from molecule.model.naming.ids import DocumentId
 
 _SENSITIVE_HEADERS: Final = frozenset(
-    {"authorization", "proxy-authorization", "cookie", "set-cookie"}
+    {"authorization", "proxy-authorization", "cookie", "set-cookie", CSRF_HEADER}
 )
 _FORM: Final = "application/x-www-form-urlencoded"
 _MULTIPART_FORM: Final = "multipart/form-data"
@@ -218,9 +219,10 @@ def _headers(request: Request) -> dict[str, str]:
 
 
 def all_headers(request: Request) -> dict[str, str]:
-    """Return all headers by lower-case name, including those excluded from documents."""
+    """Return all headers by lower-case name, without the cookies of the API."""
     headers: dict[str, str] = {}
-    for name, text in request.headers.items():
+    for name, sent in request.headers.items():
+        text = without_api_cookies(sent) if name == "cookie" else sent
         headers[name] = f"{headers[name]}, {text}" if name in headers else text
     return headers
 

@@ -38,6 +38,8 @@ class ListenerRoute:
     rate_limit: int = 0
     rate_each: int = 0
     body: str = ""
+    has_sign_in: bool = True
+    """Whether users can sign in to the cluster, so that a visitor may have a session."""
 
 
 class RouteTable:
@@ -136,4 +138,6 @@ class RouteTable:
             within_s=max(0.0, until_s - self._retry_timing.now_s()),
         )
         reply = await with_definite_errors(pending)
-        return [ListenerRoute(**item) for item in orjson.loads(reply.json)["items"]]
+        view = orjson.loads(reply.json)
+        has_sign_in = view.get("has_sign_in", True)
+        return [ListenerRoute(**item, has_sign_in=has_sign_in) for item in view["items"]]

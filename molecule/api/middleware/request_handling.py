@@ -10,12 +10,13 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from molecule.api.http.problems import IDEMPOTENCY_KEYS, handle_unexpected_error, problem_from_error
 from molecule.model.errors import OutcomeUnknown, Overloaded
 
+NO_CONTENT_POLICY: Final = "default-src 'none'; frame-ancestors 'none'"
 _SECURITY_HEADERS: Final = (
     (b"strict-transport-security", b"max-age=31536000"),
     (b"x-content-type-options", b"nosniff"),
     (b"x-frame-options", b"DENY"),
     (b"referrer-policy", b"no-referrer"),
-    (b"content-security-policy", b"default-src 'none'; frame-ancestors 'none'"),
+    (b"content-security-policy", f"{NO_CONTENT_POLICY}; sandbox".encode()),
     (b"cross-origin-resource-policy", b"same-origin"),
     (b"cache-control", b"no-store"),
 )

@@ -1,6 +1,6 @@
 """The `molecule role` commands: manage roles and grant them to users and groups."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Annotated, Any, Final
 from urllib.parse import quote
@@ -74,7 +74,11 @@ def grant(
 ) -> None:
     """Grant a role to a user, group, token or certificate."""
     body = {"role": role, "subject": subject, "environment": environment, "process": process}
-    shared.request_and_print(ApiRequest(f"grant {role}", "POST", "/api/v1/grants", body=body))
+    with shared.cluster() as cluster:
+        request = ApiRequest(f"grant {role}", "POST", "/api/v1/grants", body=body)
+        granted = cluster.request(request).value
+    _print_warnings(granted.pop("warnings", ()))
+    output.show(granted, form=shared.output)
 
 
 @app.command
@@ -143,12 +147,18 @@ def apply(
     body = {**_read_definitions(file), "plan": plan, "prune": prune}
     with shared.cluster() as cluster:
         changes = cluster.request(ApiRequest("apply roles", "POST", _DEFINITIONS, body=body)).value
+    _print_warnings(changes.get("warnings", ()))
     lines = list(_describe(changes))
     if shared.output == "table":
         print(output.escape_control_characters("\n".join(lines) or "no changes"))
     else:
         output.show(changes, form=shared.output)
     return ExitCode.DIFFERENT if plan and lines else ExitCode.DONE
+
+
+def _print_warnings(warnings: Iterable[str]) -> None:
+    for warning in warnings:
+        output.print_status(f"warning: {warning}")
 
 
 def _read_definitions(file: Path) -> dict[str, Any]:

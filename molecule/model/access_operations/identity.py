@@ -2,7 +2,6 @@
 
 from typing import TypedDict
 
-from molecule.model.operation_scopes import Scope
 from molecule.model.operations import PUBLIC, SIGNED_IN, ActionOperation, NoArguments, ReadOperation
 
 
@@ -20,8 +19,7 @@ CREATE_API_TOKEN = ActionOperation(
     "api_token_create",
     TokenArguments,
     idempotent=False,
-    permission="token.create",
-    scope=Scope.FILTERED,
+    permission=SIGNED_IN,
 )
 LIST_API_TOKENS = ReadOperation("api_tokens", whole_list=True, permission=SIGNED_IN)
 REVOKE_API_TOKEN = ActionOperation(

@@ -65,6 +65,10 @@ class Authenticator:
             return ADMIN
         raise Unauthenticated("the API token is not valid for this cluster")
 
+    def has_sign_in(self) -> bool:
+        """Return whether a browser can have a session."""
+        return self._directory is not None and self._directory.has_sign_in()
+
     def is_admin(self, bearer: str) -> bool:
         """Return whether `bearer` is the admin token."""
         return bool(bearer) and hmac.compare_digest(secret_digest(bearer), self._admin)

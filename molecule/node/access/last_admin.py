@@ -1,7 +1,7 @@
 """Refuse a change that would leave the cluster without an administrator.
 
-An administrator is a user or group that holds the role `admin` for the whole cluster. API tokens do
-not count, because they expire.
+An administrator is a user or group that can sign in and holds the role `admin` for the whole
+cluster. API tokens do not count, because they expire.
 
 Two requests could each remove one of the last two administrators, and each see that the other
 remains. Every such change therefore also rewrites one guard record with compare-and-set, so that
@@ -31,7 +31,7 @@ _GUARD_NAME: Final = "cluster"
 def keep_an_admin(
     records: RecordStore,
     *,
-    is_active: Callable[[str], bool],
+    can_sign_in: Callable[[str], bool],
     without_subject: str = "",
     without_grants: Collection[Grant] = (),
     with_grants: Collection[Grant] = (),
@@ -39,18 +39,18 @@ def keep_an_admin(
     """Return the changes to commit together with the removal of a subject or of grants.
 
     `without_subject` is a subject such as `user:anna` that is being deleted or disabled.
-    `is_active` returns False for a subject that cannot sign in, such as a disabled user.
+    `can_sign_in` returns False for a subject such as a disabled or an unknown user.
     Raises `WrongState` if no administrator would remain.
     """
     held = [grant for grant in records.all(GRANTS).values() if _makes_admin(grant)]
-    before = {grant.subject for grant in held if is_active(grant.subject)}
+    before = {grant.subject for grant in held if can_sign_in(grant.subject)}
     kept = [grant for grant in held if grant not in without_grants]
     kept += filter(_makes_admin, with_grants)
-    after = {grant.subject for grant in kept if is_active(grant.subject)} - {without_subject}
+    after = {grant.subject for grant in kept if can_sign_in(grant.subject)} - {without_subject}
     if before and not after:
         raise WrongState(
             f"removing {', '.join(sorted(before))} would leave the cluster without an admin: "
-            "grant the role admin to another user or group first"
+            "grant the role admin to another existing user or group first"
         )
     expected = records.version(_GUARD, _GUARD_NAME)
     return [_GUARD.put(_GUARD_NAME, _Guard(), expected=expected)]

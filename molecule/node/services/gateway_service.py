@@ -297,7 +297,8 @@ class GatewayService(door_pb2_grpc.DoorServicer):
                 if request.fresh:
                     await self._barrier.catch_up()
                 listener_views = listener_routes.gateway_views(self._replica.state)
-                return d.ReadReply(json=orjson.dumps({"items": listener_views}))
+                table = {"items": listener_views, "has_sign_in": self._authenticator.has_sign_in()}
+                return d.ReadReply(json=orjson.dumps(table))
         operation = self._queries.operation(request.resource)
         call = ApiCall(operation, request.id, dict(request.query), request.credentials)
         reply = d.ReadReply()

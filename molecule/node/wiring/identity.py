@@ -18,6 +18,7 @@ from molecule.node.access.identity.users import UserApi
 from molecule.node.access.oidc.single_sign_on import SingleSignOn
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.rights_directory import RightsDirectory
+from molecule.node.access.roles.subjects import Subjects
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.node.submission.majority_check import MajorityCheck
@@ -58,6 +59,7 @@ def build_identity(
         barrier=ReadBarrier(catch_up, barrier.within_s),
         age_s=age_s,
         now_ms=wall_ms,
+        has_single_sign_on=oidc is not None,
     )
     sessions = SessionStore(records, wall_ms)
     hasher = PasswordHasher()
@@ -68,6 +70,7 @@ def build_identity(
         sessions=sessions,
         hasher=hasher,
         check=check,
+        subjects=Subjects(records, rights, directory),
         now_ms=wall_ms,
     )
     single_sign_on = _build_single_sign_on(oidc, directory, sessions, records)

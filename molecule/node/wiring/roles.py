@@ -16,5 +16,5 @@ def build_role_handlers(
     permissions, subjects = known_permissions(), Subjects(records, rights, directory)
     return (
         RoleQueries(records, rights, permissions=permissions, actor_of=subjects.actor),
-        RoleActions(records, permissions=permissions, is_active=subjects.is_active),
+        RoleActions(records, permissions=permissions, subjects=subjects),
     )

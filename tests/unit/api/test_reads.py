@@ -211,7 +211,7 @@ async def test_every_answer_keeps_browsers_from_guessing(http: httpx2.AsyncClien
 
     assert answer.headers["x-content-type-options"] == "nosniff"
     assert answer.headers["content-security-policy"] == (
-        "default-src 'none'; frame-ancestors 'none'"
+        "default-src 'none'; frame-ancestors 'none'; sandbox"
     )
     assert answer.headers["cache-control"] == "no-store"
     assert "server" not in answer.headers

@@ -35,7 +35,9 @@ class IdentityDirectory:
         barrier: ReadBarrier,
         age_s: Callable[[], float | None],
         now_ms: Callable[[], int],
+        has_single_sign_on: bool = False,
     ) -> None:
+        self.has_single_sign_on = has_single_sign_on
         self._state, self._records, self._rights = state, records, rights
         self._barrier, self._age_s, self._now_ms = barrier, age_s, now_ms
         self.configured_rights: Callable[[Sequence[str]], tuple[Right, ...]] = lambda _groups: ()
@@ -66,6 +68,19 @@ class IdentityDirectory:
         subjects = [f"user:{name}", *(f"group:{group}" for group in groups)]
         rights = self._rights.rights_of(subjects) + self.configured_rights(groups)
         return Actor(ActorKind.USER, name, tuple(groups), rights)
+
+    def token_actor(self, name: str, token: ApiToken) -> Actor:
+        """Return an API token with the rights of its scope and its grants, and with its owner."""
+        scope = Grant(f"token:{name}", token.role, token.environment, token.process)
+        rights = grants.resolve([scope], self._rights.roles())
+        rights += self._rights.rights_of([scope.subject])
+        owner = self.user_actor(token.owner, token.owner_groups) if token.owner else None
+        return Actor(ActorKind.TOKEN, name, rights=rights, owner=owner)
+
+    def has_sign_in(self) -> bool:
+        """Return whether a session exists or can be started."""
+        records = self._records
+        return self.has_single_sign_on or bool(records.all(USERS) or records.all(SESSIONS))
 
     async def require_recent_replica(self) -> None:
         """Catch up if this replica might lack a revocation. Raises `NoLeader`."""
@@ -119,13 +134,9 @@ class IdentityDirectory:
         name = self._token_index[1].get(digest)
         if name is None:
             return None
-        token, owner = tokens[name], None
+        token = tokens[name]
         if token.owner:
             user = self._records.get(USERS, token.owner)
             if token.owner_stamp != (user.token_stamp if user else ""):
                 return None
-            owner = self.user_actor(token.owner, token.owner_groups)
-        scope = Grant(f"token:{name}", token.role, token.environment, token.process)
-        rights = grants.resolve([scope], self._rights.roles())
-        rights += self._rights.rights_of([scope.subject])
-        return Actor(ActorKind.TOKEN, name, rights=rights, owner=owner), token.expires_at_ms
+        return self.token_actor(name, token), token.expires_at_ms

@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from molecule.access import policy
-from molecule.access.grants import Grant, Right
+from molecule.access.grants import Grant
 from molecule.access.policy import ADMIN, Actor, ActorKind
 from molecule.model.access_operations import identity
 from molecule.model.errors import AlreadyExists, Forbidden, NotFound
@@ -16,6 +16,7 @@ from molecule.node.access.identity.records import TOKENS, USERS, ApiToken
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.request_guard import current_caller
 from molecule.node.access.rights_directory import GRANTS, RightsDirectory
+from molecule.node.access.roles.validation import check_delegation
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
 from molecule.wire.v1 import commands_pb2 as c
 
@@ -42,10 +43,7 @@ class TokenApi:
         scope = Grant(
             f"token:{name}", arguments["role"], arguments["environment"], arguments["process"]
         )
-        validation.check_delegation(actor, scope, self._rights.roles())
-        validation.require_right(
-            actor, Right((call.operation.permission,), scope.environment, scope.process)
-        )
+        check_delegation(actor, scope, self._rights.roles())
         existing, now_ms = self._records.get(TOKENS, name), self._now_ms()
         if existing is not None and now_ms < existing.expires_at_ms:
             raise AlreadyExists(

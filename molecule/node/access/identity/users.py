@@ -19,6 +19,8 @@ from molecule.node.access.identity.tokens import grant_deletions
 from molecule.node.access.last_admin import keep_an_admin
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.rights_directory import GRANTS, RightsDirectory, grant_name
+from molecule.node.access.roles.subjects import Subjects
+from molecule.node.access.roles.validation import check_delegation, scope_of
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
 from molecule.wire.v1 import commands_pb2 as c
 
@@ -34,10 +36,12 @@ class UserApi:
         sessions: SessionStore,
         hasher: PasswordHasher,
         check: PasswordCheck,
+        subjects: Subjects,
         now_ms: Callable[[], int],
     ) -> None:
         self._records, self._rights, self._sessions = records, rights, sessions
         self._hasher, self._check, self._now_ms = hasher, check, now_ms
+        self._subjects = subjects
 
     @handles_action(identity.CREATE_USER)
     async def create(self, call: ActionCall[identity.UserArguments]) -> View:
@@ -54,7 +58,7 @@ class UserApi:
                 f"user:{name}", arguments["role"], arguments["environment"], arguments["process"]
             )
             policy.require(call.actor, "grant.create")
-            validation.check_delegation(call.actor, grant, self._rights.roles())
+            check_delegation(call.actor, grant, self._rights.roles())
             changes.append(GRANTS.put(grant_name(grant), grant))
         elif (arguments["environment"], arguments["process"]) != (ANY, ANY):
             raise InvalidInput("an environment or process limits a role; name the role too")
@@ -133,18 +137,14 @@ class UserApi:
     def _require_rights_of(self, call: ActionCall[Any]) -> None:
         """Refuse to set the password of a user who may do more than the caller."""
         for right in self._rights.rights_of([f"user:{call.name}"]):
-            validation.require_right(call.actor, right)
+            for permission in right.permissions:
+                policy.require(call.actor, permission, scope_of(right))
 
     def _lock_out(self, name: str) -> list[c.AccessChange]:
         guard = keep_an_admin(
-            self._records, is_active=self._is_active, without_subject=f"user:{name}"
+            self._records, can_sign_in=self._subjects.can_sign_in, without_subject=f"user:{name}"
         )
         return guard + self._session_deletions(name) + self._token_deletions(name)
-
-    def _is_active(self, subject: str) -> bool:
-        kind, _, name = subject.partition(":")
-        user = self._records.get(USERS, name) if kind == "user" else None
-        return user is None or not user.is_disabled
 
     def _session_deletions(self, user: str) -> list[c.AccessChange]:
         return [SESSIONS.delete(name) for name in self._sessions.ids_of(user)]

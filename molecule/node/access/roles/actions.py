@@ -17,6 +17,7 @@ from molecule.node.access.record_store import RecordStore
 from molecule.node.access.rights_directory import GRANTS, ROLES, grant_name
 from molecule.node.access.roles import change_plan, validation
 from molecule.node.access.roles.change_plan import ChangePlan
+from molecule.node.access.roles.subjects import Subjects
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.wire.v1 import commands_pb2 as c
 
@@ -35,9 +36,9 @@ class RoleActions:
         records: RecordStore,
         *,
         permissions: Collection[str],
-        is_active: Callable[[str], bool],
+        subjects: Subjects,
     ) -> None:
-        self._records, self._permissions, self._is_active = records, permissions, is_active
+        self._records, self._permissions, self._subjects = records, permissions, subjects
 
     @handles_action(role_operations.CREATE_ROLE)
     async def _create_role(self, call: ActionCall[role_operations.RoleArguments]) -> View:
@@ -67,7 +68,7 @@ class RoleActions:
     async def _grant(self, call: ActionCall[role_operations.GrantArguments]) -> View:
         grant = _authorized_grant(call)
         await self._commit(call, lambda: ChangePlan(added_grants=[grant]))
-        return asdict(grant)
+        return self._with_warnings(asdict(grant), [grant])
 
     @handles_action(role_operations.DELETE_GRANT)
     async def _revoke(self, call: ActionCall[role_operations.GrantArguments]) -> View:
@@ -92,11 +93,17 @@ class RoleActions:
                 prune=call.arguments["prune"],
             )
 
-        if not call.arguments["plan"]:
-            return {"applied": True, **asdict(await self._commit(call, plan))}
-        planned = plan()
-        self._checked_changes(call.actor, planned)
-        return {"applied": False, **asdict(planned)}
+        if call.arguments["plan"]:
+            planned = plan()
+            self._checked_changes(call.actor, planned)
+        else:
+            planned = await self._commit(call, plan)
+        view = {"applied": not call.arguments["plan"], **asdict(planned)}
+        return self._with_warnings(view, planned.added_grants)
+
+    def _with_warnings(self, view: View, added: Collection[Grant]) -> View:
+        warnings = self._subjects.warnings(grant.subject for grant in added)
+        return {**view, "warnings": warnings} if warnings else view
 
     async def _commit(self, call: ActionCall[Any], plan: Callable[[], ChangePlan]) -> ChangePlan:
         """Commit the planned changes, planning again after a concurrent change."""
@@ -125,8 +132,7 @@ class RoleActions:
             self._require_unused(role, plan)
             after.pop(role.name, None)
         for grant in plan.added_grants:
-            validation.check_grant(grant, after)
-            validation.require_holding(actor, after[grant.role], validation.scope_of(grant))
+            validation.check_delegation(actor, grant, after)
         for grant in plan.revoked_grants:
             if grant.role in before:
                 validation.require_holding(actor, before[grant.role], validation.scope_of(grant))
@@ -137,7 +143,7 @@ class RoleActions:
             *(GRANTS.delete(grant_name(grant)) for grant in plan.revoked_grants),
             *keep_an_admin(
                 self._records,
-                is_active=self._is_active,
+                can_sign_in=self._subjects.can_sign_in,
                 without_grants=plan.revoked_grants,
                 with_grants=plan.added_grants,
             ),

@@ -1,11 +1,11 @@
 """Look up the current rights of a subject other than the caller."""
 
-from molecule.access import grants
-from molecule.access.grants import Grant
+from collections.abc import Iterable
+
 from molecule.access.policy import ADMIN, Actor, ActorKind
 from molecule.model.errors import NotFound
 from molecule.node.access.identity.directory import IdentityDirectory
-from molecule.node.access.identity.records import SESSIONS, TOKENS, USERS
+from molecule.node.access.identity.records import SESSIONS, TOKENS, USERS, Session
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.rights_directory import RightsDirectory
 
@@ -18,36 +18,51 @@ class Subjects:
     ) -> None:
         self._records, self._rights, self._directory = records, rights, directory
 
-    def is_active(self, subject: str) -> bool:
-        """Return False for a disabled local user."""
+    def can_sign_in(self, subject: str) -> bool:
+        """Return whether somebody is known to be able to sign in as a user or a group's member.
+
+        The cluster knows a user of the identity provider only while they have a session.
+        """
         kind, _, name = subject.partition(":")
-        user = self._records.get(USERS, name) if kind == "user" else None
-        return user is None or not user.is_disabled
+        if kind == "user" and (user := self._records.get(USERS, name)) is not None:
+            return not user.is_disabled
+        return self._directory.has_single_sign_on and (
+            kind == "group" or (kind == "user" and self._newest_session(name) is not None)
+        )
+
+    def warnings(self, subjects: Iterable[str]) -> list[str]:
+        """Return a warning for each of these subjects that names an unknown user."""
+        known = {*self._records.all(USERS)}
+        known.update(session.user for session in self._records.all(SESSIONS).values())
+        names = {name.removeprefix("user:") for name in subjects if name.startswith("user:")}
+        advice = (
+            "the grant applies to a single sign-on user of exactly this name"
+            if self._directory.has_single_sign_on
+            else "check the spelling, or run `molecule user create`"
+        )
+        return [f"there is no local user {name}: {advice}" for name in sorted(names - known)]
 
     def actor(self, subject: str) -> Actor:
         """Return an actor with the subject's rights. A user has the groups of the last sign-in."""
         kind, _, name = subject.partition(":")
         if subject == ADMIN.subject:
             return ADMIN
-        if not self.is_active(subject):
-            return Actor(ActorKind.USER, name)
         match kind:
             case "user":
-                sessions = [s for s in self._records.all(SESSIONS).values() if s.user == name]
-                newest = max(sessions, key=lambda session: session.created_at_ms, default=None)
+                user = self._records.get(USERS, name)
+                if user is not None and user.is_disabled:
+                    return Actor(ActorKind.USER, name)
+                newest = self._newest_session(name)
                 return self._directory.user_actor(name, newest.groups if newest else ())
             case "group":
                 return self._directory.user_actor("", [name])
             case "token":
-                return self._token_actor(name)
+                token = self._records.get(TOKENS, name)
+                if token is None:
+                    raise NotFound(f"there is no API token {name}")
+                return self._directory.token_actor(name, token)
         return Actor(ActorKind.CERTIFICATE, name, rights=self._rights.rights_of([subject]))
 
-    def _token_actor(self, name: str) -> Actor:
-        token = self._records.get(TOKENS, name)
-        if token is None:
-            raise NotFound(f"there is no API token {name}")
-        scope = Grant(f"token:{name}", token.role, token.environment, token.process)
-        rights = grants.resolve([scope], self._rights.roles())
-        rights += self._rights.rights_of([scope.subject])
-        owner = self._directory.user_actor(token.owner, token.owner_groups) if token.owner else None
-        return Actor(ActorKind.TOKEN, name, rights=rights, owner=owner)
+    def _newest_session(self, user: str) -> Session | None:
+        sessions = (each for each in self._records.all(SESSIONS).values() if each.user == user)
+        return max(sessions, key=lambda session: session.created_at_ms, default=None)

@@ -11,7 +11,7 @@ from typing import Final
 
 from molecule.access import policy
 from molecule.access.built_in_roles import BUILT_IN_ROLES
-from molecule.access.grants import ANY, CLUSTER, Grant, Resource, Role
+from molecule.access.grants import ANY, CLUSTER, Grant, Resource, Right, Role
 from molecule.access.policy import Actor
 from molecule.definition.syntax.findings import did_you_mean
 from molecule.model.errors import Forbidden, InvalidInput
@@ -66,8 +66,14 @@ def check_grant(grant: Grant, roles: Mapping[str, Role]) -> None:
             )
 
 
-def scope_of(grant: Grant) -> Resource:
-    """Return the resource that stands for everything that a grant covers."""
+def check_delegation(actor: Actor, grant: Grant, roles: Mapping[str, Role]) -> None:
+    """Raise `InvalidInput` for an invalid grant, and `Forbidden` if it exceeds `actor`'s rights."""
+    check_grant(grant, roles)
+    require_holding(actor, roles[grant.role], scope_of(grant))
+
+
+def scope_of(grant: Grant | Right) -> Resource:
+    """Return the resource that stands for everything that a grant or a right covers."""
     if grant.environment == grant.process == ANY:
         return CLUSTER
     return Resource(grant.environment, "" if grant.process == ANY else grant.process)

@@ -29,9 +29,11 @@ from molecule.node.access.identity.users import UserApi
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.request_guard import RequestGuard
 from molecule.node.access.rights_directory import GRANTS, RightsDirectory, grant_name
+from molecule.node.access.roles.subjects import Subjects
 from molecule.node.actions.router import ActionRouter
 from molecule.node.operation_handlers import find_handlers
 from molecule.node.replication.read_barrier import ReadBarrier
+from molecule.node.wiring.roles import build_role_handlers
 from molecule.wire.v1 import door_pb2 as d
 from tests.unit.cluster.builders import Replica
 
@@ -48,7 +50,7 @@ class Node:
         state, now_ms = (lambda: self.replica.state), (lambda: self.replica.at_ms)
         records = self.records = RecordStore(state, self, now_ms)
         rights, barrier = RightsDirectory(records), ReadBarrier(self._catch_up, 60)
-        directory = IdentityDirectory(
+        directory = self.directory = IdentityDirectory(
             state=state,
             records=records,
             rights=rights,
@@ -58,15 +60,18 @@ class Node:
         )
         self.sessions, hasher = SessionStore(records, now_ms), PasswordHasher()
         check = PasswordCheck(records, hasher, now_ms)
+        subjects = Subjects(records, rights, directory)
         users = UserApi(
             records=records,
             rights=rights,
             sessions=self.sessions,
             hasher=hasher,
             check=check,
+            subjects=subjects,
             now_ms=now_ms,
         )
         owners = users, TokenApi(records, rights, now_ms), SessionApi(records, self.sessions, check)
+        owners += build_role_handlers(records, rights, directory)
         self._authenticator = Authenticator(hashlib.sha256(ADMIN.encode()).hexdigest(), directory)
         self._guard = RequestGuard(self._authenticator, Authorizer())
         self._actions = ActionRouter(owners, barrier=barrier, read=None)
@@ -170,8 +175,12 @@ async def test_no_secret_is_stored_or_shown_again(node):
     [
         ("tokens", {"name": "admin", "role": "viewer"}, "reserved"),
         ("tokens", {"name": "a/b", "role": "viewer"}, "not a valid token name"),
-        ("tokens", {"name": "ci", "role": "viwer"}, "use one of admin, auditor"),
-        ("tokens", {"name": "ci", "role": "viewer", "environment": ""}, "neither a name"),
+        ("tokens", {"name": "ci", "role": "viwer"}, "did you mean viewer"),
+        (
+            "tokens",
+            {"name": "ci", "role": "viewer", "environment": ""},
+            "write a name, or a pattern",
+        ),
         ("users", {"name": "admin", "password": PASSWORD}, "reserved"),
         ("users", {"name": "bo", "password": "short"}, "at least 8 characters"),
         ("users", {"name": "bo", "password": PASSWORD, "environment": "prod"}, "name the role"),
@@ -283,6 +292,53 @@ async def test_disabling_and_deleting_end_credentials_but_keep_an_admin(node):
     await node.send("DELETE /users/anna")
     await node.refuses(anna)
     assert (await node.send("POST /users", name="anna", password=PASSWORD))["roles"] == []
+
+
+@pytest.mark.parametrize("has_single_sign_on", [False, True])
+async def test_a_grant_to_an_unknown_user_warns_and_makes_no_admin(node, has_single_sign_on):
+    node.directory.has_single_sign_on = has_single_sign_on
+    await node.user("anna", role="admin")
+    typo = {"subject": "user:bob", "role": "admin"}
+    planned = await node.send("POST /role-definitions", grants=[typo], plan=True)
+    (warning,) = (await node.send("POST /grants", **typo))["warnings"]
+    assert warning.startswith("there is no local user bob")
+    assert planned["warnings"] == [warning]
+    await node.send("POST /grants/revoke", subject="user:anna", role="admin", status=409)
+    await node.send("DELETE /users/anna", status=409)
+
+    if has_single_sign_on:
+        await node.sessions.create("bob", provider="oidc", within_s=1)
+    else:
+        await node.user("bob")
+    assert "warnings" not in await node.send("POST /grants", **typo)
+    await node.send("DELETE /users/anna")
+
+
+async def test_a_group_is_an_admin_only_with_single_sign_on(node):
+    await node.user("anna", role="admin")
+    await node.send("POST /grants", subject="group:ops", role="admin")
+    await node.send("DELETE /users/anna", status=409)
+    node.directory.has_single_sign_on = True
+    await node.send("DELETE /users/anna")
+
+
+async def test_a_user_of_a_custom_role_creates_tokens_within_it(node):
+    await node.send("PUT /roles/reader", permissions=["execution.read"])
+    bo = await node.user("bo", role="reader", environment="dev")
+    secret = await node.token("ci", bo, role="reader", environment="dev")
+    assert policy.allows(await node.actor(secret), "execution.read", Resource("dev"))
+    await node.send("POST /tokens", bo, name="x", role="reader", status=403)
+    await node.send("POST /tokens", bo, name="x", role="viewer", environment="dev", status=403)
+
+
+async def test_sign_in_is_possible_with_a_user_or_single_sign_on(node):
+    await node.token("ci", role="viewer")
+    assert not node.directory.has_sign_in()
+    node.directory.has_single_sign_on = True
+    assert node.directory.has_sign_in()
+    node.directory.has_single_sign_on = False
+    await node.send("POST /users", name="anna", password=PASSWORD)
+    assert node.directory.has_sign_in()
 
 
 async def test_a_cookie_needs_the_csrf_token_for_changes(node):
