@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -79,6 +80,7 @@ async def test_a_rolling_upgrade_under_load_and_back_loses_no_call(
             await load.goes_on()
             await cluster.change(NODES[0])
             await finalized(cluster)
+            await admin_token_works_and_is_audited(cluster)
         assert len(load.accepted) >= len(NODES)
         await load.all_happened_once()
         await cluster.conserved()
@@ -123,6 +125,31 @@ async def finalized(cluster: MixedVersionCluster) -> None:
     )
     result = await cluster.read("upgrade")
     assert result["final"], result
+
+
+async def admin_token_works_and_is_audited(cluster: MixedVersionCluster) -> None:
+    """Create an API token with the admin token, use it on every node, and find the audit record."""
+    body = {"role": "viewer", "environment": ENVIRONMENT}
+    # A secret is shown only once, so each attempt needs its own name.
+    response = await retry_until_success(
+        lambda: cluster.post("/api/v1/tokens", {"name": cluster.name("ci"), **body})
+    )
+    created = response.json()
+    async with cluster.local.client(timeout_s=90.0) as client:
+        client.headers["authorization"] = f"Bearer {created['token']}"
+        for node in NODES:
+            url = f"{cluster.local.node(node).url}/api/v1/auth/whoami"
+            caller = await retry_until_success(partial(client.get, url))
+            assert caller.json()["subject"] == f"token:{created['name']}"
+
+    async def find_records() -> list[dict[str, Any]] | None:
+        page = await cluster.read("audit", action="token.create", outcome="succeeded")
+        return [item for item in page["items"] if item["target"] == created["name"]] or None
+
+    records = await wait_for(find_records, "the audit record", 120, lambda: cluster.log(NODES[0]))
+    assert {(item["actor"], item["environment"]) for item in records} == {
+        ("token:admin", ENVIRONMENT)
+    }
 
 
 async def ready_for_the_next(cluster: MixedVersionCluster) -> None:
