@@ -36,6 +36,11 @@ class Operation:
     """The permission that the caller needs, such as `execution.cancel`; `PUBLIC`; `SIGNED_IN`."""
     scope: Scope = Scope.CLUSTER
     """The resource for which the caller needs the permission."""
+    redact: bool | None = None
+    """Whether the response can hold payloads, keys or errors that quote them.
+
+    A test requires every operation to set this. Only False exempts a response from redaction.
+    """
     needs_worker: bool = False
     """Whether a worker must process files for the operation, which extends its timeout."""
     internal: bool = False
@@ -88,11 +93,16 @@ class ListenerRequestArguments(TypedDict):
     headers: dict[str, str]
 
 
-GET_HEALTH = ReadOperation("health", internal=True, permission=PUBLIC)
-GET_METRICS = ReadOperation("metrics", internal=True, permission="metrics.read")
-LIST_LISTENERS = ReadOperation("listeners", internal=True, permission=PUBLIC)
+GET_HEALTH = ReadOperation("health", internal=True, permission=PUBLIC, redact=False)
+GET_METRICS = ReadOperation("metrics", internal=True, permission="metrics.read", redact=False)
+LIST_LISTENERS = ReadOperation("listeners", internal=True, permission=PUBLIC, redact=False)
 AUTHENTICATE_LISTENER_REQUEST = ActionOperation(
-    "admit", ListenerRequestArguments, idempotent=True, internal=True, permission=PUBLIC
+    "admit",
+    ListenerRequestArguments,
+    idempotent=True,
+    internal=True,
+    permission=PUBLIC,
+    redact=False,
 )
 
 # Deployments and versions
@@ -125,9 +135,11 @@ class RollbackArguments(ActivationArguments, total=False):
     environment: str
 
 
-GET_VERSION = ReadOperation("version", permission="version.read", scope=Scope.ANY_DEPLOYMENT)
+GET_VERSION = ReadOperation(
+    "version", permission="version.read", scope=Scope.ANY_DEPLOYMENT, redact=False
+)
 EXPORT_FILES = ReadOperation(
-    "sources", needs_worker=True, permission="process.export", scope=Scope.ENVIRONMENT
+    "sources", needs_worker=True, permission="process.export", scope=Scope.ENVIRONMENT, redact=False
 )
 # Versions are identified by content, so applying is idempotent.
 APPLY = ActionOperation(
@@ -137,6 +149,7 @@ APPLY = ActionOperation(
     needs_worker=True,
     permission="process.apply",
     scope=Scope.PART_OF_ENVIRONMENT,
+    redact=False,
 )
 PLAN_APPLY = ActionOperation(
     "plan_apply",
@@ -145,6 +158,7 @@ PLAN_APPLY = ActionOperation(
     needs_worker=True,
     permission="process.plan",
     scope=Scope.PART_OF_ENVIRONMENT,
+    redact=False,
 )
 PROMOTE = ActionOperation(
     "promote",
@@ -153,6 +167,7 @@ PROMOTE = ActionOperation(
     needs_worker=True,
     permission="process.promote",
     scope=Scope.PROMOTION,
+    redact=False,
 )
 ROLL_BACK = ActionOperation(
     "rollback",
@@ -161,6 +176,7 @@ ROLL_BACK = ActionOperation(
     needs_worker=True,
     permission="process.rollback",
     scope=Scope.PROCESS,
+    redact=False,
 )
 
 # Processes
@@ -205,20 +221,42 @@ class DryRunArguments(TypedDict, total=False):
 
 
 LIST_PROCESSES = ReadOperation(
-    "processes", whole_list=True, permission="process.list", scope=Scope.FILTERED
+    "processes", whole_list=True, permission="process.list", scope=Scope.FILTERED, redact=True
 )
-GET_PROCESS = ReadOperation("process", permission="process.read", scope=Scope.ANY_DEPLOYMENT)
+GET_PROCESS = ReadOperation(
+    "process", permission="process.read", scope=Scope.ANY_DEPLOYMENT, redact=True
+)
 PAUSE_PROCESS = ActionOperation(
-    "pause", PauseArguments, idempotent=True, permission="process.pause", scope=Scope.PROCESS
+    "pause",
+    PauseArguments,
+    idempotent=True,
+    permission="process.pause",
+    scope=Scope.PROCESS,
+    redact=True,
 )
 FREEZE_PROCESS = ActionOperation(
-    "freeze", PauseArguments, idempotent=True, permission="process.freeze", scope=Scope.PROCESS
+    "freeze",
+    PauseArguments,
+    idempotent=True,
+    permission="process.freeze",
+    scope=Scope.PROCESS,
+    redact=True,
 )
 STOP_PROCESS = ActionOperation(
-    "stop", PauseArguments, idempotent=False, permission="process.stop", scope=Scope.PROCESS
+    "stop",
+    PauseArguments,
+    idempotent=False,
+    permission="process.stop",
+    scope=Scope.PROCESS,
+    redact=True,
 )
 RESUME_PROCESS = ActionOperation(
-    "resume", PauseArguments, idempotent=True, permission="process.resume", scope=Scope.PROCESS
+    "resume",
+    PauseArguments,
+    idempotent=True,
+    permission="process.resume",
+    scope=Scope.PROCESS,
+    redact=True,
 )
 SET_LOG_LEVEL = ActionOperation(
     "log_level",
@@ -226,6 +264,7 @@ SET_LOG_LEVEL = ActionOperation(
     idempotent=True,
     permission="process.log_level",
     scope=Scope.PROCESS,
+    redact=True,
 )
 SETTLE_KEY = ActionOperation(
     "settle_key",
@@ -233,6 +272,7 @@ SETTLE_KEY = ActionOperation(
     idempotent=False,
     permission="process.settle_key",
     scope=Scope.PROCESS,
+    redact=True,
 )
 DELETE_PROCESS = ActionOperation(
     "delete_process",
@@ -241,6 +281,7 @@ DELETE_PROCESS = ActionOperation(
     needs_worker=True,
     permission="process.delete",
     scope=Scope.PROCESS,
+    redact=False,
 )
 PLAN_DELETE_PROCESS = ActionOperation(
     "plan_delete_process",
@@ -249,10 +290,16 @@ PLAN_DELETE_PROCESS = ActionOperation(
     needs_worker=True,
     permission="process.plan_delete",
     scope=Scope.PROCESS,
+    redact=False,
 )
 # A dry run sends no effects.
 DRY_RUN = ActionOperation(
-    "dry_run", DryRunArguments, idempotent=True, permission="process.dry_run", scope=Scope.PROCESS
+    "dry_run",
+    DryRunArguments,
+    idempotent=True,
+    permission="process.dry_run",
+    scope=Scope.PROCESS,
+    redact=True,
 )
 
 # Executions and approvals
@@ -288,18 +335,31 @@ class DecisionArguments(TypedDict):
     comment: NotRequired[str]
 
 
-LIST_EXECUTIONS = ReadOperation("executions", permission="execution.list", scope=Scope.FILTERED)
-GET_EXECUTION = ReadOperation("execution", permission="execution.read", scope=Scope.EXECUTION)
-GET_TIMELINE = ReadOperation("timeline", permission="execution.timeline", scope=Scope.EXECUTION)
-EXPLAIN_EXECUTION = ReadOperation("why", permission="execution.explain", scope=Scope.EXECUTION)
-LIST_APPROVALS = ReadOperation("approvals", permission="approval.list", scope=Scope.FILTERED)
-GET_APPROVAL = ReadOperation("approval", permission="approval.read", scope=Scope.APPROVAL)
+LIST_EXECUTIONS = ReadOperation(
+    "executions", permission="execution.list", scope=Scope.FILTERED, redact=True
+)
+GET_EXECUTION = ReadOperation(
+    "execution", permission="execution.read", scope=Scope.EXECUTION, redact=True
+)
+GET_TIMELINE = ReadOperation(
+    "timeline", permission="execution.timeline", scope=Scope.EXECUTION, redact=True
+)
+EXPLAIN_EXECUTION = ReadOperation(
+    "why", permission="execution.explain", scope=Scope.EXECUTION, redact=True
+)
+LIST_APPROVALS = ReadOperation(
+    "approvals", permission="approval.list", scope=Scope.FILTERED, redact=True
+)
+GET_APPROVAL = ReadOperation(
+    "approval", permission="approval.read", scope=Scope.APPROVAL, redact=True
+)
 CANCEL_EXECUTION = ActionOperation(
     "cancel",
     ReasonArguments,
     idempotent=False,
     permission="execution.cancel",
     scope=Scope.EXECUTION,
+    redact=True,
 )
 RELEASE_EXECUTION = ActionOperation(
     "release",
@@ -307,9 +367,15 @@ RELEASE_EXECUTION = ActionOperation(
     idempotent=False,
     permission="execution.release",
     scope=Scope.EXECUTION,
+    redact=True,
 )
 FAIL_EXECUTION = ActionOperation(
-    "fail", ReasonArguments, idempotent=False, permission="execution.fail", scope=Scope.EXECUTION
+    "fail",
+    ReasonArguments,
+    idempotent=False,
+    permission="execution.fail",
+    scope=Scope.EXECUTION,
+    redact=True,
 )
 RESOLVE_EXECUTION = ActionOperation(
     "resolve",
@@ -317,12 +383,23 @@ RESOLVE_EXECUTION = ActionOperation(
     idempotent=False,
     permission="execution.resolve",
     scope=Scope.EXECUTION,
+    redact=True,
 )
 SEND_SIGNAL = ActionOperation(
-    "signal", SignalArguments, idempotent=True, permission="execution.signal", scope=Scope.EXECUTION
+    "signal",
+    SignalArguments,
+    idempotent=True,
+    permission="execution.signal",
+    scope=Scope.EXECUTION,
+    redact=True,
 )
 DECIDE_APPROVAL = ActionOperation(
-    "decide", DecisionArguments, idempotent=True, permission="approval.decide", scope=Scope.APPROVAL
+    "decide",
+    DecisionArguments,
+    idempotent=True,
+    permission="approval.decide",
+    scope=Scope.APPROVAL,
+    redact=True,
 )
 
 # Dead letters and bulk actions
@@ -353,19 +430,28 @@ class BulkArguments(ReasonArguments, total=False):
     id: str
 
 
-LIST_DEAD_LETTERS = ReadOperation("deadletters", permission="deadletter.list", scope=Scope.FILTERED)
-GET_DEAD_LETTER = ReadOperation("deadletter", permission="deadletter.read", scope=Scope.DEAD_LETTER)
-LIST_BULK_ACTIONS = ReadOperation(
-    "bulks", whole_list=True, permission="bulk.list", scope=Scope.FILTERED
+LIST_DEAD_LETTERS = ReadOperation(
+    "deadletters", permission="deadletter.list", scope=Scope.FILTERED, redact=True
 )
-GET_BULK_ACTION = ReadOperation("bulk", permission="bulk.read", scope=Scope.BULK_ACTION)
-LIST_BULK_ITEMS = ReadOperation("bulk_items", permission="bulk.items", scope=Scope.BULK_ACTION)
+GET_DEAD_LETTER = ReadOperation(
+    "deadletter", permission="deadletter.read", scope=Scope.DEAD_LETTER, redact=True
+)
+LIST_BULK_ACTIONS = ReadOperation(
+    "bulks", whole_list=True, permission="bulk.list", scope=Scope.FILTERED, redact=True
+)
+GET_BULK_ACTION = ReadOperation(
+    "bulk", permission="bulk.read", scope=Scope.BULK_ACTION, redact=True
+)
+LIST_BULK_ITEMS = ReadOperation(
+    "bulk_items", permission="bulk.items", scope=Scope.BULK_ACTION, redact=True
+)
 DISCARD_DEAD_LETTER = ActionOperation(
     "discard",
     ReasonArguments,
     idempotent=True,
     permission="deadletter.discard",
     scope=Scope.DEAD_LETTER,
+    redact=True,
 )
 REDRIVE_DEAD_LETTER = ActionOperation(
     "redrive",
@@ -373,6 +459,7 @@ REDRIVE_DEAD_LETTER = ActionOperation(
     idempotent=True,
     permission="deadletter.redrive",
     scope=Scope.DEAD_LETTER,
+    redact=True,
 )
 # Without a client-supplied id, a retry would start a second bulk action.
 START_BULK_ACTION = ActionOperation(
@@ -382,9 +469,15 @@ START_BULK_ACTION = ActionOperation(
     idempotent_with="id",
     permission="bulk.start",
     scope=Scope.BULK_SELECTION,
+    redact=True,
 )
 STOP_BULK_ACTION = ActionOperation(
-    "stop_bulk", ReasonArguments, idempotent=True, permission="bulk.stop", scope=Scope.BULK_ACTION
+    "stop_bulk",
+    ReasonArguments,
+    idempotent=True,
+    permission="bulk.stop",
+    scope=Scope.BULK_ACTION,
+    redact=True,
 )
 
 # Connections and credentials
@@ -401,16 +494,21 @@ class OverrideArguments(ReasonArguments, total=False):
 CredentialArguments = TypedDict("CredentialArguments", {"value": str, "if": NotRequired[str]})
 
 LIST_CONNECTIONS = ReadOperation(
-    "connections", whole_list=True, permission="connection.list", scope=Scope.FILTERED
+    "connections", whole_list=True, permission="connection.list", scope=Scope.FILTERED, redact=False
 )
-GET_CONNECTION = ReadOperation("connection", permission="connection.read", scope=Scope.ENVIRONMENT)
-LIST_CREDENTIALS = ReadOperation("credentials", permission="credential.list", scope=Scope.FILTERED)
+GET_CONNECTION = ReadOperation(
+    "connection", permission="connection.read", scope=Scope.ENVIRONMENT, redact=False
+)
+LIST_CREDENTIALS = ReadOperation(
+    "credentials", permission="credential.list", scope=Scope.FILTERED, redact=False
+)
 OVERRIDE_CONNECTION = ActionOperation(
     "steer",
     OverrideArguments,
     idempotent=True,
     permission="connection.override",
     scope=Scope.ENVIRONMENT,
+    redact=False,
 )
 TEST_CONNECTION = ActionOperation(
     "test_connection",
@@ -418,6 +516,7 @@ TEST_CONNECTION = ActionOperation(
     idempotent=True,
     permission="connection.test",
     scope=Scope.ENVIRONMENT,
+    redact=False,
 )
 SET_CREDENTIAL = ActionOperation(
     "credential_set",
@@ -425,6 +524,7 @@ SET_CREDENTIAL = ActionOperation(
     idempotent=False,
     permission="credential.set",
     scope=Scope.ENVIRONMENT,
+    redact=False,
 )
 DELETE_CREDENTIAL = ActionOperation(
     "credential_delete",
@@ -432,6 +532,7 @@ DELETE_CREDENTIAL = ActionOperation(
     idempotent=False,
     permission="credential.delete",
     scope=Scope.ENVIRONMENT,
+    redact=False,
 )
 REWRAP_CREDENTIALS = ActionOperation(
     "credential_wrap",
@@ -439,6 +540,7 @@ REWRAP_CREDENTIALS = ActionOperation(
     idempotent=True,
     permission="credential.rewrap",
     scope=Scope.ENVIRONMENT,
+    redact=False,
 )
 
 # Key tables, queues and triggers
@@ -455,23 +557,37 @@ class RewindArguments(ReasonArguments, total=False):
 
 
 LIST_TABLES = ReadOperation(
-    "tables", whole_list=True, permission="table.list", scope=Scope.FILTERED
+    "tables", whole_list=True, permission="table.list", scope=Scope.FILTERED, redact=False
 )
-LIST_ROWS = ReadOperation("rows", permission="row.list", scope=Scope.ENVIRONMENT)
-GET_ROW = ReadOperation("row", permission="row.read", scope=Scope.ENVIRONMENT)
+LIST_ROWS = ReadOperation("rows", permission="row.list", scope=Scope.ENVIRONMENT, redact=True)
+GET_ROW = ReadOperation("row", permission="row.read", scope=Scope.ENVIRONMENT, redact=True)
 LIST_QUEUES = ReadOperation(
-    "queues", whole_list=True, permission="queue.list", scope=Scope.FILTERED
+    "queues", whole_list=True, permission="queue.list", scope=Scope.FILTERED, redact=True
 )
-LIST_QUEUE_ITEMS = ReadOperation("items", permission="queue.items", scope=Scope.ENVIRONMENT)
+LIST_QUEUE_ITEMS = ReadOperation(
+    "items", permission="queue.items", scope=Scope.ENVIRONMENT, redact=True
+)
 LIST_TRIGGERS = ReadOperation(
-    "triggers", whole_list=True, permission="trigger.list", scope=Scope.FILTERED
+    "triggers", whole_list=True, permission="trigger.list", scope=Scope.FILTERED, redact=True
 )
-GET_TRIGGER = ReadOperation("trigger", permission="trigger.read", scope=Scope.DEPLOYMENT)
+GET_TRIGGER = ReadOperation(
+    "trigger", permission="trigger.read", scope=Scope.DEPLOYMENT, redact=True
+)
 PUT_ROW = ActionOperation(
-    "table_put", RowArguments, idempotent=False, permission="row.put", scope=Scope.ENVIRONMENT
+    "table_put",
+    RowArguments,
+    idempotent=False,
+    permission="row.put",
+    scope=Scope.ENVIRONMENT,
+    redact=True,
 )
 DELETE_ROW = ActionOperation(
-    "table_delete", NoArguments, idempotent=False, permission="row.delete", scope=Scope.ENVIRONMENT
+    "table_delete",
+    NoArguments,
+    idempotent=False,
+    permission="row.delete",
+    scope=Scope.ENVIRONMENT,
+    redact=True,
 )
 PAUSE_QUEUE = ActionOperation(
     "pause_queue",
@@ -479,6 +595,7 @@ PAUSE_QUEUE = ActionOperation(
     idempotent=True,
     permission="queue.pause",
     scope=Scope.ENVIRONMENT,
+    redact=True,
 )
 RESUME_QUEUE = ActionOperation(
     "resume_queue",
@@ -486,6 +603,7 @@ RESUME_QUEUE = ActionOperation(
     idempotent=True,
     permission="queue.resume",
     scope=Scope.ENVIRONMENT,
+    redact=True,
 )
 PURGE_QUEUE = ActionOperation(
     "purge_queue",
@@ -493,6 +611,7 @@ PURGE_QUEUE = ActionOperation(
     idempotent=False,
     permission="queue.purge",
     scope=Scope.ENVIRONMENT,
+    redact=True,
 )
 PAUSE_TRIGGER = ActionOperation(
     "pause_trigger",
@@ -500,6 +619,7 @@ PAUSE_TRIGGER = ActionOperation(
     idempotent=True,
     permission="trigger.pause",
     scope=Scope.DEPLOYMENT,
+    redact=True,
 )
 RESUME_TRIGGER = ActionOperation(
     "resume_trigger",
@@ -507,6 +627,7 @@ RESUME_TRIGGER = ActionOperation(
     idempotent=True,
     permission="trigger.resume",
     scope=Scope.DEPLOYMENT,
+    redact=True,
 )
 FIRE_TRIGGER = ActionOperation(
     "fire_trigger",
@@ -514,6 +635,7 @@ FIRE_TRIGGER = ActionOperation(
     idempotent=False,
     permission="trigger.fire",
     scope=Scope.DEPLOYMENT,
+    redact=True,
 )
 REWIND_TRIGGER = ActionOperation(
     "rewind_trigger",
@@ -521,6 +643,7 @@ REWIND_TRIGGER = ActionOperation(
     idempotent=False,
     permission="trigger.rewind",
     scope=Scope.DEPLOYMENT,
+    redact=True,
 )
 
 # Alerts and notifications
@@ -539,29 +662,39 @@ class AlertTestArguments(ReasonArguments, total=False):
     severity: str
 
 
-LIST_ALERTS = ReadOperation("alerts", permission="alert.list", scope=Scope.FILTERED)
-GET_ALERT = ReadOperation("alert", permission="alert.read", scope=Scope.ALERT)
-LIST_NOTIFICATION_ROUTES = ReadOperation("routes", permission="route.list", scope=Scope.FILTERED)
-GET_NOTIFICATION_ROUTE = ReadOperation("route", permission="route.read", scope=Scope.ENVIRONMENT)
+LIST_ALERTS = ReadOperation("alerts", permission="alert.list", scope=Scope.FILTERED, redact=False)
+GET_ALERT = ReadOperation("alert", permission="alert.read", scope=Scope.ALERT, redact=False)
+LIST_NOTIFICATION_ROUTES = ReadOperation(
+    "routes", permission="route.list", scope=Scope.FILTERED, redact=False
+)
+GET_NOTIFICATION_ROUTE = ReadOperation(
+    "route", permission="route.read", scope=Scope.ENVIRONMENT, redact=False
+)
 ACKNOWLEDGE_ALERT = ActionOperation(
     "alert_acknowledge",
     ReasonArguments,
     idempotent=True,
     permission="alert.acknowledge",
     scope=Scope.ALERT,
+    redact=False,
 )
 # A retry would create a second silence. The same applies to test alerts.
 SILENCE_ALERTS = ActionOperation(
-    "alert_silence", SilenceArguments, idempotent=False, permission="alert.silence"
+    "alert_silence", SilenceArguments, idempotent=False, permission="alert.silence", redact=False
 )
 END_SILENCE = ActionOperation(
-    "alert_unsilence", NoArguments, idempotent=False, permission="alert.unsilence"
+    "alert_unsilence", NoArguments, idempotent=False, permission="alert.unsilence", redact=False
 )
 TEST_ALERT = ActionOperation(
-    "alert_test", AlertTestArguments, idempotent=False, permission="alert.test"
+    "alert_test", AlertTestArguments, idempotent=False, permission="alert.test", redact=False
 )
 TEST_NOTIFICATION_ROUTE = ActionOperation(
-    "test_route", NoArguments, idempotent=False, permission="route.test", scope=Scope.ENVIRONMENT
+    "test_route",
+    NoArguments,
+    idempotent=False,
+    permission="route.test",
+    scope=Scope.ENVIRONMENT,
+    redact=False,
 )
 
 # Nodes and membership
@@ -609,27 +742,39 @@ class TransferArguments(TypedDict, total=False):
     to: str
 
 
-LIST_NODES = ReadOperation("nodes", whole_list=True, permission="node.list", scope=Scope.FILTERED)
-GET_NODE = ReadOperation("node", permission="node.read", scope=Scope.FILTERED)
-GET_CHECKUP = ReadOperation("checkup", permission="node.checkup")
-LIST_CERTIFICATES = ReadOperation("certificates", permission="certificate.list")
+LIST_NODES = ReadOperation(
+    "nodes", whole_list=True, permission="node.list", scope=Scope.FILTERED, redact=False
+)
+GET_NODE = ReadOperation("node", permission="node.read", scope=Scope.FILTERED, redact=False)
+GET_CHECKUP = ReadOperation("checkup", permission="node.checkup", redact=False)
+LIST_CERTIFICATES = ReadOperation("certificates", permission="certificate.list", redact=False)
 PLAN_DRAIN = ActionOperation(
-    "plan_drain", NoArguments, idempotent=True, permission="node.plan_drain"
+    "plan_drain", NoArguments, idempotent=True, permission="node.plan_drain", redact=False
 )
-DRAIN_NODE = ActionOperation("drain", DrainArguments, idempotent=True, permission="node.drain")
+DRAIN_NODE = ActionOperation(
+    "drain", DrainArguments, idempotent=True, permission="node.drain", redact=False
+)
 UNDRAIN_NODE = ActionOperation(
-    "undrain", ReasonArguments, idempotent=True, permission="node.undrain"
+    "undrain", ReasonArguments, idempotent=True, permission="node.undrain", redact=False
 )
-GET_CA_CERTIFICATE = ActionOperation("authority", NoArguments, idempotent=True, permission=PUBLIC)
+GET_CA_CERTIFICATE = ActionOperation(
+    "authority", NoArguments, idempotent=True, permission=PUBLIC, redact=False
+)
 # Each membership change carries a unique name or digest, so it is idempotent.
 CREATE_JOIN_TOKEN = ActionOperation(
-    "token", JoinTokenArguments, idempotent=True, permission="node.invite"
+    "token", JoinTokenArguments, idempotent=True, permission="node.invite", redact=False
 )
-ADMIT_NODE = ActionOperation("admit_node", AdmitArguments, idempotent=True, permission="node.admit")
-JOIN_CLUSTER = ActionOperation("join", JoinArguments, idempotent=True, permission=PUBLIC)
-LEAVE_CLUSTER = ActionOperation("leave", LeaveArguments, idempotent=True, permission="node.remove")
+ADMIT_NODE = ActionOperation(
+    "admit_node", AdmitArguments, idempotent=True, permission="node.admit", redact=False
+)
+JOIN_CLUSTER = ActionOperation(
+    "join", JoinArguments, idempotent=True, permission=PUBLIC, redact=False
+)
+LEAVE_CLUSTER = ActionOperation(
+    "leave", LeaveArguments, idempotent=True, permission="node.remove", redact=False
+)
 TRANSFER_LEADERSHIP = ActionOperation(
-    "transfer", TransferArguments, idempotent=True, permission="cluster.transfer"
+    "transfer", TransferArguments, idempotent=True, permission="cluster.transfer", redact=False
 )
 
 # Cluster status, maintenance, retention, backups and upgrades
@@ -661,24 +806,35 @@ class ReleaseProcessArguments(ProcessArguments):
     triggers: NotRequired[bool]
 
 
-GET_CLUSTER = ReadOperation("cluster", permission="cluster.read", scope=Scope.FILTERED)
-LIST_CHANGES = ReadOperation("changes", permission="change.list", scope=Scope.FILTERED)
-LIST_POSTMORTEMS = ReadOperation("postmortems", permission="postmortem.list", scope=Scope.FILTERED)
-GET_POSTMORTEM = ReadOperation("postmortem", permission="postmortem.read", scope=Scope.FILTERED)
-GET_RETENTION = ReadOperation("retention", permission="retention.read")
+GET_CLUSTER = ReadOperation("cluster", permission="cluster.read", scope=Scope.FILTERED, redact=True)
+LIST_CHANGES = ReadOperation("changes", permission="change.list", scope=Scope.FILTERED, redact=True)
+LIST_POSTMORTEMS = ReadOperation(
+    "postmortems", permission="postmortem.list", scope=Scope.FILTERED, redact=False
+)
+GET_POSTMORTEM = ReadOperation(
+    "postmortem", permission="postmortem.read", scope=Scope.FILTERED, redact=False
+)
+GET_RETENTION = ReadOperation("retention", permission="retention.read", redact=False)
 SET_MAINTENANCE = ActionOperation(
-    "maintenance", MaintenanceArguments, idempotent=True, permission="cluster.maintain"
+    "maintenance", MaintenanceArguments, idempotent=True, permission="cluster.maintain", redact=True
 )
 # A retention cutoff never moves backwards, so purging is idempotent.
 PURGE_HISTORY = ActionOperation(
-    "purge", PurgeArguments, idempotent=True, permission="retention.purge"
+    "purge", PurgeArguments, idempotent=True, permission="retention.purge", redact=False
 )
-START_BACKUP = ActionOperation("backup", NoArguments, idempotent=False, permission="backup.start")
+START_BACKUP = ActionOperation(
+    "backup", NoArguments, idempotent=False, permission="backup.start", redact=False
+)
 GET_LAST_BACKUP = ActionOperation(
-    "last_backup", NoArguments, idempotent=True, permission="backup.read"
+    "last_backup", NoArguments, idempotent=True, permission="backup.read", redact=False
 )
 LIST_HELD_PROCESSES = ActionOperation(
-    "held", NoArguments, idempotent=True, permission="process.list_held", scope=Scope.FILTERED
+    "held",
+    NoArguments,
+    idempotent=True,
+    permission="process.list_held",
+    scope=Scope.FILTERED,
+    redact=False,
 )
 RELEASE_PROCESS = ActionOperation(
     "release_process",
@@ -686,13 +842,23 @@ RELEASE_PROCESS = ActionOperation(
     idempotent=True,
     permission="process.release",
     scope=Scope.PROCESS,
+    redact=False,
 )
 GET_UPGRADE_STATUS = ActionOperation(
-    "upgrade_status", NoArguments, idempotent=True, permission="upgrade.read"
+    "upgrade_status", NoArguments, idempotent=True, permission="upgrade.read", redact=False
 )
 CHECK_UPGRADE = ActionOperation(
-    "upgrade_preflight", NoArguments, idempotent=True, needs_worker=True, permission="upgrade.check"
+    "upgrade_preflight",
+    NoArguments,
+    idempotent=True,
+    needs_worker=True,
+    permission="upgrade.check",
+    redact=False,
 )
 FINALIZE_UPGRADE = ActionOperation(
-    "upgrade_finalize", ReasonArguments, idempotent=True, permission="upgrade.finalize"
+    "upgrade_finalize",
+    ReasonArguments,
+    idempotent=True,
+    permission="upgrade.finalize",
+    redact=False,
 )

@@ -7,7 +7,7 @@ from molecule.model.operations import ReadOperation
 
 OUTCOMES: Final = ("started", "succeeded", "pending", "failed", "denied", "unknown")
 
-LIST_AUDIT = ReadOperation("audit", permission="audit.list", scope=Scope.FILTERED)
+LIST_AUDIT = ReadOperation("audit", permission="audit.list", scope=Scope.FILTERED, redact=False)
 # The chain spans all environments, so only the whole log can be verified.
-VERIFY_AUDIT = ReadOperation("audit_verify", permission="audit.verify")
-EXPORT_AUDIT = ReadOperation("audit_export", permission="audit.export")
+VERIFY_AUDIT = ReadOperation("audit_verify", permission="audit.verify", redact=False)
+EXPORT_AUDIT = ReadOperation("audit_export", permission="audit.export", redact=False)

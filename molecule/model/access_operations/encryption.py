@@ -4,9 +4,13 @@ from molecule.model.operation_scopes import Scope
 from molecule.model.operations import ActionOperation, NoArguments, ReadOperation
 
 GET_ENCRYPTION = ReadOperation(
-    "environment_encryption", permission="environment.read", scope=Scope.ENVIRONMENT
+    "environment_encryption", permission="environment.read", scope=Scope.ENVIRONMENT, redact=False
 )
 # Checked cluster-wide, because it changes how every voter stores all data.
 ENABLE_ENCRYPTION = ActionOperation(
-    "enable_encryption", NoArguments, idempotent=True, permission="environment.encrypt"
+    "enable_encryption",
+    NoArguments,
+    idempotent=True,
+    permission="environment.encrypt",
+    redact=False,
 )

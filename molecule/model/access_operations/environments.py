@@ -24,18 +24,23 @@ class PromotionRuleArguments(ReasonArguments, total=False):
 
 
 LIST_ENVIRONMENTS = ReadOperation(
-    "environments", permission="environment.list", scope=Scope.FILTERED, whole_list=True
+    "environments",
+    permission="environment.list",
+    scope=Scope.FILTERED,
+    whole_list=True,
+    redact=False,
 )
 GET_ENVIRONMENT = ReadOperation(
-    "environment", permission="environment.read", scope=Scope.ENVIRONMENT
+    "environment", permission="environment.read", scope=Scope.ENVIRONMENT, redact=False
 )
 # These need a cluster-wide permission, so that a tenant's admin cannot lift the tenant's limits.
 SET_QUOTA = ActionOperation(
-    "set_quota", QuotaArguments, idempotent=True, permission="environment.set_quota"
+    "set_quota", QuotaArguments, idempotent=True, permission="environment.set_quota", redact=False
 )
 SET_PROMOTION_RULE = ActionOperation(
     "set_promotion_rule",
     PromotionRuleArguments,
     idempotent=True,
     permission="environment.set_promotion_rule",
+    redact=False,
 )

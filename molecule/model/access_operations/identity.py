@@ -20,10 +20,11 @@ CREATE_API_TOKEN = ActionOperation(
     TokenArguments,
     idempotent=False,
     permission=SIGNED_IN,
+    redact=False,
 )
-LIST_API_TOKENS = ReadOperation("api_tokens", whole_list=True, permission=SIGNED_IN)
+LIST_API_TOKENS = ReadOperation("api_tokens", whole_list=True, permission=SIGNED_IN, redact=False)
 REVOKE_API_TOKEN = ActionOperation(
-    "api_token_revoke", NoArguments, idempotent=False, permission=SIGNED_IN
+    "api_token_revoke", NoArguments, idempotent=False, permission=SIGNED_IN, redact=False
 )
 
 
@@ -49,27 +50,33 @@ class PasswordArguments(SignInArguments):
     current_password: str
 
 
-LIST_USERS = ReadOperation("users", whole_list=True, permission="user.list")
-GET_USER = ReadOperation("user", permission="user.read")
+LIST_USERS = ReadOperation("users", whole_list=True, permission="user.list", redact=False)
+GET_USER = ReadOperation("user", permission="user.read", redact=False)
 CREATE_USER = ActionOperation(
-    "user_create", UserArguments, idempotent=False, permission="user.create"
+    "user_create", UserArguments, idempotent=False, permission="user.create", redact=False
 )
 SET_PASSWORD = ActionOperation(
-    "user_password", PasswordArguments, idempotent=False, permission=SIGNED_IN
+    "user_password", PasswordArguments, idempotent=False, permission=SIGNED_IN, redact=False
 )
 DISABLE_USER = ActionOperation(
-    "user_disable", NoArguments, idempotent=True, permission="user.update"
+    "user_disable", NoArguments, idempotent=True, permission="user.update", redact=False
 )
-ENABLE_USER = ActionOperation("user_enable", NoArguments, idempotent=True, permission="user.update")
+ENABLE_USER = ActionOperation(
+    "user_enable", NoArguments, idempotent=True, permission="user.update", redact=False
+)
 DELETE_USER = ActionOperation(
-    "user_delete", NoArguments, idempotent=False, permission="user.delete"
+    "user_delete", NoArguments, idempotent=False, permission="user.delete", redact=False
 )
 
 # A retry leaves at most an unused session, whose secret no client has.
-SIGN_IN = ActionOperation("sign_in", SignInArguments, idempotent=True, permission=PUBLIC)
-SIGN_OUT = ActionOperation("sign_out", NoArguments, idempotent=False, permission=SIGNED_IN)
-WHO_AM_I = ReadOperation("whoami", permission=SIGNED_IN)
-LIST_SESSIONS = ReadOperation("sessions", whole_list=True, permission=SIGNED_IN)
+SIGN_IN = ActionOperation(
+    "sign_in", SignInArguments, idempotent=True, permission=PUBLIC, redact=False
+)
+SIGN_OUT = ActionOperation(
+    "sign_out", NoArguments, idempotent=False, permission=SIGNED_IN, redact=False
+)
+WHO_AM_I = ReadOperation("whoami", permission=SIGNED_IN, redact=False)
+LIST_SESSIONS = ReadOperation("sessions", whole_list=True, permission=SIGNED_IN, redact=False)
 REVOKE_SESSION = ActionOperation(
-    "session_revoke", NoArguments, idempotent=False, permission=SIGNED_IN
+    "session_revoke", NoArguments, idempotent=False, permission=SIGNED_IN, redact=False
 )

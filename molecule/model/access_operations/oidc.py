@@ -26,15 +26,15 @@ class DeviceArguments(TypedDict):
 
 
 START_OIDC_SIGN_IN = ActionOperation(
-    "oidc_authorize", AuthorizationArguments, idempotent=True, permission=PUBLIC
+    "oidc_authorize", AuthorizationArguments, idempotent=True, permission=PUBLIC, redact=False
 )
 START_DEVICE_SIGN_IN = ActionOperation(
-    "oidc_device_authorize", NoArguments, idempotent=True, permission=PUBLIC
+    "oidc_device_authorize", NoArguments, idempotent=True, permission=PUBLIC, redact=False
 )
 # The provider redeems a code only once.
 FINISH_OIDC_SIGN_IN = ActionOperation(
-    "oidc_sign_in", CallbackArguments, idempotent=False, permission=PUBLIC
+    "oidc_sign_in", CallbackArguments, idempotent=False, permission=PUBLIC, redact=False
 )
 POLL_DEVICE_SIGN_IN = ActionOperation(
-    "oidc_device_sign_in", DeviceArguments, idempotent=False, permission=PUBLIC
+    "oidc_device_sign_in", DeviceArguments, idempotent=False, permission=PUBLIC, redact=False
 )

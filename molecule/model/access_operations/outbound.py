@@ -19,9 +19,15 @@ class OutboundEntries(TypedDict, total=False):
     connectors: list[str]
 
 
-GET_OUTBOUND = ReadOperation("outbound", permission="connection.list", scope=Scope.ENVIRONMENT)
-SET_OUTBOUND = ActionOperation("set_outbound", OutboundEntries, permission=_CHANGE, idempotent=True)
-ALLOW_OUTBOUND = ActionOperation(
-    "allow_outbound", OutboundEntries, permission=_CHANGE, idempotent=True
+GET_OUTBOUND = ReadOperation(
+    "outbound", permission="connection.list", scope=Scope.ENVIRONMENT, redact=False
 )
-CLEAR_OUTBOUND = ActionOperation("clear_outbound", NoArguments, permission=_CHANGE, idempotent=True)
+SET_OUTBOUND = ActionOperation(
+    "set_outbound", OutboundEntries, permission=_CHANGE, idempotent=True, redact=False
+)
+ALLOW_OUTBOUND = ActionOperation(
+    "allow_outbound", OutboundEntries, permission=_CHANGE, idempotent=True, redact=False
+)
+CLEAR_OUTBOUND = ActionOperation(
+    "clear_outbound", NoArguments, permission=_CHANGE, idempotent=True, redact=False
+)

@@ -7,11 +7,13 @@ from molecule.model.operation_scopes import Scope
 from molecule.model.operations import ActionOperation, ReadOperation, ReasonArguments
 
 LIST_PROMOTIONS = ReadOperation(
-    "promotions", permission="promotion.list", scope=Scope.FILTERED, whole_list=True
+    "promotions", permission="promotion.list", scope=Scope.FILTERED, whole_list=True, redact=False
 )
-GET_PROMOTION = ReadOperation("promotion", permission="promotion.read", scope=Scope.FILTERED)
+GET_PROMOTION = ReadOperation(
+    "promotion", permission="promotion.read", scope=Scope.FILTERED, redact=False
+)
 LIST_DEPLOYMENTS = ReadOperation(
-    "deployments", permission="process.history", scope=Scope.FILTERED, whole_list=True
+    "deployments", permission="process.history", scope=Scope.FILTERED, whole_list=True, redact=False
 )
 APPROVE_PROMOTION = ActionOperation(
     "approve_promotion",
@@ -19,6 +21,7 @@ APPROVE_PROMOTION = ActionOperation(
     idempotent=False,
     permission="promotion.approve",
     scope=Scope.FILTERED,
+    redact=False,
 )
 REJECT_PROMOTION = ActionOperation(
     "reject_promotion",
@@ -26,4 +29,5 @@ REJECT_PROMOTION = ActionOperation(
     idempotent=False,
     permission="promotion.reject",
     scope=Scope.FILTERED,
+    redact=False,
 )

@@ -31,24 +31,31 @@ class ApplyRolesArguments(TypedDict):
     plan: bool
 
 
-LIST_ROLES = ReadOperation("roles", whole_list=True, permission="role.list", scope=Scope.FILTERED)
-GET_ROLE = ReadOperation("role", permission="role.read", scope=Scope.FILTERED)
-EXPORT_ROLES = ReadOperation("role_export", permission="grant.list")
-LIST_GRANTS = ReadOperation(
-    "grants", whole_list=True, permission="grant.list", scope=Scope.FILTERED
+LIST_ROLES = ReadOperation(
+    "roles", whole_list=True, permission="role.list", scope=Scope.FILTERED, redact=False
 )
-CHECK_PERMISSION = ReadOperation("can_i", permission=SIGNED_IN)
+GET_ROLE = ReadOperation("role", permission="role.read", scope=Scope.FILTERED, redact=False)
+EXPORT_ROLES = ReadOperation("role_export", permission="grant.list", redact=False)
+LIST_GRANTS = ReadOperation(
+    "grants", whole_list=True, permission="grant.list", scope=Scope.FILTERED, redact=False
+)
+CHECK_PERMISSION = ReadOperation("can_i", permission=SIGNED_IN, redact=False)
 CREATE_ROLE = ActionOperation(
-    "role_create", RoleArguments, idempotent=True, permission="role.create"
+    "role_create", RoleArguments, idempotent=True, permission="role.create", redact=False
 )
 DELETE_ROLE = ActionOperation(
-    "role_delete", NoArguments, idempotent=False, permission="role.delete"
+    "role_delete", NoArguments, idempotent=False, permission="role.delete", redact=False
 )
 APPLY_ROLES = ActionOperation(
-    "role_apply", ApplyRolesArguments, idempotent=True, permission="role.apply"
+    "role_apply", ApplyRolesArguments, idempotent=True, permission="role.apply", redact=False
 )
 CREATE_GRANT = ActionOperation(
-    "grant_create", GrantArguments, idempotent=True, permission="grant.create", scope=Scope.FILTERED
+    "grant_create",
+    GrantArguments,
+    idempotent=True,
+    permission="grant.create",
+    scope=Scope.FILTERED,
+    redact=False,
 )
 DELETE_GRANT = ActionOperation(
     "grant_delete",
@@ -56,4 +63,5 @@ DELETE_GRANT = ActionOperation(
     idempotent=False,
     permission="grant.delete",
     scope=Scope.FILTERED,
+    redact=False,
 )

@@ -18,23 +18,6 @@ from molecule.wire.v1 import door_pb2 as d
 
 READ_PAYLOADS: Final = "payload.read"
 
-_REDACTED_NOUNS: Final = frozenset(
-    {"execution", "approval", "deadletter", "bulk", "row", "queue", "trigger", "change"}
-)
-"""Responses are redacted for every operation whose permission starts with one of these nouns."""
-_REDACTED_OPERATIONS: Final = frozenset(
-    {
-        ops.LIST_PROCESSES,
-        ops.GET_PROCESS,
-        ops.PAUSE_PROCESS,
-        ops.FREEZE_PROCESS,
-        ops.STOP_PROCESS,
-        ops.RESUME_PROCESS,
-        ops.SET_LOG_LEVEL,
-        ops.SETTLE_KEY,
-        ops.DRY_RUN,
-    }
-)
 _CLUSTER_VIEWS: Final = (ops.GET_CLUSTER, ops.SET_MAINTENANCE)
 _ROW_READS: Final = (ops.LIST_ROWS, ops.GET_ROW)
 """Reads that are refused instead of redacted, because their names and cursors are row keys."""
@@ -86,20 +69,15 @@ class PayloadGuard:
 
     async def filter_view(self, actor: Actor, call: ApiCall, view: View) -> View:
         """Return the response to `call` without the payloads that `actor` may not read."""
-        if policy.allows(actor, READ_PAYLOADS):
+        if call.operation.redact is False or policy.allows(actor, READ_PAYLOADS):
             return view
 
         def may_read(resource: Resource) -> bool:
             return policy.allows(actor, READ_PAYLOADS, resource)
 
-        operation = call.operation
-        if operation in _CLUSTER_VIEWS:
+        if call.operation in _CLUSTER_VIEWS:
             return {**view, "groups": [redaction.redact(item, may_read) for item in view["groups"]]}
-        is_redacted = (
-            operation in _REDACTED_OPERATIONS
-            or operation.permission.partition(".")[0] in _REDACTED_NOUNS
-        )
-        if not is_redacted or await self._may_read_target(actor, call):
+        if await self._may_read_target(actor, call):
             return view
         return redaction.redact(view, may_read)
 
@@ -107,7 +85,7 @@ class PayloadGuard:
         """Remove the message and the facts of an error that may quote stored data."""
         may_quote = isinstance(error, StepError) or (
             call.operation in _MAY_QUOTE_IN_ERRORS
-            and (type(error) is InvalidInput or "detail" in error.facts)
+            and (type(error) in (InvalidInput, MoleculeError) or "detail" in error.facts)
         )
         if may_quote and not await self._may_read_target(actor, call):
             error.message, error.facts = REDACTED, {}

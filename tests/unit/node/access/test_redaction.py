@@ -2,13 +2,44 @@
 
 import json
 
-from molecule.access.grants import Resource
-from molecule.node.access.payloads.payload_guard import reveals_payloads
+import pytest
+
+from molecule.access.grants import Resource, Right
+from molecule.access.policy import ADMIN, Actor, ActorKind
+from molecule.model import operations
+from molecule.model.errors import InvalidInput, MoleculeError
+from molecule.node.access.api_call import ApiCall
+from molecule.node.access.payloads.payload_guard import PayloadGuard, reveals_payloads
 from molecule.node.access.payloads.redaction import REDACTED, redact
+from molecule.node.access.roles.permission_catalog import all_operations
+from molecule.wire.v1.door_pb2 import Credentials
+
+WITHOUT_PAYLOADS = Actor(ActorKind.USER, "anna", rights=(Right(("process.*", "report.*")),))
 
 
 def hidden(view):
     return redact(view, lambda _resource: False)
+
+
+def test_every_operation_declares_whether_it_is_redacted():
+    undeclared = [operation.name for operation in all_operations() if operation.redact is None]
+    assert undeclared == [], "set redact=True if the response can hold payloads, or else False"
+
+
+async def test_an_undeclared_operation_is_redacted():
+    operation = operations.ReadOperation("report", permission="report.read")
+    call, view = ApiCall(operation, "", {}, Credentials()), {"note": "secret"}
+    assert await PayloadGuard().filter_view(WITHOUT_PAYLOADS, call, view) == {"note": REDACTED}
+    assert await PayloadGuard().filter_view(ADMIN, call, view) == view
+
+
+@pytest.mark.parametrize("kind", [InvalidInput, MoleculeError])
+@pytest.mark.parametrize(("actor", "message"), [(WITHOUT_PAYLOADS, REDACTED), (ADMIN, "secret")])
+async def test_a_workers_error_in_a_dry_run_needs_payload_read(kind, actor, message):
+    error = kind("secret")
+    call = ApiCall(operations.DRY_RUN, "orders", {}, Credentials())
+    await PayloadGuard().filter_error(actor, call, error)
+    assert (error.message, str(error)) == (message, message)
 
 
 def test_an_unknown_field_is_hidden_and_keeps_its_type():
