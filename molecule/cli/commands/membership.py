@@ -115,6 +115,7 @@ def join(
     start: Annotated[
         bool, Parameter(help="Start the node and wait until it is a voter (default).")
     ] = True,
+    reason: Annotated[str, Parameter(help="Reason, recorded in the audit log.")] = "",
 ) -> None:
     """Add a new node on this machine to the cluster at ADDRESS."""
     join_token = JoinToken.parse(sys.stdin.read() if token == _STDIN else token)
@@ -128,7 +129,9 @@ def join(
             why=str(error),
             hint="choose another --id or --folder, or remove the existing node's folder",
         ) from None
-    node_enrollment.enroll_node(address, join_token, node=new_node, folder=folder.resolve())
+    node_enrollment.enroll_node(
+        address, join_token, node=new_node, folder=folder.resolve(), reason=reason
+    )
     output.print_status(f"{new_node.id} was admitted; its files are in {new_node.folder}")
     if not start:
         output.print_status(f"start it with: molecule serve --config {new_node.config}")

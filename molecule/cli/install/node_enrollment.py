@@ -61,7 +61,9 @@ class JoinToken:
         return cls(*parts[1:])
 
 
-def enroll_node(address: str, token: JoinToken, *, node: LocalNode, folder: Path) -> None:
+def enroll_node(
+    address: str, token: JoinToken, *, node: LocalNode, folder: Path, reason: str = ""
+) -> None:
     """Have the cluster sign this node's certificates, then write the node's files.
 
     Raises `Failure` if the cluster cannot be verified or rejects the request.
@@ -97,7 +99,7 @@ def enroll_node(address: str, token: JoinToken, *, node: LocalNode, folder: Path
     # keys.
     join_context = context_file.Context(url, (url.rstrip("/"),) * _ATTEMPTS, trusted, None)
     try:
-        with ClusterClient(join_context) as cluster:
+        with ClusterClient(join_context, reason=reason) as cluster:
             response = cluster.request(
                 ApiRequest(f"join as {node.id}", "POST", "/api/v1/cluster/join", body=body)
             ).value

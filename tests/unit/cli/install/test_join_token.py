@@ -20,16 +20,16 @@ from tests.unit.cli.conftest import Shell
 
 
 def test_the_token_comes_from_stdin(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    used: list[JoinToken] = []
+    used: list[tuple[JoinToken, str]] = []
 
-    def obtain(_address: str, token: JoinToken, **_: Any) -> None:
-        used.append(token)
+    def obtain(_address: str, token: JoinToken, *, reason: str, **_: Any) -> None:
+        used.append((token, reason))
 
     monkeypatch.setattr(node_enrollment, "enroll_node", obtain)
     monkeypatch.setattr("sys.stdin", io.StringIO(f"mjt_ours_{'a' * 64}_s3cret\n"))
     asked = ["join", "https://n1:8443", "--token", "-", "--folder", str(tmp_path), "--no-start"]
-    cluster.app(asked, result_action="return_value")
-    assert used == [JoinToken("ours", "a" * 64, "s3cret")]
+    cluster.app([*asked, "--reason", "growth"], result_action="return_value")
+    assert used == [(JoinToken("ours", "a" * 64, "s3cret"), "growth")]
 
 
 def test_who_joins_asks_again_with_the_same_keys_when_the_answer_is_lost(
@@ -48,15 +48,16 @@ def test_who_joins_asks_again_with_the_same_keys_when_the_answer_is_lost(
             return httpx2.Response(504, json={**problem, "definite": False})
         return httpx2.Response(200, json={"ca": "-"})
 
-    def to_node(known: Context) -> ClusterClient:
-        return ClusterClient(known, transport=httpx2.MockTransport(answer))
+    def to_node(known: Context, *, reason: str) -> ClusterClient:
+        assert reason == "growth"
+        return ClusterClient(known, reason=reason, transport=httpx2.MockTransport(answer))
 
     monkeypatch.setattr(node_enrollment, "_fetch_verified_ca", lambda *_: "-")
     monkeypatch.setattr(node_enrollment, "ClusterClient", to_node)
     monkeypatch.setattr(cluster_folder, "write_joined", lambda *told, **_: joined.append(told))
     place = LocalNode("n4", tmp_path / "n4", http="127.0.0.1:1", rpc="127.0.0.1:2")
     node_enrollment.enroll_node(
-        "n1:1", JoinToken("local", "0" * 64, "s"), node=place, folder=tmp_path
+        "n1:1", JoinToken("local", "0" * 64, "s"), node=place, folder=tmp_path, reason="growth"
     )
     assert len(asked) == 3
     assert len(set(asked)) == len(joined) == 1
