@@ -142,7 +142,7 @@ def problem_from_rejection(result: SubmitResult, *, idempotency_key: str) -> Pro
         detail=result.refused_message,
         retryable=result.refused_retryable,
         definite=result.refused_definite,
-        facts={"idempotency_key": idempotency_key},
+        facts={**orjson.loads(result.refused_facts or b"{}"), "idempotency_key": idempotency_key},
     )
 
 

@@ -26,6 +26,7 @@ from molecule.model.settings import node_software
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.submission import listener_requests
+from molecule.node.submission.refused_result import refused_result
 from molecule.node.submission.submitter import Submitter, new_execution_id
 from molecule.node.volatile.history_recorder import VolatileRecorder
 from molecule.node.volatile.local_runner import OnVolatileReply, VolatileHost, most_actionable_error
@@ -404,14 +405,7 @@ def _submit_result(pending: _PendingSubmission, report: w.VolatileSaid) -> d.Sub
 
 
 def _rejection_result(error: MoleculeError) -> d.SubmitResult:
-    return d.SubmitResult(
-        refused_code=error.code,
-        refused_message=error.message,
-        refused_retryable=error.retryable,
-        refused_definite=error.definite,
-        refused_http=error.http,
-        volatile=True,
-    )
+    return refused_result(error, volatile=True)
 
 
 def _history_record(

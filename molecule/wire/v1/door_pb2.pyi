@@ -209,6 +209,7 @@ class SubmitResult(_message.Message):
     REFUSED_RETRYABLE_FIELD_NUMBER: _builtins.int
     REFUSED_DEFINITE_FIELD_NUMBER: _builtins.int
     REFUSED_HTTP_FIELD_NUMBER: _builtins.int
+    REFUSED_FACTS_FIELD_NUMBER: _builtins.int
     ANSWER_FIELD_NUMBER: _builtins.int
     IDEMPOTENCY_KEY_FIELD_NUMBER: _builtins.int
     VOLATILE_FIELD_NUMBER: _builtins.int
@@ -228,6 +229,8 @@ class SubmitResult(_message.Message):
     refused_retryable: _builtins.bool
     refused_definite: _builtins.bool
     refused_http: _builtins.int
+    refused_facts: _builtins.bytes
+    """JSON object that names the limit or quota reached; may be empty."""
     idempotency_key: _builtins.str
     """Set if the process replaced the caller's key."""
     volatile: _builtins.bool
@@ -250,13 +253,14 @@ class SubmitResult(_message.Message):
         refused_retryable: _builtins.bool = ...,
         refused_definite: _builtins.bool = ...,
         refused_http: _builtins.int = ...,
+        refused_facts: _builtins.bytes = ...,
         answer: _commands_pb2.HttpAnswer | None = ...,
         idempotency_key: _builtins.str = ...,
         volatile: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "error", b"error", "error_code", b"error_code", "execution", b"execution", "idempotency_key", b"idempotency_key", "refused_code", b"refused_code", "refused_definite", b"refused_definite", "refused_http", b"refused_http", "refused_message", b"refused_message", "refused_retryable", b"refused_retryable", "repeated_key", b"repeated_key", "result", b"result", "state", b"state", "volatile", b"volatile"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "error", b"error", "error_code", b"error_code", "execution", b"execution", "idempotency_key", b"idempotency_key", "refused_code", b"refused_code", "refused_definite", b"refused_definite", "refused_facts", b"refused_facts", "refused_http", b"refused_http", "refused_message", b"refused_message", "refused_retryable", b"refused_retryable", "repeated_key", b"repeated_key", "result", b"result", "state", b"state", "volatile", b"volatile"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
