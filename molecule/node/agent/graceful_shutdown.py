@@ -6,6 +6,7 @@ crashed.
 
 import asyncio
 import contextlib
+from collections.abc import Awaitable, Callable
 from typing import Protocol
 
 from molecule.cluster.state.command_outcome import Applied
@@ -64,7 +65,9 @@ class GracefulShutdown:
         wait_until_drained: WaitUntilDrained,
         leadership: Leadership,
         limits: Limits,
+        flush_audit_log: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
+        self._flush_audit_log = flush_audit_log
         self._node = node
         self._life = life
         self._forwarder = forwarder
@@ -84,12 +87,21 @@ class GracefulShutdown:
 
     async def run(self) -> None:
         """Drain the node and transfer leadership. Returns when the node may stop."""
-        await self._drain()
+        # If the whole cluster is stopping, no majority may be left after the drain.
+        async with asyncio.TaskGroup() as group:
+            group.create_task(self._flush())
+            await self._drain()
+        if self._leadership.has_live_leader():
+            await self._flush()  # Requests may have finished during the drain.
         if self._leadership.is_leader:
             self._leadership.transfer_leadership()
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(self._limits.hand_over_ms_max / 1000):
                     await self.not_leading.wait()
+
+    async def _flush(self) -> None:
+        if self._flush_audit_log is not None:
+            await self._flush_audit_log()
 
     async def _drain(self) -> None:
         limits = self._limits

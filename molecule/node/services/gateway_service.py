@@ -41,6 +41,7 @@ from molecule.node.queries.router import QueryRouter
 from molecule.node.replication.replica import Replica
 from molecule.node.submission import listener_requests
 from molecule.node.submission.majority_check import MajorityCheck
+from molecule.node.submission.refused_result import refused_result
 from molecule.node.submission.submitter import SubmissionResult, Submitter
 from molecule.storage.state_store import StateStore
 from molecule.telemetry.exposition import MetricsFormat
@@ -113,6 +114,11 @@ class GatewayService(door_pb2_grpc.DoorServicer):
                 group.create_task(self._bulk_runner.run())
             if self.notifier is not None:
                 group.create_task(self.notifier.run())
+
+    async def flush_audit_log(self) -> None:
+        """Commit the buffered audit records before the node stops. The wait is bounded."""
+        if self._guard.auditor is not None:
+            await self._guard.auditor.writer.flush_before_stop()
 
     async def submit(self, request: d.SubmitRequest, left_s: float) -> d.SubmitReply:
         """Accept the submissions and, if requested, wait for them to finish."""
@@ -391,11 +397,4 @@ def _submit_result(answer: SubmissionResult) -> d.SubmitResult:
             repeated_key=answer.repeated_key,
             idempotency_key=answer.idempotency_key,
         )
-    refused = answer.refusal
-    return d.SubmitResult(
-        refused_code=refused.code,
-        refused_message=refused.message,
-        refused_retryable=refused.retryable,
-        refused_definite=refused.definite,
-        refused_http=refused.http,
-    )
+    return refused_result(answer.refusal)

@@ -2,7 +2,8 @@
 
 Invariant: an authenticated change starts only after its `started` record is committed, so a node
 that dies midway leaves that record without an outcome. An anonymous caller must not be able to
-cause commits, so a sign-in is recorded afterwards, before the caller receives the session.
+cause commits, so a sign-in is recorded afterwards, before the caller receives the session. A
+payload view is likewise committed before the caller receives the payload.
 """
 
 import asyncio
@@ -20,6 +21,7 @@ from molecule.model.errors import (
     NoLeader,
     OutcomeUnknown,
     Overloaded,
+    Unavailable,
 )
 from molecule.model.operation_scopes import Scope
 from molecule.node.access.api_call import ApiCall
@@ -30,7 +32,8 @@ from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 
 LATE_DENIALS_BURST: Final = 20
-_TRANSFER_WAIT_S: Final = 1.0
+_OPTIONAL_WAIT_S: Final = 1.0
+"""The wait for a record without which the request still proceeds."""
 
 
 @dataclass(slots=True)
@@ -67,7 +70,7 @@ class Auditor:
             await self.record_denial(request, error)
             raise
         except ApprovalRequired as error:
-            event = self._event(request, "pending", error.code)
+            event = self._event(request, "pending")
             event.details["promotion"] = str(error.facts.get("promotion", ""))
             self.writer.add(event)
             raise
@@ -93,7 +96,7 @@ class Auditor:
         if request.call.operation is operations.TRANSFER_LEADERSHIP:
             # A transfer is the way out when the leader cannot write, as on a full disk.
             with contextlib.suppress(MoleculeError, TimeoutError):
-                async with asyncio.timeout(_TRANSFER_WAIT_S):
+                async with asyncio.timeout(_OPTIONAL_WAIT_S):
                     request.started = await self.writer.commit(event)
             return
         try:
@@ -157,10 +160,25 @@ class Auditor:
         elif request.actor == ADMIN:
             self.count_admin_token("read", call.credentials)
         if request.revealed_payloads:
-            await self._find_environment(request)
-            event = self._event(request, "succeeded")
-            event.action = "payload.read"
-            self.writer.add(event, Source.PAYLOAD_VIEW)
+            await self._record_payload_view(request)
+
+    async def _record_payload_view(self, request: AuditedRequest) -> None:
+        """Commit a payload view. If this raises, the payload must not be returned."""
+        await self._find_environment(request)
+        event = self._event(request, "succeeded")
+        event.action = "payload.read"
+        self.writer.add(event, Source.PAYLOAD_VIEW)
+        # The admin token must work without a majority, and a change that was made must not be
+        # reported as failed. Their records stay queued.
+        is_optional = request.actor == ADMIN or event_fields.is_change(request.call)
+        try:
+            await self.writer.flush_within(_OPTIONAL_WAIT_S if is_optional else None)
+        except MoleculeError as error:
+            if not is_optional:
+                raise Unavailable(
+                    f"the payload is withheld because its view cannot be audited ({error.message}):"
+                    " try again, or use the admin token in an emergency"
+                ) from error
 
     def _result_event(self, request: AuditedRequest) -> c.AuditEvent:
         event = self._event(request, "failed" if request.refusal else "succeeded", request.refusal)

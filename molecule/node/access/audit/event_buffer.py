@@ -80,6 +80,9 @@ class EventBuffer:
             repeated.at_ms = repeated.at_ms if repeated.count else event.at_ms
             repeated.count += event.count
             return
+        if source is Source.PAYLOAD_VIEW and len(self._repeats) >= QUEUED_MAX:
+            self.add(event)
+            return
         is_deferred = source is Source.ADMIN_TOKEN
         if len(self._repeats) >= QUEUED_MAX or not (is_deferred or self._admit(source, now_ms)):
             self._count_overflow(f"audit.{source.name.lower()}s", event)

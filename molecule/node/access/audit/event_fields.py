@@ -10,7 +10,7 @@ import orjson
 
 from molecule.access.policy import Actor, ActorKind
 from molecule.model import operations
-from molecule.model.access_operations import roles
+from molecule.model.access_operations import promotions, roles
 from molecule.node.access.api_call import ApiCall
 from molecule.wire.v1 import commands_pb2 as c
 
@@ -86,15 +86,21 @@ def describe(call: ApiCall, actor: Actor, environment: str) -> c.AuditEvent:
 
 
 def result_details(call: ApiCall, view: Mapping[str, Any]) -> dict[str, str]:
-    """Return the versions that a deployment left active, or the ID of a session."""
+    """Return the versions that a deployment left active, a request's author, or a session's ID."""
     if call.operation is operations.APPLY:
-        versions = (f"{each['process']}@{each['version'][:12]}" for each in view["processes"])
-        return {"processes": _text(" ".join(versions))}
+        return {"processes": _versions(view)}
+    if call.operation in (promotions.APPROVE_PROMOTION, promotions.REJECT_PROMOTION):
+        return {"promotion": call.name, "author": view["author"], "processes": _versions(view)}
     if call.operation in (operations.PROMOTE, operations.ROLL_BACK) and view.get("version"):
         return {"version": _text(view["version"])}
     if "session" in view and "provider" in view:
         return {"session": view["session"], "provider": view["provider"]}
     return {}
+
+
+def _versions(view: Mapping[str, Any]) -> str:
+    versions = (f"{each['process']}@{each['version'][:12]}" for each in view["processes"])
+    return _text(" ".join(versions))
 
 
 def _action(operation: operations.Operation) -> str:

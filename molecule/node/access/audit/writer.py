@@ -6,16 +6,21 @@ from collections.abc import Callable, Sequence
 from itertools import islice
 from typing import Final
 
+import structlog
+
 from molecule.cluster.commands import COMMANDS
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model.errors import MoleculeError
+from molecule.model.errors import MoleculeError, NoLeader
 from molecule.node.access.audit.event_buffer import WINDOW_MS, EventBuffer, Source
 from molecule.node.replication import rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.wire.v1 import commands_pb2 as c
 
+_log = structlog.get_logger()
+
 _EVENTS_PER_COMMAND_MAX: Final = 25
+_STOP_WAIT_S: Final = 1.0
 _PAUSE_S: Final = 0.25
 """The pause between background commits, which bounds the load that a flood causes."""
 
@@ -43,6 +48,8 @@ class AuditWriter:
         self._buffer = EventBuffer()
         self._queued, self._counting = asyncio.Event(), asyncio.Event()
         self._flushing = asyncio.Lock()
+        self._flushed = 0
+        """The number of events that have left the queue."""
 
     async def commit(self, event: c.AuditEvent) -> int:
         """Commit an event and return its sequence number, or 0 if the cluster has no audit log."""
@@ -68,9 +75,13 @@ class AuditWriter:
         """Commit the queued events, and optionally the counts. They stay queued after an error."""
         if with_counts:
             self._buffer.close_window(self.now_ms())
+        queue = self._buffer.queue
+        if not queue:
+            return
+        # Events that arrive later must not keep this caller waiting.
+        target = self._flushed + len(queue)
         async with self._flushing:
-            queue = self._buffer.queue
-            while queue:
+            while self._flushed < target:
                 events = list(islice(queue, _EVENTS_PER_COMMAND_MAX))
                 if not self._state().epoch:
                     await self._barrier.catch_up()
@@ -78,6 +89,26 @@ class AuditWriter:
                     await self._append(events)
                 for _ in events:
                     queue.popleft()
+                self._flushed += len(events)
+
+    async def flush_within(self, within_s: float | None = None) -> None:
+        """Commit the queued events in time, by default within the request timeout, or raise."""
+        try:
+            async with asyncio.timeout(within_s or self._barrier.within_s):
+                await self.flush()
+        except TimeoutError:
+            raise NoLeader("a majority of voters did not confirm the record in time") from None
+
+    async def flush_before_stop(self) -> None:
+        """Commit all events and counts. If that fails or takes too long, only log it."""
+        self._buffer.close_window(self.now_ms())
+        try:
+            await self.flush_within(_STOP_WAIT_S)
+        except MoleculeError as error:
+            self._queued.set()
+            _log.warning(
+                "audit_records_not_committed", records=len(self._buffer.queue), reason=error.message
+            )
 
     async def run(self) -> None:
         """Commit queued events promptly, and counts once per window, until cancelled."""
@@ -87,6 +118,7 @@ class AuditWriter:
                 await self._queued.wait()
                 with contextlib.suppress(MoleculeError):
                     await self.flush()
+                if not self._buffer.queue:
                     self._queued.clear()
                 await asyncio.sleep(_PAUSE_S)
 

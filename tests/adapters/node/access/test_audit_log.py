@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from molecule.access.grants import Right
-from molecule.access.policy import Actor, ActorKind
+from molecule.access.policy import ADMIN, Actor, ActorKind
 from molecule.model import operations
 from molecule.model.access_operations import audit, identity
 from molecule.model.errors import (
@@ -22,6 +22,7 @@ from molecule.model.errors import (
     OutcomeUnknown,
     Overloaded,
     StorageFull,
+    Unavailable,
 )
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.audit.auditor import LATE_DENIALS_BURST
@@ -212,10 +213,59 @@ async def test_denied_submissions_and_waits_are_recorded(site):
     assert (wait["action"], wait["target"]) == ("execution.read", "e")
 
 
-async def test_a_payload_view_is_recorded(site):
-    await site.call(operations.GET_ROW, "test/t/MARKER", result={"value": "MARKER"})
-    (record,) = await site.records()
-    assert (record["action"], record["target"]) == ("payload.read", "test/t")
+async def view_row(site, bearer="anna"):
+    row = {"value": "MARKER"}
+    return await site.call(operations.GET_ROW, "test/t/MARKER", bearer=bearer, result=row)
+
+
+async def test_a_payload_view_is_committed_before_the_payload_is_returned(site):
+    for _ in range(3):
+        await view_row(site)
+        assert site.node.state.audit.last == 1
+    records = [(each["action"], each["target"], each["count"]) for each in await site.records()]
+    assert records == [("payload.read", "test/t", 1), ("payload.read", "test/t", 2)]
+
+
+async def never_commit(*_, **__):
+    await asyncio.Event().wait()
+
+
+async def test_only_the_admin_token_reads_payloads_without_a_majority(site, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(site.node.forwarder, "propose_with_retry", never_commit)
+        patch.setattr(site.gateway.service._barrier, "within_s", 0.01)
+        patch.setattr("molecule.node.access.audit.auditor._OPTIONAL_WAIT_S", 0.01)
+        for _ in range(2):
+            with pytest.raises(Unavailable, match="the payload is withheld"):
+                await view_row(site)
+        assert await view_row(site, TOKEN) == {"value": "MARKER"}
+    assert len(await site.records(action="payload.read", actor=ADMIN.subject)) == 1
+
+
+async def test_a_stopping_node_commits_outcomes_denials_and_counts(site, monkeypatch):
+    await site.call(operations.PAUSE_PROCESS, "orders")
+    await site.call(operations.LIST_NODES, bearer=TOKEN)
+    with pytest.raises(Forbidden):
+        await site.call(operations.LIST_NODES, bearer="ben")
+    with monkeypatch.context() as patch:
+        patch.setattr(site.node.forwarder, "propose_with_retry", never_commit)
+        patch.setattr("molecule.node.access.audit.writer._STOP_WAIT_S", 0.01)
+        await site.gateway.service.flush_audit_log()
+    assert site.node.state.audit.last == 1
+    await site.gateway.service.flush_audit_log()
+    assert site.node.state.audit.last == 4
+
+
+async def test_a_denied_scrape_is_recorded(site):
+    request = d.ReadRequest(
+        resource=operations.GET_METRICS.name,
+        query={"authorize": "true"},
+        credentials=d.Credentials(bearer="ben"),
+    )
+    with pytest.raises(Forbidden):
+        await site.gateway.service.Read(request, CallContext())
+    (record,) = await site.records(actor="ben")
+    assert (record["action"], record["outcome"]) == ("metrics.read", "denied")
 
 
 async def test_the_list_is_filtered_paged_and_limited_to_the_callers_environments(site):

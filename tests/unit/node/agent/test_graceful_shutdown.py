@@ -137,3 +137,25 @@ async def test_a_long_drain_ends_before_the_supervisor_ends_it(
     # Had the last try gone well, the work would still have all of its time.
     left_s = grace_s({"limits": limits.model_dump()}) - limits.stop_drain_ms_max / 1000
     assert passed_s < left_s / 2
+
+
+async def test_the_audit_log_is_flushed_during_and_after_the_drain() -> None:
+    steps = []
+
+    async def flush() -> None:
+        steps.append("flush")
+
+    async def drain(*, is_free: bool) -> None:
+        await asyncio.sleep(0)
+        steps.append("drained" if is_free else "busy")
+
+    await GracefulShutdown(
+        node="n1",
+        life="a life",
+        forwarder=cast("Any", Log(0)),
+        wait_until_drained=drain,
+        leadership=Follower(),
+        limits=Limits(),
+        flush_audit_log=flush,
+    ).run()
+    assert steps == ["flush", "drained", "flush"]
