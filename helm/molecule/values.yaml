@@ -160,6 +160,21 @@ oidc:
   caConfigMap: ""
   # Additional `oidc` settings, such as `username_claim`, `groups_claim`, `scopes` and `audience`.
   settings: {}
+vault:
+  # URL of [Vault or OpenBao](../../docs/access/vault.md). Setting it requires one login method.
+  address: ""
+  # Role for a Kubernetes login as the service account in `pod.serviceAccountName`.
+  kubernetesRole: ""
+  # Audience of the service account token for a Kubernetes login. The role must accept it.
+  audience: vault
+  # Role ID for an AppRole login.
+  roleId: ""
+  # Secret with the AppRole's `secret-id` or, without `roleId`, with a Vault `token`.
+  existingSecret: ""
+  # ConfigMap with the `ca.crt` of Vault's CA, if the image does not trust that CA.
+  caConfigMap: ""
+  # Additional `vault` settings, such as `namespace`, `kv_mount` and `transit_key`.
+  settings: {}
 
 service:
   # Service type: `ClusterIP`, `NodePort` or `LoadBalancer`.
@@ -192,6 +207,9 @@ networkPolicy:
 monitoring:
   # Create a ServiceMonitor for the Prometheus Operator.
   serviceMonitor: false
+  # Secret with the API `token` that the ServiceMonitor sends. Required with
+  # `settings.metrics_require_token`.
+  tokenSecret: ""
   # Create a PrometheusRule with the alerts in `files/`.
   rules: false
   # Create a ConfigMap for each Grafana dashboard in `dashboards/`.

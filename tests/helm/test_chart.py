@@ -17,11 +17,13 @@ from molecule.cli.client import context_file
 from molecule.cli.commands import prometheus_rules
 from molecule.cli.local import serve
 from molecule.config import Limits, NodeConfig
+from molecule.model.settings.vault_settings import VaultSettings
 from tests.helm.chart import CHART, Manifest, helm, one, pod_specs, program, refusal, render
 
 pytestmark = pytest.mark.server
 
 GIB: Final = 1024**3
+VAULT: Final = "https://vault.example.com:8200"
 OLDEST: Final = 27
 NEWEST: Final = int(kubernetes_validate.latest_version().split(".")[1])
 
@@ -40,13 +42,14 @@ EVERYTHING: Final[dict[str, Any]] = {
         "caConfigMap": "company-ca",
         "settings": {"username_claim": "email"},
     },
+    "vault": {"address": VAULT, "kubernetesRole": "molecule", "caConfigMap": "company-ca"},
     "adminToken": {"sha256": "0" * 64},
     "ingress": {"enabled": True, "host": "molecule.example.com", "tlsSecret": "shop-tls"},
     "networkPolicy": {
         "clients": [{"namespaceSelector": {}}],
         "egress": [{"to": [{"ipBlock": {"cidr": "192.0.2.0/24"}}]}],
     },
-    "monitoring": {"serviceMonitor": True, "rules": True, "dashboards": True},
+    "monitoring": {"serviceMonitor": True, "rules": True, "dashboards": True, "tokenSecret": "t"},
 }
 CASES: Final[dict[str, dict[str, Any]]] = {
     "as it comes": {},
@@ -177,6 +180,48 @@ def test_voters_get_the_oidc_settings_and_their_files() -> None:
 def test_incomplete_oidc_values_are_refused() -> None:
     assert "oidc.issuer is missing" in refusal({"oidc": {"adminGroup": "platform"}})
     assert "oidc.clientId is missing" in refusal({"oidc": {"issuer": "https://id.example.com"}})
+
+
+@pytest.mark.parametrize(
+    ("login", "setting"),
+    [
+        ({"kubernetesRole": "molecule"}, "jwt_file"),
+        ({"roleId": "1234", "existingSecret": "login"}, "secret_id_file"),
+        ({"existingSecret": "login"}, "token_file"),
+    ],
+)
+def test_all_nodes_get_the_vault_settings_and_their_files(
+    login: dict[str, str], setting: str
+) -> None:
+    vault = {"address": VAULT, "caConfigMap": "ca", "settings": {"kv_mount": "kv"}, **login}
+    manifests = render({"vault": vault, "workers": {"replicas": 1}})
+    files = one(manifests, "ConfigMap", "molecule-nodes")["data"]
+    for file, owner in (
+        ("molecule-0.yaml", one(manifests, "StatefulSet")),
+        ("worker.yaml", one(manifests, "Deployment", "molecule-workers")),
+    ):
+        settings = VaultSettings(**yaml.safe_load(files[file])["vault"])
+        assert (settings.address, settings.kv_mount) == (VAULT, "kv")
+        pod = owner["spec"]["template"]["spec"]
+        mounts = {each["name"]: each["mountPath"] for each in pod["containers"][0]["volumeMounts"]}
+        (volume,) = (each for each in pod["volumes"] if each["name"] == "vault-login")
+        sources = [body for source in volume["projected"]["sources"] for body in source.values()]
+        paths = {item["path"] for source in sources for item in source.get("items", [source])}
+        mounted = {f"{mounts['vault-login']}/{path}" for path in paths}
+        assert mounted == {settings.ca, getattr(settings, setting)}
+
+
+def test_incomplete_vault_values_are_refused() -> None:
+    assert "vault.address is missing" in refusal({"vault": {"kubernetesRole": "molecule"}})
+    for login in ({}, {"roleId": "1"}, {"kubernetesRole": "molecule", "existingSecret": "login"}):
+        assert "exactly one login method" in refusal({"vault": {"address": VAULT, **login}})
+
+
+def test_the_service_monitor_sends_a_token_if_metrics_need_one() -> None:
+    (endpoint,) = one(rendered("everything"), "ServiceMonitor")["spec"]["endpoints"]
+    assert endpoint["authorization"] == {"credentials": {"name": "t", "key": "token"}}
+    values = {"settings": {"metrics_require_token": True}, "monitoring": {"serviceMonitor": True}}
+    assert "monitoring.tokenSecret is missing" in refusal(values)
 
 
 def test_pod_labels_reach_the_pods_but_not_the_selectors() -> None:

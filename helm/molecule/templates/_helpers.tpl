@@ -92,7 +92,27 @@ admin_token_file: /etc/molecule-secrets/admin-token/token.sha256
 {{- $settings := deepCopy .root.Values.settings }}
 {{- $limits := merge (dict) ($settings.limits | default dict) (include "molecule.limits" . | fromYaml) }}
 {{- $_ := set $settings "limits" $limits }}
+{{- if (.root.Values.vault).address }}
+{{- $_ := set $settings "vault" (merge (include "molecule.settings.vault" .root.Values.vault | fromYaml) (.root.Values.vault.settings | default dict)) }}
+{{- end }}
 {{ toYaml $settings }}
+{{- end }}
+
+{{/* The `vault` settings. Argument: the `vault` values. */}}
+{{- define "molecule.settings.vault" -}}
+address: {{ quote .address }}
+{{- if .kubernetesRole }}
+kubernetes_role: {{ quote .kubernetesRole }}
+jwt_file: /etc/molecule-secrets/vault/jwt
+{{- else if .roleId }}
+role_id: {{ quote .roleId }}
+secret_id_file: /etc/molecule-secrets/vault/secret-id
+{{- else }}
+token_file: /etc/molecule-secrets/vault/token
+{{- end }}
+{{- if .caConfigMap }}
+ca: /etc/molecule-secrets/vault/ca.crt
+{{- end }}
 {{- end }}
 
 {{/* Settings that apply only to voters. */}}
@@ -235,6 +255,9 @@ capabilities: {drop: [ALL]}
 - {name: run, mountPath: /run/molecule}
 - {name: tmp, mountPath: /tmp}
 - {name: data, mountPath: /var/lib/molecule}
+{{- if (.Values.vault).address }}
+- {name: vault-login, mountPath: /etc/molecule-secrets/vault, readOnly: true}
+{{- end }}
 {{- with .Values.volumeMounts }}
 {{ toYaml . }}
 {{- end }}
@@ -262,6 +285,21 @@ capabilities: {drop: [ALL]}
   emptyDir: {medium: Memory, sizeLimit: 16Mi}
 - name: tmp
   emptyDir: {}
+{{- if (.Values.vault).address }}
+- name: vault-login
+  projected:
+    defaultMode: 0440
+    sources:
+      {{- if .Values.vault.kubernetesRole }}
+      - serviceAccountToken: {path: jwt, audience: {{ .Values.vault.audience | default "vault" | quote }}}
+      {{- else }}
+      {{- $key := ternary "token" "secret-id" (empty .Values.vault.roleId) }}
+      - secret: {name: {{ quote .Values.vault.existingSecret }}, items: [{key: {{ $key }}, path: {{ $key }}}]}
+      {{- end }}
+      {{- with .Values.vault.caConfigMap }}
+      - configMap: {name: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}
+      {{- end }}
+{{- end }}
 {{- with .Values.volumes }}
 {{ toYaml . }}
 {{- end }}

@@ -35,3 +35,17 @@
 {{- if and (or (.Values.oidc).clientId (.Values.oidc).adminGroup) (not .Values.oidc.issuer) }}
 {{- fail "\n\noidc.issuer is missing: set it to the provider's issuer URL, or remove the other oidc values.\n" }}
 {{- end }}
+{{- $vault := .Values.vault | default dict }}
+{{- if $vault.address }}
+{{- if hasKey .Values.settings "vault" }}
+{{- fail "\n\nvault.address and settings.vault are mutually exclusive. Move additional settings to vault.settings.\n" }}
+{{- end }}
+{{- if or (eq (empty $vault.kubernetesRole) (empty $vault.existingSecret)) (and $vault.kubernetesRole $vault.roleId) }}
+{{- fail "\n\nvault needs exactly one login method. Set vault.kubernetesRole, or vault.roleId with vault.existingSecret, or only vault.existingSecret for a token.\n" }}
+{{- end }}
+{{- else if or $vault.kubernetesRole $vault.roleId $vault.existingSecret $vault.caConfigMap $vault.settings }}
+{{- fail "\n\nvault.address is missing: set it to the server's URL, or remove the other vault values.\n" }}
+{{- end }}
+{{- if and .Values.monitoring.serviceMonitor .Values.settings.metrics_require_token (not .Values.monitoring.tokenSecret) }}
+{{- fail "\n\nmonitoring.tokenSecret is missing: with settings.metrics_require_token, every scrape would be refused.\nName a Secret whose `token` is an API token with the permission metrics.read. You can create the Secret after the installation.\n" }}
+{{- end }}

@@ -19,6 +19,10 @@ spec:
       scheme: https
       path: /metrics
       interval: {{ .Values.monitoring.interval }}
+      {{- with .Values.monitoring.tokenSecret }}
+      authorization:
+        credentials: {name: {{ quote . }}, key: token}
+      {{- end }}
       tlsConfig:
         {{- if .Values.certificates.gatewaySecret }}
         # Pods are scraped by IP address, which the client-facing certificate does not list.
