@@ -7,6 +7,7 @@ the leader, the agent with its workers, and finally the services and servers.
 import asyncio
 import os
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any
 
 import structlog
@@ -20,6 +21,7 @@ from molecule.node.access.encryption import follow_master_key
 from molecule.node.access.peer_access import PeerAccess
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.rights_directory import RightsDirectory
+from molecule.node.access.voter_keys import VoterKeys, report_keys
 from molecule.node.agent.graceful_shutdown import GracefulShutdown
 from molecule.node.agent.local_session import LocalSession
 from molecule.node.agent.service import Agent, LeaderSession
@@ -110,7 +112,9 @@ class Runtime:
         self._proposer = Proposer(
             self._commit, self._clock, replica.has_time, limits, replica.admit
         )
-        self._clients = PeerClients(self._addresses, self._channels, limits)
+        self._vault = Vault.of_node(config)
+        self._own_keys = partial(report_keys, self._vault)
+        self._clients = PeerClients(self._addresses, self._channels, limits, self._own_keys)
         self._forwarder = Forwarder(
             me=config.id,
             leader=self._leader_id,
@@ -261,9 +265,17 @@ class Runtime:
     def _build_servers(self) -> None:
         config, opened, limits = self._config, self._opened, self._config.limits
         records = RecordStore(lambda: self._replica.state, self._forwarder, wall_ms)
+        voter_keys = VoterKeys(
+            me=config.id,
+            vault=self._vault,
+            state=lambda: self._replica.state,
+            members=lambda: (*self._addresses.voters, *self._addresses.learners),
+            keys_at=self._clients.master_keys,
+        )
         self._gateway_service = build_gateway_service(
             GatewayDependencies(
                 records=records,
+                voter_keys=voter_keys,
                 rights=RightsDirectory(records),
                 config=config,
                 replica=self._replica,
@@ -283,7 +295,7 @@ class Runtime:
                 health=self._health,
                 certificates=self._certificates,
                 diagnostics=NodeDiagnostics(
-                    config, opened.folder.generation.state, self._driver.links
+                    config, opened.folder.generation.state, self._driver.links, opened.storage_key
                 ).view,
                 age_s=self._driver.age_s,
                 majority=MajorityCheck(
@@ -338,6 +350,8 @@ class Runtime:
                     gate=self.gates.acquire_for_peer,
                     dispatch=self._dispatcher.start,
                     volatile=self._volatile.run_for_peer,
+                    master_keys=self._own_keys,
+                    check_joining_keys=voter_keys.require_on_joining,
                 ),
                 limits=limits,
             ),
@@ -380,9 +394,7 @@ class Runtime:
                 for part in (self._members.run(), self._certificates.run(), self._retention.run()):
                     group.create_task(part)
                 group.create_task(self._opened.failed())
-                group.create_task(
-                    follow_master_key(Vault.of_node(self._config), self._opened.storage_key)
-                )
+                group.create_task(follow_master_key(self._vault, self._opened.storage_key))
         finally:
             await self._local.stop()
             await self._server.stop()

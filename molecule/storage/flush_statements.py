@@ -94,6 +94,7 @@ def merge_batches(
         statements = [
             # A row from before the activation is stored under its plaintext key.
             Statement(_DROP_ROW, list(rows)),
+            Statement(_DROP_PAYLOAD, list(payloads)),
             *(_encrypted(statement, cipher) for statement in statements),
         ]
     return [statement for statement in statements if statement.values]
@@ -101,8 +102,8 @@ def merge_batches(
 
 def _encrypted(statement: Statement, cipher: StorageCipher) -> Statement:
     sql, values = statement
-    if sql == _DROP_ROW:
-        return Statement(sql, [(table, cipher.encrypt(key)) for table, key in values])
+    if sql in (_DROP_ROW, _DROP_PAYLOAD):
+        return Statement(sql, [(owner, cipher.encrypt(key)) for owner, key in values])
     if sql in _TABLE_OF:
         return Statement(sql, encrypt_rows(cipher, _TABLE_OF[sql], values))
     return statement

@@ -2,6 +2,10 @@
 
 Checksums are computed over the plaintext and then encrypted too. A row therefore has the same
 checksum on every voter, and a ciphertext that fails to decrypt is reported as a corrupt row.
+
+A payload's slot can contain a signal's idempotency key, and a dead letter's `execution` can be the
+ID of a trigger group. Both are looked up by their ciphertext, which is deterministic. A keyed hash
+would not do, because a snapshot must recover the values for a voter with another key.
 """
 
 import itertools
@@ -20,8 +24,8 @@ _ENCRYPTED: Final = {
     "timeline": ("body", "sum"),
     "history": ("body", "sum"),
     "history_track": ("value",),
-    "payloads": ("inline", "sum"),
-    "dead_letters": ("document", "step", "error", "inline", "sum"),
+    "payloads": ("slot", "inline", "sum"),
+    "dead_letters": ("execution", "document", "step", "error", "inline", "sum"),
 }
 
 Rows = list[tuple[Any, ...]]

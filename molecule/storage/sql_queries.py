@@ -42,7 +42,7 @@ GROUP BY process, error_class
 DEAD_LETTER_ONE: Final = _DEAD_LETTERS + "WHERE log_index = ? AND position = ?"
 HISTORY_ONE: Final = _HISTORY + "WHERE h.execution = ?"
 _SELECT_PAYLOADS: Final = "SELECT p.execution, p.slot, p.inline, p.digest, p.size_bytes, p.sum"
-PAYLOAD: Final = _SELECT_PAYLOADS + " FROM payloads AS p WHERE p.execution = ? AND p.slot = ?"
+PAYLOAD: Final = _SELECT_PAYLOADS + " FROM payloads AS p WHERE p.execution = ? AND p.slot IN (?, ?)"
 TIMELINE: Final = (
     "SELECT execution, log_index, position, at_ms, event, body, sum FROM timeline "
     "WHERE execution = ? AND (log_index, position) > (?, ?) ORDER BY log_index, position LIMIT ?"
@@ -86,8 +86,7 @@ def history(
             "h.execution IN "
             "(SELECT execution FROM history_track WHERE name = ? AND value IN (?, ?))",
             name,
-            value,
-            cipher.encrypt(value),
+            *cipher.stored_forms(value),
         )
     if query.ended_from_ms is not None:
         add("h.ended_at_ms >= ?", query.ended_from_ms)
@@ -134,12 +133,13 @@ def history_sort_key(row: HistoryRow) -> tuple[int, str]:
     return row.ended_at_ms, row.execution
 
 
-def dead_letters(query: DeadLetterQuery, cursor: str, limit: int) -> tuple[str, list[Any]]:
+def dead_letters(
+    query: DeadLetterQuery, cursor: str, limit: int, cipher: StorageCipher = PLAINTEXT
+) -> tuple[str, list[Any]]:
     """Return SQL and values for up to `limit` + 1 dead letters, newest first."""
     wanted = {
         "process = ?": query.process,
         "environment = ?": query.environment,
-        "execution = ?": query.execution,
         "error_class = ?": query.error_class,
         "error_code = ?": query.error_code,
         "at_ms >= ?": query.from_ms,
@@ -148,6 +148,9 @@ def dead_letters(query: DeadLetterQuery, cursor: str, limit: int) -> tuple[str, 
     }
     conditions = [condition for condition, value in wanted.items() if value is not None]
     values: list[Any] = [value for value in wanted.values() if value is not None]
+    if query.execution is not None:
+        conditions.append("execution IN (?, ?)")
+        values.extend(cipher.stored_forms(query.execution))
     if cursor:
         conditions.append("(log_index, position) < (?, ?)")
         values.extend(_decode_cursor(cursor, (int, int)))

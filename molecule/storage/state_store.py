@@ -319,7 +319,9 @@ class StateStore:
         staged = self._buffer.payload(execution, slot)
         if staged is not None:
             return None if staged.inline is None and staged.digest is None else staged
-        stored = await self._lookup(sql_queries.PAYLOAD, (execution, slot))
+        stored = await self._lookup(
+            sql_queries.PAYLOAD, (execution, *self._cipher.stored_forms(slot))
+        )
         return self._payload(stored[0]) if stored else None
 
     def _payload(self, columns: tuple[Any, ...]) -> PayloadRow:
@@ -330,7 +332,12 @@ class StateStore:
     ) -> Mapping[tuple[str, str], PayloadRow]:
         """Return the existing payloads for these (execution, slot) pairs, read in batches."""
         rows = {name: staged for name in names if (staged := self._buffer.payload(*name))}
-        left = [name for name in names if name not in rows]
+        left = [
+            (execution, stored_slot)
+            for execution, slot in names
+            if (execution, slot) not in rows
+            for stored_slot in set(self._cipher.stored_forms(slot))
+        ]
         for start in range(0, len(left), _PAYLOAD_BATCH_SIZE):
             part = left[start : start + _PAYLOAD_BATCH_SIZE]
             values = [value for name in part for value in name]
@@ -414,7 +421,7 @@ class StateStore:
             if sql_queries.matches_dead_letter_query(row, query, cursor)
         ]
         deleted = frozenset(self._buffer.deleted_dead_letters)
-        read = await self._scan(*sql_queries.dead_letters(query, cursor, limit))
+        read = await self._scan(*sql_queries.dead_letters(query, cursor, limit, self._cipher))
         stored = [DeadLetterRow(*self._verify_row("dead_letters", row)) for row in read]
         rows = {sql_queries.dead_letter_key(row): row for row in (*stored, *staged)}
         ordered = [rows[key] for key in sorted(rows, reverse=True)]

@@ -9,6 +9,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage import schema
 
 _BY_PROCESS: Final = """
@@ -19,7 +20,7 @@ SELECT environment, process, count(*), min(ended_at_ms), max(ended_at_ms), sum(b
   + (SELECT coalesce(sum(length(body)), 0) FROM timeline AS t WHERE t.execution = latest.execution)
   + (SELECT coalesce(sum(size_bytes), 0) FROM payloads AS p WHERE p.execution = latest.execution)
   + (SELECT coalesce(sum(size_bytes), 0) FROM dead_letters AS d
-     WHERE d.execution = latest.execution))
+     WHERE d.execution IN (latest.execution, encrypt(latest.execution))))
 FROM latest GROUP BY environment, process ORDER BY 6 DESC
 """
 
@@ -35,7 +36,9 @@ class ProcessUsage(NamedTuple):
     size_bytes: int
 
 
-def usage_by_process(path: Path, *, latest: int) -> list[ProcessUsage]:
+def usage_by_process(
+    path: Path, *, latest: int, cipher: StorageCipher = PLAINTEXT
+) -> list[ProcessUsage]:
     """Return the usage of the `latest` finished executions by process, largest first.
 
     This function blocks, so run it in a thread.
@@ -44,4 +47,5 @@ def usage_by_process(path: Path, *, latest: int) -> list[ProcessUsage]:
         schema.storage_errors(path),
         closing(sqlite3.connect(f"{path.absolute().as_uri()}?mode=ro", uri=True)) as connection,
     ):
+        connection.create_function("encrypt", 1, cipher.encrypt, deterministic=True)
         return [ProcessUsage(*row) for row in connection.execute(_BY_PROCESS, (latest,))]

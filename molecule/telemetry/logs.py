@@ -9,6 +9,7 @@ import logging
 import sys
 import threading
 import time
+import traceback
 from collections import Counter
 from collections.abc import Callable, Mapping
 from contextvars import ContextVar
@@ -37,6 +38,19 @@ _SHOWN_PER_WINDOW: Final = 10
 _WINDOW_S: Final = 1.0
 _TEXT_LENGTH_MAX: Final = 2_000
 """The maximum length of a library's log message. Tracebacks are not truncated."""
+
+_FREE_TEXT_KEYS: Final = ("error", "reason", "why", "source", "text")
+"""The keys whose values can quote a payload."""
+_EVENTS_WITHOUT_DATA: Final = frozenset(
+    {
+        "mqtt_messages_dropped",
+        "oauth2_tokens_not_stored",
+        "traces_not_sent",
+        "vault_secret_not_refreshed",
+        "worker_ends",
+    }
+)
+_WITHHELD: Final = "[withheld: encryption at rest is on]"
 
 _CONTEXT: ContextVar[Mapping[str, object]] = ContextVar("molecule_log_about")
 
@@ -116,6 +130,7 @@ class _LogState:
         self.levels: dict[str, int] = {}
         """Log levels that operators set for individual processes, by ENVIRONMENT/NAME."""
         self.base_fields: dict[str, object] = {}
+        self.withholds_data = False
         self.repeats = RepeatLimiter(self._report_suppressed)
 
     def filter_line(self, logger: "_Logger", method: str, line: EventDict) -> EventDict:
@@ -137,6 +152,8 @@ class _LogState:
         )
         if not self.repeats.allow(same):
             raise structlog.DropEvent
+        if self.withholds_data:
+            _withhold(line)
         return {**self.base_fields, "logger": logger.name, **line}
 
     def _report_suppressed(self, suppressed: Mapping[tuple[str, ...], int]) -> None:
@@ -150,6 +167,23 @@ class _LogState:
             log.warning("lines_not_repeated", of=of, count=count)
         if rest := counts.total() - sum(count for _, count in most):
             log.warning("lines_not_repeated", of="others", count=rest)
+
+
+def _withhold(line: EventDict) -> None:
+    if line["event"] not in _EVENTS_WITHOUT_DATA:
+        line.update({key: _WITHHELD for key in _FREE_TEXT_KEYS if key in line})
+    if raised := line.pop("exc_info", None):
+        error = raised[1] if isinstance(raised, tuple) else raised
+        error = sys.exception() if error is True else error
+        if isinstance(error, BaseException):
+            line["exception"] = _traceback_without_messages(error)
+
+
+def _traceback_without_messages(error: BaseException) -> str:
+    frames = "".join(traceback.format_tb(error.__traceback__))
+    members = error.exceptions if isinstance(error, BaseExceptionGroup) else ()
+    own = f"{frames}{type(error).__name__}: {_WITHHELD}"
+    return "\n".join([own, *map(_traceback_without_messages, members)])
 
 
 _STATE: Final = _LogState()
@@ -181,6 +215,11 @@ def configure(*, node: str, role: str, level: str, form: LogFormat = "json") -> 
 def set_process_levels(levels: Mapping[str, str]) -> None:
     """Replace the per-process log levels, by ENVIRONMENT/NAME. Others use the default level."""
     _STATE.levels = {process: _LEVELS[level] for process, level in levels.items()}
+
+
+def withhold_data() -> None:
+    """Omit free text and exception messages, which can quote payloads, from all further lines."""
+    _STATE.withholds_data = True
 
 
 def is_debug_enabled(environment: str, process: str) -> bool:

@@ -17,14 +17,11 @@ from typing import Final, Self
 from google.protobuf.message import DecodeError
 
 from molecule.model.errors import CredentialUnavailable, DamagedData, DiskFailed, InvalidConfig
-from molecule.model.runtime.storage_cipher import KEY_FILE, MAGIC, StorageCipher, Value
+from molecule.model.runtime.storage_cipher import KEY_FILE, MAGIC, RECORD_KIND, StorageCipher, Value
 from molecule.vault import envelope
 from molecule.vault.envelope import DecryptionFailed
 from molecule.vault.master_keys import MasterKey
 from molecule.wire.v1 import commands_pb2 as c
-
-RECORD_KIND: Final = "environment_encryption"
-"""The kind of the access record with which an environment asks for encryption."""
 
 _KEY_BYTES: Final = 64
 _TAG_BYTES: Final = 16

@@ -160,6 +160,8 @@ class WorkerHost:
                 logs.set_process_levels(
                     {entry.process: entry.level for entry in order.lease.log_levels}
                 )
+                if order.lease.is_encrypted_at_rest:
+                    logs.withhold_data()
                 for update in order.lease.outbound:
                     guard = self._services.packages.credentials.outbound(update.environment)
                     guard.update(update.version, update.outbound)

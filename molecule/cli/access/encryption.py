@@ -27,9 +27,10 @@ def enable(
     yes: Annotated[bool, Parameter(help="Skip the confirmation prompt.")] = False,
     shared: CommonOptions = SHARED,
 ) -> None:
-    """Encrypt all data that the voters write from now on. This cannot be undone."""
+    """Encrypt the new data of all environments on disk. This cannot be undone."""
     options.confirm(
-        "A voter without the master key will stop, and this cannot be undone. Enable encryption?",
+        f"Encryption applies to ALL environments, not only {environment}, and cannot be undone. "
+        "Without the master key, the data cannot be read. Enable encryption?",
         assume_yes=yes,
     )
     path = f"{environment_path(environment)}/encryption"
@@ -40,5 +41,5 @@ def enable(
     if unconfirmed := enabled["unconfirmed_voters"]:
         raise Failure(
             f"encryption is enabled, but {', '.join(unconfirmed)} did not confirm it",
-            hint="check that each voter runs and has the master key, then repeat this command",
+            hint="check that each voter runs, then repeat this command",
         )

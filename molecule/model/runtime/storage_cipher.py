@@ -5,6 +5,9 @@ from typing import Final
 MAGIC: Final = b"\xf5ME\x01"
 """The first bytes of every encrypted binary value. No log entry starts with them."""
 
+RECORD_KIND: Final = "environment_encryption"
+"""The kind of the access record with which an environment asks for encryption."""
+
 KEY_FILE: Final = "storage.key"
 KEY_MISSING: Final = (
     f"the data is encrypted, but {KEY_FILE} is missing from the data directory: restore that "
@@ -41,6 +44,10 @@ class StorageCipher:
     def encrypt(self, value: Value) -> Value:
         """Return the stored form of a database value. A string stays a string."""
         return value
+
+    def stored_forms(self, value: Value) -> tuple[Value, Value]:
+        """Return `value` as it is stored in rows from before and after the activation."""
+        return value, self.encrypt(value)
 
     def decrypt(self, stored: Value) -> Value:
         """Reverse `encrypt`. Plaintext and corrupt ciphertext are returned unchanged."""

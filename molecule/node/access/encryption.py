@@ -11,10 +11,14 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.access_operations import encryption
 from molecule.model.errors import MoleculeError, NotFound
 from molecule.model.operations import NoArguments
+from molecule.model.runtime.storage_cipher import RECORD_KIND
 from molecule.node.access.record_store import RecordKind, RecordStore
+from molecule.node.access.voter_keys import VoterKeys
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
-from molecule.vault.storage_key import RECORD_KIND, StorageKey
+from molecule.node.replication import upgrade_guard
+from molecule.vault.storage_key import StorageKey
 from molecule.vault.vault import Vault
+from molecule.wire.v1 import commands_pb2 as c
 
 _log = structlog.get_logger(__name__)
 
@@ -35,7 +39,7 @@ class EncryptionHandlers:
 
     state: Callable[[], ClusterState]
     records: RecordStore
-    vault: Vault
+    voter_keys: VoterKeys
     catch_up: Callable[[], Awaitable[None]]
     lagging_voters: Callable[[], Awaitable[Sequence[str]]]
     """Returns the voters that do not confirm having applied everything that this node has."""
@@ -48,9 +52,12 @@ class EncryptionHandlers:
     @handles_action(encryption.ENABLE_ENCRYPTION)
     async def _enable(self, call: ActionCall[NoArguments]) -> View:
         self._require_environment(call.name)
-        await self.vault.load()
         if self.records.get(ENCRYPTION, call.name) is None:
             change = ENCRYPTION.put(call.name, Encryption())
+            # A voter of an earlier release cannot report its keys, so report the upgrade first.
+            command = c.Command(version=1, change_access=c.ChangeAccess(changes=[change]))
+            upgrade_guard.check_commands(self.state(), [command])
+            await self.voter_keys.require_on_all()
             await self.records.commit(call.actor, [change], within_s=call.within_s)
             await self.catch_up()
         # Worker nodes send documents to voters outside the log, so a voter that has not seen the

@@ -69,6 +69,7 @@ def lease_message(until_us: int, cluster_time_ms: int, reply: p.HeartbeatReply) 
         steered=reply.steered,
         log_levels=reply.log_levels,
         outbound=reply.outbound,
+        is_encrypted_at_rest=reply.is_encrypted_at_rest,
     )
     return w.ToWorker(lease=renewal)
 

@@ -23,6 +23,7 @@ from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import Epoch, ExecutionId, NodeId, ProcessName, Token
 from molecule.model.runtime.disk_usage import DiskReport
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.storage_cipher import RECORD_KIND
 from molecule.model.settings.storage_settings import Headroom
 from molecule.node.leader import assignment_messages
 from molecule.scheduler import disk_pressure
@@ -170,6 +171,7 @@ class LeaderCore:
                 if entry.is_overridden_or_open
             ],
             outbound=outbound_views.for_running_executions(state, record),
+            is_encrypted_at_rest=bool(state.access.kinds.get(RECORD_KIND)),
             log_levels=[
                 w.LogLevel(process=entry.process, level=entry.level)
                 for entry in log_level_commands.active_levels(state, time_ms=cluster_time_ms)

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from molecule.config import NodeConfig
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.model.settings import optional_extras
 from molecule.storage import usage_by_process
 
@@ -28,8 +29,13 @@ class NodeDiagnostics:
     """
 
     def __init__(
-        self, config: NodeConfig, state_file: Path, links: Callable[[], Mapping[str, bool]]
+        self,
+        config: NodeConfig,
+        state_file: Path,
+        links: Callable[[], Mapping[str, bool]],
+        cipher: StorageCipher = PLAINTEXT,
     ) -> None:
+        self._cipher = cipher
         self._config = config
         self._state_file = state_file
         self._links = links
@@ -37,7 +43,10 @@ class NodeDiagnostics:
     async def view(self) -> Mapping[str, Any]:
         """Return the diagnostics as the API presents them."""
         usage = await asyncio.to_thread(
-            usage_by_process.usage_by_process, self._state_file, latest=_SAMPLE_SIZE
+            usage_by_process.usage_by_process,
+            self._state_file,
+            latest=_SAMPLE_SIZE,
+            cipher=self._cipher,
         )
         return {
             "node": self._config.id,

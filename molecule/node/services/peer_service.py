@@ -37,6 +37,7 @@ from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import peer_pb2_grpc
 from molecule.wire.v1 import worker_pb2 as w
 
+ReportKeys = Callable[[], Awaitable[p.MasterKeysReply]]
 RunVolatile = Callable[[p.VolatileRequest, OnVolatileReply], Awaitable[w.VolatileSaid]]
 """A callback that runs a volatile execution here, passing early responses to its second
 argument.
@@ -53,6 +54,8 @@ class PeerHandlers:
     gate: Callable[[w.GateAsk], Awaitable[p.GateReply]]
     dispatch: Callable[[w.DispatchAsk], Awaitable[w.WordOutcome]]
     volatile: RunVolatile
+    master_keys: ReportKeys
+    check_joining_keys: Callable[[str, p.MasterKeysReply], Awaitable[None]]
 
 
 class PeerService(peer_pb2_grpc.PeerServicer):
@@ -221,8 +224,16 @@ class PeerService(peer_pb2_grpc.PeerServicer):
     async def Join(self, request: p.JoinRequest, _context: Any) -> p.ChangeReply:  # noqa: N802
         """Add the calling node as a learner, so that it receives the log."""
         node = self._caller()
+        await self._handlers.check_joining_keys(node, request.master_keys)
         index = await self._membership.admit(node, birth=request.birth, address=request.address)
         return p.ChangeReply(index=index)
+
+    async def MasterKeys(  # noqa: N802
+        self, _request: p.MasterKeysRequest, _context: Any
+    ) -> p.MasterKeysReply:
+        """Return the IDs of this node's master keys."""
+        await self._access.require_member(self._caller(), "list master keys")
+        return await self._handlers.master_keys()
 
     async def Change(self, request: p.ChangeRequest, _context: Any) -> p.ChangeReply:  # noqa: N802
         """Carry out a membership change that an operator requested on the calling node."""
@@ -280,7 +291,14 @@ async def change_members(membership: MembershipManager, request: p.ChangeRequest
 class PeerClients:
     """The client for calls to other nodes, which are addressed by node id."""
 
-    def __init__(self, addresses: MemberAddresses, channels: PeerChannels, limits: Limits) -> None:
+    def __init__(
+        self,
+        addresses: MemberAddresses,
+        channels: PeerChannels,
+        limits: Limits,
+        own_keys: ReportKeys | None = None,
+    ) -> None:
+        self._own_keys = own_keys
         self._addresses = addresses
         self._channels = channels
         self._limits = limits
@@ -390,11 +408,21 @@ class PeerClients:
 
     async def join(self, node: str, *, birth: str, address: str) -> int:
         """Ask the leader `node` to add this joining node as a learner."""
-        request = p.JoinRequest(birth=birth, address=address)
+        keys = await self._own_keys() if self._own_keys else None
+        request = p.JoinRequest(birth=birth, address=address, master_keys=keys)
         within_s = self._limits.change_members_ms_max / 1000
         with errors.translate_errors():
             reply = await self._stub(node).Join(request, timeout=within_s)
         return int(reply.index)
+
+    async def master_keys(self, node: str) -> p.MasterKeysReply:
+        """Return the IDs of the master keys of the voter or learner `node`."""
+        within_s = self._limits.read_index_ms_max / 1000
+        with errors.translate_errors():
+            reply: p.MasterKeysReply = await self._stub(node).MasterKeys(
+                p.MasterKeysRequest(), timeout=within_s
+            )
+        return reply
 
     async def change(self, node: str, request: p.ChangeRequest) -> int:
         """Ask the leader `node` for a membership change."""

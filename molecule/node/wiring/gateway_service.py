@@ -13,6 +13,7 @@ from molecule.node.access.encryption import EncryptionHandlers
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.request_guard import RequestGuard
 from molecule.node.access.rights_directory import RightsDirectory
+from molecule.node.access.voter_keys import VoterKeys
 from molecule.node.actions.alerts import AlertActions
 from molecule.node.actions.apply_plan import ApplyPlanner
 from molecule.node.actions.approvals import ApprovalActions
@@ -110,6 +111,7 @@ class GatewayDependencies:
     test: ClusterConnectionTest
     records: RecordStore
     rights: RightsDirectory
+    voter_keys: VoterKeys
 
     def state(self) -> ClusterState:
         """Return this node's replica of the cluster state."""
@@ -334,8 +336,9 @@ def _build_encryption(deps: GatewayDependencies) -> EncryptionHandlers:
     async def lagging_voters() -> Sequence[str]:
         return (await deps.replica_locator.query(always=True)).unresponsive
 
-    vault = Vault.of_node(deps.config)
-    return EncryptionHandlers(deps.state, deps.records, vault, deps.catch_up, lagging_voters)
+    return EncryptionHandlers(
+        deps.state, deps.records, deps.voter_keys, deps.catch_up, lagging_voters
+    )
 
 
 def _build_deployer(

@@ -17,6 +17,7 @@ from molecule import __version__
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.rules import feature_gates
 from molecule.config import NodeConfig
+from molecule.model.runtime.storage_cipher import RECORD_KIND
 from molecule.node.agent.decisions import AgentCore
 from molecule.node.agent.registration import installed_software
 from molecule.node.agent.worker_pool import WorkerPool
@@ -27,7 +28,7 @@ from molecule.storage.disk_reserve import DiskReserve
 from molecule.storage.document_store import DocumentStore
 from molecule.storage.row_types import EMPTY_MARK, Mark
 from molecule.storage.state_store import StateStore
-from molecule.vault.storage_key import RECORD_KIND, StorageKey
+from molecule.vault.storage_key import StorageKey
 from molecule.vault.vault import open_storage_key
 from molecule.wire.v1 import commands_pb2 as c
 

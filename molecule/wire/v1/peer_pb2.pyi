@@ -760,6 +760,7 @@ class HeartbeatReply(_message.Message):
     STEERED_FIELD_NUMBER: _builtins.int
     LOG_LEVELS_FIELD_NUMBER: _builtins.int
     OUTBOUND_FIELD_NUMBER: _builtins.int
+    IS_ENCRYPTED_AT_REST_FIELD_NUMBER: _builtins.int
     number: _builtins.int
     epoch: _builtins.int
     incarnation: _builtins.int
@@ -778,6 +779,7 @@ class HeartbeatReply(_message.Message):
     """The node must return its work."""
     drain_left_ms: _builtins.int
     """Time left for executions to reach a safe stopping point."""
+    is_encrypted_at_rest: _builtins.bool
     @_builtins.property
     def steered(self) -> _containers.RepeatedCompositeFieldContainer[_worker_pb2.Steered]: ...
     @_builtins.property
@@ -801,10 +803,11 @@ class HeartbeatReply(_message.Message):
         steered: _abc.Iterable[_worker_pb2.Steered] | None = ...,
         log_levels: _abc.Iterable[_worker_pb2.LogLevel] | None = ...,
         outbound: _abc.Iterable[_worker_pb2.OutboundUpdate] | None = ...,
+        is_encrypted_at_rest: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "drain_left_ms", b"drain_left_ms", "draining", b"draining", "epoch", b"epoch", "fullest_node", b"fullest_node", "headroom_level", b"headroom_level", "incarnation", b"incarnation", "lease_ms", b"lease_ms", "log_levels", b"log_levels", "number", b"number", "outbound", b"outbound", "set_forward_ms", b"set_forward_ms", "steered", b"steered", "superseded", b"superseded"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "drain_left_ms", b"drain_left_ms", "draining", b"draining", "epoch", b"epoch", "fullest_node", b"fullest_node", "headroom_level", b"headroom_level", "incarnation", b"incarnation", "is_encrypted_at_rest", b"is_encrypted_at_rest", "lease_ms", b"lease_ms", "log_levels", b"log_levels", "number", b"number", "outbound", b"outbound", "set_forward_ms", b"set_forward_ms", "steered", b"steered", "superseded", b"superseded"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -816,23 +819,68 @@ class JoinRequest(_message.Message):
 
     BIRTH_FIELD_NUMBER: _builtins.int
     ADDRESS_FIELD_NUMBER: _builtins.int
+    MASTER_KEYS_FIELD_NUMBER: _builtins.int
     birth: _builtins.str
     """Data directory ID of the joining node."""
     address: _builtins.str
     """Address of its internal port."""
+    @_builtins.property
+    def master_keys(self) -> Global___MasterKeysReply: ...
     def __init__(
         self,
         *,
         birth: _builtins.str = ...,
         address: _builtins.str = ...,
+        master_keys: Global___MasterKeysReply | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["master_keys", b"master_keys"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["address", b"address", "birth", b"birth"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["address", b"address", "birth", b"birth", "master_keys", b"master_keys"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___JoinRequest: _TypeAlias = JoinRequest  # noqa: Y015
+
+@_typing.final
+class MasterKeysRequest(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    def __init__(
+        self,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___MasterKeysRequest: _TypeAlias = MasterKeysRequest  # noqa: Y015
+
+@_typing.final
+class MasterKeysReply(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    IDS_FIELD_NUMBER: _builtins.int
+    ERROR_FIELD_NUMBER: _builtins.int
+    error: _builtins.str
+    """Why the configured keys cannot be read."""
+    @_builtins.property
+    def ids(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """The first key encrypts. Empty: the node has no usable key."""
+
+    def __init__(
+        self,
+        *,
+        ids: _abc.Iterable[_builtins.str] | None = ...,
+        error: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["error", b"error", "ids", b"ids"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___MasterKeysReply: _TypeAlias = MasterKeysReply  # noqa: Y015
 
 @_typing.final
 class ChangeRequest(_message.Message):

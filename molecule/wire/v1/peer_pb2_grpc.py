@@ -91,6 +91,11 @@ class PeerStub:
                 request_serializer=molecule_dot_wire_dot_v1_dot_peer__pb2.JoinRequest.SerializeToString,
                 response_deserializer=molecule_dot_wire_dot_v1_dot_peer__pb2.ChangeReply.FromString,
                 _registered_method=True)
+        self.MasterKeys = channel.unary_unary(
+                '/molecule.wire.v1.Peer/MasterKeys',
+                request_serializer=molecule_dot_wire_dot_v1_dot_peer__pb2.MasterKeysRequest.SerializeToString,
+                response_deserializer=molecule_dot_wire_dot_v1_dot_peer__pb2.MasterKeysReply.FromString,
+                _registered_method=True)
         self.Change = channel.unary_unary(
                 '/molecule.wire.v1.Peer/Change',
                 request_serializer=molecule_dot_wire_dot_v1_dot_peer__pb2.ChangeRequest.SerializeToString,
@@ -191,6 +196,13 @@ class PeerServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def MasterKeys(self, request, context):
+        """Returns the IDs of the node's master keys. Only voters and learners may ask.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def Change(self, request, context):
         """Forwards a membership change that an operator requested on another node. Leader only.
         """
@@ -277,6 +289,11 @@ def add_PeerServicer_to_server(servicer, server):
                     servicer.Join,
                     request_deserializer=molecule_dot_wire_dot_v1_dot_peer__pb2.JoinRequest.FromString,
                     response_serializer=molecule_dot_wire_dot_v1_dot_peer__pb2.ChangeReply.SerializeToString,
+            ),
+            'MasterKeys': grpc.unary_unary_rpc_method_handler(
+                    servicer.MasterKeys,
+                    request_deserializer=molecule_dot_wire_dot_v1_dot_peer__pb2.MasterKeysRequest.FromString,
+                    response_serializer=molecule_dot_wire_dot_v1_dot_peer__pb2.MasterKeysReply.SerializeToString,
             ),
             'Change': grpc.unary_unary_rpc_method_handler(
                     servicer.Change,
@@ -596,6 +613,33 @@ class Peer:
             '/molecule.wire.v1.Peer/Join',
             molecule_dot_wire_dot_v1_dot_peer__pb2.JoinRequest.SerializeToString,
             molecule_dot_wire_dot_v1_dot_peer__pb2.ChangeReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def MasterKeys(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/molecule.wire.v1.Peer/MasterKeys',
+            molecule_dot_wire_dot_v1_dot_peer__pb2.MasterKeysRequest.SerializeToString,
+            molecule_dot_wire_dot_v1_dot_peer__pb2.MasterKeysReply.FromString,
             options,
             channel_credentials,
             insecure,

@@ -57,6 +57,8 @@ class PeerStub:
     """Asks, before a node starts, whether another process is running under its ID. Leader only."""
     Join: _grpc.UnaryUnaryMultiCallable[_peer_pb2.JoinRequest, _peer_pb2.ChangeReply]
     """Asks to replicate the log to a joining node with an empty data directory. Leader only."""
+    MasterKeys: _grpc.UnaryUnaryMultiCallable[_peer_pb2.MasterKeysRequest, _peer_pb2.MasterKeysReply]
+    """Returns the IDs of the node's master keys. Only voters and learners may ask."""
     Change: _grpc.UnaryUnaryMultiCallable[_peer_pb2.ChangeRequest, _peer_pb2.ChangeReply]
     """Forwards a membership change that an operator requested on another node. Leader only."""
     Triggers: _grpc.UnaryUnaryMultiCallable[_peer_pb2.TriggersRequest, _peer_pb2.TriggersReply]
@@ -93,6 +95,8 @@ class PeerAsyncStub(PeerStub):
     """Asks, before a node starts, whether another process is running under its ID. Leader only."""
     Join: _aio.UnaryUnaryMultiCallable[_peer_pb2.JoinRequest, _peer_pb2.ChangeReply]  # type: ignore[assignment]
     """Asks to replicate the log to a joining node with an empty data directory. Leader only."""
+    MasterKeys: _aio.UnaryUnaryMultiCallable[_peer_pb2.MasterKeysRequest, _peer_pb2.MasterKeysReply]  # type: ignore[assignment]
+    """Returns the IDs of the node's master keys. Only voters and learners may ask."""
     Change: _aio.UnaryUnaryMultiCallable[_peer_pb2.ChangeRequest, _peer_pb2.ChangeReply]  # type: ignore[assignment]
     """Forwards a membership change that an operator requested on another node. Leader only."""
     Triggers: _aio.UnaryUnaryMultiCallable[_peer_pb2.TriggersRequest, _peer_pb2.TriggersReply]  # type: ignore[assignment]
@@ -192,6 +196,14 @@ class PeerServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_peer_pb2.ChangeReply, _abc.Awaitable[_peer_pb2.ChangeReply]]:
         """Asks to replicate the log to a joining node with an empty data directory. Leader only."""
+
+    @_abc_1.abstractmethod
+    def MasterKeys(
+        self,
+        request: _peer_pb2.MasterKeysRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_peer_pb2.MasterKeysReply, _abc.Awaitable[_peer_pb2.MasterKeysReply]]:
+        """Returns the IDs of the node's master keys. Only voters and learners may ask."""
 
     @_abc_1.abstractmethod
     def Change(

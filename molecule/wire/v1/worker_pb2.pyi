@@ -975,9 +975,12 @@ class LeaseRenewal(_message.Message):
     STEERED_FIELD_NUMBER: _builtins.int
     LOG_LEVELS_FIELD_NUMBER: _builtins.int
     OUTBOUND_FIELD_NUMBER: _builtins.int
+    IS_ENCRYPTED_AT_REST_FIELD_NUMBER: _builtins.int
     until_boottime_us: _builtins.int
     cluster_time_ms: _builtins.int
     """Cluster time as reported by the leader with this renewal."""
+    is_encrypted_at_rest: _builtins.bool
+    """The worker must keep users' data out of its log."""
     @_builtins.property
     def steered(self) -> _containers.RepeatedCompositeFieldContainer[Global___Steered]: ...
     @_builtins.property
@@ -992,10 +995,11 @@ class LeaseRenewal(_message.Message):
         steered: _abc.Iterable[Global___Steered] | None = ...,
         log_levels: _abc.Iterable[Global___LogLevel] | None = ...,
         outbound: _abc.Iterable[Global___OutboundUpdate] | None = ...,
+        is_encrypted_at_rest: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "log_levels", b"log_levels", "outbound", b"outbound", "steered", b"steered", "until_boottime_us", b"until_boottime_us"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "is_encrypted_at_rest", b"is_encrypted_at_rest", "log_levels", b"log_levels", "outbound", b"outbound", "steered", b"steered", "until_boottime_us", b"until_boottime_us"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -99,7 +99,7 @@ class TriggerRunner(TriggerContext):
                 _log.info("trigger_fenced")
                 return
             except MoleculeError as error:
-                _log.warning("trigger_failed", error=error.message)
+                _log.warning("trigger_failed", code=error.code, error=error.message)
                 self.health.record_failure(error, error.message, now_ms=self.now_ms())
             except Exception as error:  # noqa: BLE001
                 # Error boundary: a broken trigger must not end the worker.

@@ -2,12 +2,14 @@
 
 import sqlite3
 from contextlib import closing
+from dataclasses import replace
 
 import pytest
 
 from molecule.config import Limits
 from molecule.model.errors import DamagedData, InvalidConfig
 from molecule.model.runtime.retention_classes import RetentionClass
+from molecule.model.runtime.storage_cipher import RECORD_KIND
 from molecule.raft.persistence.disk_files import DiskFiles
 from molecule.raft.persistence.journal import Journal
 from molecule.raft.persistence.memory_log import COMMAND
@@ -17,7 +19,7 @@ from molecule.storage.document_store import DocumentStore
 from molecule.storage.snapshot_stream import SnapshotSink
 from molecule.storage.state_store import StateStore
 from molecule.vault.master_keys import MasterKey
-from molecule.vault.storage_key import RECORD_KIND, MemoryKey, StorageKey
+from molecule.vault.storage_key import MemoryKey, StorageKey
 from molecule.vault.vault import Vault
 from molecule.wire.v1 import commands_pb2 as c
 from tests.cluster.test_credentials import forms, holding
@@ -91,6 +93,42 @@ async def test_old_and_new_rows_survive_a_restart_and_a_snapshot(tmp_path):
             assert await store.history_one("x2") is None
         finally:
             await store.close()
+
+
+async def test_signal_keys_and_group_ids_are_encrypted_and_still_found(tmp_path):
+    key, path = key_of(tmp_path), tmp_path / "state.db"
+
+    def payload(slot, inline):
+        return rows.PayloadRow("x1", slot, inline, None, len(inline or b""))
+
+    slots = ["kept", "changed", "deleted", f"signal/{MARKER}"]
+    kept, changed, signal = payload("kept", b"1"), payload("changed", b"2"), payload(slots[3], b"2")
+    earlier = replace(batch(5, "x1", "public"), payloads=tuple(payload(s, b"1") for s in slots[:3]))
+    later = batch(6, "x1", "public")
+    in_group = later.dead_letters[0]._replace(position=1, execution=f"group/{MARKER}")
+    later = replace(
+        later,
+        payloads=(changed, payload("deleted", None), signal),
+        dead_letters=(*later.dead_letters, in_group),
+    )
+    store = await StateStore.create(path, limits=Limits(), cipher=key)
+    try:
+        for written in (earlier, later):
+            store.stage(written)
+            await store.flush()
+            key.activate()
+        assert holding(tmp_path, *forms(MARKER)) == []
+        assert [await store.payload("x1", slot) for slot in slots] == [kept, changed, None, signal]
+        found = await store.payloads([("x1", slot) for slot in slots])
+        assert found == {row[:2]: row for row in (kept, changed, signal)}
+        for execution, positions in (("x1", [(6, 0), (5, 0)]), (in_group.execution, [(6, 1)])):
+            page = await store.dead_letters(rows.DeadLetterQuery(execution=execution), limit=5)
+            assert [row[:2] for row in page.rows] == positions
+        store.stage(rows.Batch(mark=rows.Mark(7, 1, b"hash"), payloads=(payload(slots[3], None),)))
+        await store.flush()
+        assert await store.payload("x1", slots[3]) is None
+    finally:
+        await store.close()
 
 
 async def test_a_missing_key_file_and_a_corrupt_row_are_reported(tmp_path):

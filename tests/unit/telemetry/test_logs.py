@@ -85,6 +85,28 @@ def test_libraries_write_lines_like_ours(written: Callable[[], str]) -> None:
     assert (line["logger"], line["msg"], line["text"]) == ("urllib3", "library", "no answer")
 
 
+def test_text_that_can_quote_a_payload_is_withheld(written: Callable[[], str]) -> None:
+    logs.configure(node="n1", role="worker", level="info")
+    logs.withhold_data()
+    log, payload = structlog.get_logger(), "card 4111"
+    log.warning("trigger_failed", code="invalid_input", error=payload)
+    log.warning("input_may_be_misread", source=payload, reason=payload)
+    log.info("event_skipped", why=payload)
+    try:
+        raise ExceptionGroup(payload, [KeyError(payload)])
+    except ExceptionGroup:
+        log.exception("execution_broken")
+        logging.getLogger("urllib3").exception("cannot send %s", payload)
+    log.warning("vault_secret_not_refreshed", reason="Vault is sealed")
+    logged = lines(written)
+    assert payload not in str(logged)
+    failed, _, _, broken, library, vault = logged
+    assert (failed["code"], vault["reason"]) == ("invalid_input", "Vault is sealed")
+    for line in (broken, library):
+        assert "test_logs.py" in line["exception"]
+        assert "KeyError: [withheld" in line["exception"]
+
+
 def test_text_for_people_who_read_along(written: Callable[[], str]) -> None:
     logs.configure(node="n1", role="node", level="info", form="text")
     structlog.get_logger().info("node_started", applied=7)

@@ -55,6 +55,15 @@ async def _group(_name: str, _token: int) -> w.GroupState:
     return w.GroupState(known=False)
 
 
+async def _master_keys() -> p.MasterKeysReply:
+    return p.MasterKeysReply()
+
+
+async def _check_joining_keys(node: str, keys: p.MasterKeysReply) -> None:
+    if keys.error:
+        raise Forbidden(f"{node} cannot join")
+
+
 async def _barrier() -> int:
     return 1
 
@@ -74,6 +83,8 @@ def service(parts: Any, *, gone: bool) -> PeerService:
             gate=_gate,
             dispatch=_dispatch,
             volatile=_volatile,
+            master_keys=_master_keys,
+            check_joining_keys=_check_joining_keys,
         ),
         limits=Limits(),
     )
@@ -90,6 +101,7 @@ def caller() -> None:
         ("propose", p.ProposeRequest()),
         ("Join", p.JoinRequest()),
         ("Change", p.ChangeRequest(transfer="n1")),
+        ("MasterKeys", p.MasterKeysRequest()),
         ("Members", p.MembersRequest()),
         ("Package", p.PackageRequest()),
         ("Group", p.GroupRequest()),
@@ -132,6 +144,14 @@ async def test_a_node_that_left_is_told_so_when_it_registers_and_sends_people_to
             said(registers, c.Command(end_attempt=c.EndAttempt()))
         )
     assert parts.reached == ["register_node"]
+
+
+async def test_a_joining_node_whose_keys_are_refused_is_not_added() -> None:
+    parts = Parts()
+    request = p.JoinRequest(master_keys=p.MasterKeysReply(error="the key file is empty"))
+    with pytest.raises(Forbidden, match="n4 cannot join"):
+        await service(parts, gone=False).Join(request, None)
+    assert parts.reached == []
 
 
 async def test_a_newcomer_is_admitted_under_the_name_of_its_certificate() -> None:
@@ -259,6 +279,8 @@ def running(run: RunVolatile) -> PeerService:
         gate=_gate,
         dispatch=_dispatch,
         volatile=run,
+        master_keys=_master_keys,
+        check_joining_keys=_check_joining_keys,
     )
     return PeerService(
         proposer=unused,
