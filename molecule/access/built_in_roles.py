@@ -63,7 +63,9 @@ _OPERATOR: Final = _permissions(
     row="put delete",
     trigger="pause resume fire rewind",
 )
-_AUTHOR: Final = _permissions(connection="use test", process="apply plan export delete plan_delete")
+_AUTHOR: Final = _permissions(
+    connection="use test", process="apply plan export delete plan_delete", promotion="withdraw"
+)
 _DESIGNER: Final = _permissions(process="dry_run log_level")
 _DEPLOYER: Final = _permissions(
     credential="set delete",

@@ -117,6 +117,11 @@ class NodeMetrics:
             "Accepted executions that are unaccounted for in this node's replica of the state.",
             registry=registry,
         )
+        self.audit_chain_breaks = Counter(
+            "molecule_audit_chain_breaks",
+            "Times that verification or expiry found an altered or missing audit record.",
+            registry=registry,
+        )
         self._clock_offset = SnapshotGauge(
             "molecule_raft_clock_offset_seconds",
             "Offset of a voter's wall clock from the median of all voters; reported by the leader.",

@@ -108,6 +108,11 @@ async def test_every_change_waits_for_a_second_user(cluster, admin):
     await post(f"/promotions/{requests[2]['promotion']}/reject", approver)
     assert "already rejected" in (await approve(requests[2]))["detail"]
 
+    withdrawal = f"/promotions/{requests[3]['promotion']}/withdraw"
+    assert "reject it instead" in (await post(withdrawal, approver))["detail"]
+    assert (await post(withdrawal, author))["status"] == "withdrawn"
+    assert "already withdrawn" in (await approve(requests[3]))["detail"]
+
     latest = (await admin.get("/deployments", params=query)).json()["items"][0]
     assert (latest["author"], latest["decided_by"]) == ("token:author", "token:approver")
     assert (latest["reason"], latest["decision_reason"]) == ("release", "seen")
@@ -122,6 +127,15 @@ async def test_every_change_waits_for_a_second_user(cluster, admin):
     audited = (await admin.get("/audit", params={**query, "fresh": "true"})).json()["items"]
     events = [(event["action"], event["details"].get("approval")) for event in audited]
     assert {("environment.set_promotion_rule", "false"), ("promotion.approve", None)} <= set(events)
+    trail = [
+        (event["actor"], event["outcome"], event["details"].get("author"))
+        for event in reversed(audited)
+        if event["details"].get("promotion") == promote["promotion"]
+    ]
+    assert trail == [
+        ("token:author", "pending", None),
+        ("token:approver", "succeeded", "token:author"),
+    ]
 
 
 async def test_the_cluster_tests_the_version_that_it_deploys(cluster, admin):

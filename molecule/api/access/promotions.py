@@ -16,7 +16,7 @@ _Id = Annotated[str, Path(min_length=1, max_length=256)]
 _ENVIRONMENT: Final = Parameter("environment", "Name of the environment.")
 _LIST: Final = (
     _ENVIRONMENT,
-    Parameter("all", "If `true`, also list deployed and rejected requests.", "flag"),
+    Parameter("all", "If `true`, also list closed requests.", "flag"),
     *PAGE,
 )
 _HISTORY: Final = (_ENVIRONMENT, Parameter("process", "Name of a changed process."), *PAGE)
@@ -42,7 +42,7 @@ class ChangeSetShape(BaseModel):
 
     id: str
     environment: str
-    status: Literal["pending", "outdated", "approved", "deployed", "rejected"]
+    status: Literal["pending", "outdated", "approved", "deployed", "rejected", "withdrawn"]
     action: str
     author: str
     reason: str
@@ -99,6 +99,12 @@ def router(api: ApiContext) -> APIRouter:
     async def reject_promotion(request: Request, promotion: _Id) -> Response:
         """Reject a request."""
         operation = promotions.REJECT_PROMOTION
+        return await api.run_action(request, operation, promotion, model=ChangeBody)
+
+    @routes.post("/promotions/{promotion}/withdraw", **decision)
+    async def withdraw_promotion(request: Request, promotion: _Id) -> Response:
+        """Withdraw your own request."""
+        operation = promotions.WITHDRAW_PROMOTION
         return await api.run_action(request, operation, promotion, model=ChangeBody)
 
     @routes.get(

@@ -67,6 +67,7 @@ class ApplyPlanShape(_Answer):
     environment: str
     is_new: bool
     changes: bool
+    needs_approval: bool = False
     processes: list[PlannedProcess]
     settings: list[ChangedSetting]
     left_alone: list[str]

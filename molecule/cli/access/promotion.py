@@ -24,7 +24,7 @@ def list_(
     *,
     environment: _Environment = "",
     all_: Annotated[
-        bool, Parameter(name="--all", help="Also show deployed and rejected requests.")
+        bool, Parameter(name="--all", help="Also show deployed, rejected and withdrawn requests.")
     ] = False,
     page: PageOptions = PAGE,
     shared: CommonOptions = SHARED,
@@ -57,6 +57,15 @@ def reject(promotion: _Promotion, *, reason: _Reason = "", shared: CommonOptions
     """Reject a request."""
     with shared.cluster() as cluster:
         _print_change(_decide(cluster, "reject", promotion, reason), shared)
+
+
+@app.command
+def withdraw(
+    promotion: _Promotion, *, reason: _Reason = "", shared: CommonOptions = SHARED
+) -> None:
+    """Withdraw your own request."""
+    with shared.cluster() as cluster:
+        _print_change(_decide(cluster, "withdraw", promotion, reason), shared)
 
 
 def history(

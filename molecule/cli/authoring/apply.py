@@ -71,7 +71,8 @@ def apply(
     )
     with shared.cluster() as cluster:
         if prune and not plan:
-            deleted = cluster.request(replace(call, path="/api/v1/apply/plan")).value["deleted"]
+            plan_call = replace(call, path="/api/v1/apply/plan")
+            deleted = required_tests.deploy(cluster, plan_call, file)["deleted"]
             if deleted:
                 output.print_status(undeploy.describe(deleted))
                 names = ", ".join(entry["process"] for entry in deleted)

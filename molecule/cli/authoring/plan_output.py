@@ -48,6 +48,11 @@ def _print_plan(plan: Mapping[str, Any]) -> None:
     target = f"environment {environment}" + (", which is new" if plan["is_new"] else "")
     summary = "apply would change" if plan["changes"] else "apply would change nothing in"
     output.print_status(f"{summary} {target}")
+    if plan.get("needs_approval"):
+        output.print_status(
+            f"{environment} requires approval: apply would create a request for another user "
+            "to approve"
+        )
 
 
 def _row(process: Mapping[str, Any]) -> dict[str, str]:

@@ -31,3 +31,10 @@ REJECT_PROMOTION = ActionOperation(
     scope=Scope.FILTERED,
     redact=False,
 )
+WITHDRAW_PROMOTION = ActionOperation(
+    "withdraw_promotion",
+    ReasonArguments,
+    idempotent=False,
+    permission="promotion.withdraw",
+    scope=Scope.FILTERED,
+)

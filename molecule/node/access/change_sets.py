@@ -10,7 +10,7 @@ from molecule.model.naming.ids import ProcessName
 from molecule.node.access.record_store import RecordKind
 from molecule.wire.v1 import commands_pb2 as c
 
-Status = Literal["pending", "approved", "deployed", "rejected"]
+Status = Literal["pending", "approved", "deployed", "rejected", "withdrawn"]
 OPEN: Final = ("pending", "approved")
 """An approved request stays open until its deployment has committed."""
 

@@ -4,7 +4,8 @@ The files take the same path as in `apply`, up to the point where commands would
 plan rejects the same input.
 """
 
-from collections.abc import Callable, Collection, Mapping
+import hashlib
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any, Final
 
 import orjson
@@ -21,6 +22,8 @@ from molecule.node.actions import missing_credentials, undeploy
 from molecule.node.actions.deploy import Deployer
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.source_files import JsonObject, SourceQueries
+from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
+from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 
 _ABSENT: Final = object()
@@ -38,11 +41,13 @@ class ApplyPlanner:
         *,
         node: str,
         deployer: Deployer,
+        gate: PromotionGate,
         sources: SourceQueries,
         state: Callable[[], ClusterState],
     ) -> None:
         self._node = node
         self._deployer = deployer
+        self._gate = gate
         self._sources = sources
         self._state = state
 
@@ -76,6 +81,7 @@ class ApplyPlanner:
         current_settings = await self._sources.settings(environment)
         changes = ApplyChanges(state, environment, current_settings, reply)
         changes.require_processes(actor, operations.PLAN_APPLY.permission)
+        needs_approval = await self._gate.plan(_proposal(actor, environment, files, reply, pruned))
         own = {built.process for built in reply.versions}
         others = {deployment.process for deployment in state.deployed_in(environment)} - own
         left_alone = set() if prune else others
@@ -94,6 +100,7 @@ class ApplyPlanner:
             "changes": environment not in state.environments
             or bool(settings or pruned)
             or any(process["change"] != "unchanged" for process in processes),
+            "needs_approval": needs_approval,
             "processes": processes,
             "settings": settings,
             "left_alone": sorted(
@@ -154,6 +161,26 @@ class ApplyPlanner:
         if deployment is None:
             return None
         return self._state().versions[deployment.process, deployment.version].listener
+
+
+def _proposal(
+    actor: Actor,
+    environment: str,
+    files: Mapping[str, bytes],
+    reply: w.WorkerReply,
+    pruned: Iterable[Deployment],
+) -> Proposal:
+    """Describe the build to the promotion gate. The commands are not complete enough to commit."""
+    settings = c.PutEnvironment(digest=hashlib.sha256(reply.environment_settings).hexdigest())
+    commands = [c.Command(put_environment=settings)]
+    commands += (undeploy.delete_command(actor, deployment) for deployment in pruned)
+    for built in reply.versions:
+        activation = c.ActivateVersion(
+            process=built.process, version=built.version, trigger_on=built.trigger_on
+        )
+        commands.append(c.Command(activate_version=activation))
+    packages = {built.process: built.package for built in reply.versions}
+    return Proposal(actor, "apply", environment, commands, files=files, packages=packages)
 
 
 def _listener_address(environment: str, listener: Listener | None) -> str:

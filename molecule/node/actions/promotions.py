@@ -1,4 +1,4 @@
-"""Approve and reject promotion requests. An approval deploys the stored content of the request."""
+"""Approve, reject and withdraw promotion requests. An approval deploys the stored content."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -73,6 +73,19 @@ class PromotionActions:
         await call.wait_until_visible()
         return summary(self._state(), change, list(change.content.processes))
 
+    @handles_action(promotions.WITHDRAW_PROMOTION)
+    async def _withdraw(self, call: ActionCall[ReasonArguments]) -> View:
+        change, version = self._decision(call, "withdrawn")
+        if call.actor.person != change.person:
+            raise Forbidden(
+                f"only {change.person} can withdraw promotion {change.id}: reject it instead"
+            )
+        if self._store.get(change.id)[0].status == "approved":
+            raise Conflict(f"promotion {change.id} is already approved: ask to have it rejected")
+        await self._store.decide(call.actor, change, expected=version, within_s=call.within_s)
+        await call.wait_until_visible()
+        return summary(self._state(), change, list(change.content.processes))
+
     def _decision(self, call: ActionCall[ReasonArguments], status: Status) -> tuple[ChangeSet, int]:
         """Return the request with the caller's decision, and the version of its record."""
         change, version = self._store.get(call.name)
@@ -102,7 +115,7 @@ class PromotionActions:
         if part:
             raise Conflict(
                 f"promotion {change.id} is outdated, because {part} of {content.environment} "
-                "changed after it was requested: reject it, and request the change again"
+                "changed after it was requested: reject or withdraw it, and request it again"
             )
 
     async def _commands(self, change: ChangeSet) -> list[c.Command]:

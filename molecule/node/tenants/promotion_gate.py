@@ -17,6 +17,7 @@ from molecule.model.errors import ApprovalRequired, MoleculeError, NeedsFinalize
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.node.access import change_sets, promotion_rules
 from molecule.node.access.change_sets import ChangeSet, Content, ProcessChange
+from molecule.node.access.promotion_rules import PromotionRule
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication import rejections
 from molecule.node.replication.forwarder import Forwarder
@@ -83,16 +84,33 @@ class PromotionGate:
             return await commit() if rule is None else unchanged
         change = await self._describe(proposal, content)
         if rule is not None and not self._is_cleared_rollback(change):
-            if rule.checks and content.new_versions:
-                packages = [await self._package(proposal, item) for item in content.new_versions]
-                await self._checker.require(environment, rule.checks, packages, proposal.files)
-                change = replace(change, checks=rule.checks)
+            change = replace(change, checks=await self._check(proposal, content, rule))
             if rule.approval:
                 await self._request_approval(proposal, change, within_s=within_s)
         result = await commit()
         if not any(isinstance(outcome, Rejected) for outcome in result.outcomes):
             await self._record(proposal.actor, change, index=result.index, within_s=within_s)
         return result
+
+    async def plan(self, proposal: Proposal) -> bool:
+        """Return whether the proposal would need approval. Raises `ChecksFailed` like `deploy`."""
+        state, environment = self._state(), proposal.environment
+        content = change_sets.content_of(state, environment, proposal.commands)
+        rule = promotion_rules.rule_of(state, environment)
+        if rule is None or not (content.processes or content.changes_settings):
+            return False
+        await self._check(proposal, content, rule)
+        return rule.approval
+
+    async def _check(
+        self, proposal: Proposal, content: Content, rule: PromotionRule
+    ) -> tuple[str, ...]:
+        """Run the rule's checks on the new versions, and return the names of those that ran."""
+        if not rule.checks or not content.new_versions:
+            return ()
+        packages = [await self._package(proposal, item) for item in content.new_versions]
+        await self._checker.require(content.environment, rule.checks, packages, proposal.files)
+        return rule.checks
 
     async def _describe(self, proposal: Proposal, content: Content) -> ChangeSet:
         diff = b""

@@ -30,13 +30,19 @@ class AuditComponents:
         forwarder: Forwarder,
         barrier: ReadBarrier,
         epoch: Callable[[], int | None],
+        on_broken: Callable[[], None],
     ) -> None:
         writer = AuditWriter(state=state, forwarder=forwarder, barrier=barrier, now_ms=wall_ms)
         self.auditor = Auditor(
             config.id, writer, partial(environment_of, ResourceLocator(state, store))
         )
         self.queries = AuditQueries(
-            node=config.id, state=state, store=store, writer=writer, barrier=barrier
+            node=config.id,
+            state=state,
+            store=store,
+            writer=writer,
+            barrier=barrier,
+            on_broken=on_broken,
         )
         self.expiry = AuditExpiry(
             state=state,
@@ -45,6 +51,7 @@ class AuditComponents:
             epoch=epoch,
             retention=config.retention,
             now_ms=wall_ms,
+            on_broken=on_broken,
         )
 
     async def run(self) -> None:

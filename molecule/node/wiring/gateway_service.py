@@ -138,6 +138,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         forwarder=deps.forwarder,
         barrier=barrier,
         epoch=deps.epoch,
+        on_broken=deps.metrics.audit_chain_breaks.inc,
     )
     sources = _build_sources(deps)
     tenants = build_tenants(
@@ -204,7 +205,7 @@ def _build_actions(
     owners = (
         *access_handlers,
         deploy,
-        ApplyPlanner(node=config.id, deployer=deploy, sources=sources, state=state),
+        ApplyPlanner(node=config.id, deployer=deploy, gate=gate, sources=sources, state=state),
         VersionActions(
             node=config.id,
             forwarder=forwarder,

@@ -77,7 +77,11 @@ class Site:
             limits=node.limits,
         )
         self.apply_plan = ApplyPlanner(
-            node="n1", deployer=self.deploy, sources=self.sources, state=lambda: node.state
+            node="n1",
+            deployer=self.deploy,
+            gate=self.tenants.gate,
+            sources=self.sources,
+            state=lambda: node.state,
         )
 
         self.versions = VersionActions(

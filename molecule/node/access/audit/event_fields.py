@@ -43,6 +43,11 @@ _ACTIONS_WITH_PLAN: Final = (
     operations.PURGE_HISTORY,
     roles.APPLY_ROLES,
 )
+_PROMOTION_DECISIONS: Final = (
+    promotions.APPROVE_PROMOTION,
+    promotions.REJECT_PROMOTION,
+    promotions.WITHDRAW_PROMOTION,
+)
 _ROW_OPERATIONS: Final = (operations.GET_ROW, operations.PUT_ROW, operations.DELETE_ROW)
 
 
@@ -89,7 +94,7 @@ def result_details(call: ApiCall, view: Mapping[str, Any]) -> dict[str, str]:
     """Return the versions that a deployment left active, a request's author, or a session's ID."""
     if call.operation is operations.APPLY:
         return {"processes": _versions(view)}
-    if call.operation in (promotions.APPROVE_PROMOTION, promotions.REJECT_PROMOTION):
+    if call.operation in _PROMOTION_DECISIONS:
         return {"promotion": call.name, "author": view["author"], "processes": _versions(view)}
     if call.operation in (operations.PROMOTE, operations.ROLL_BACK) and view.get("version"):
         return {"version": _text(view["version"])}

@@ -32,6 +32,7 @@ class AuditExpiry:
     epoch: Callable[[], int | None]
     retention: Retention
     now_ms: Callable[[], int]
+    on_broken: Callable[[], None]
 
     async def run(self) -> None:
         """Expire records periodically, until cancelled."""
@@ -59,6 +60,7 @@ class AuditExpiry:
                     break
                 due = verifier.head
         except BrokenChain as broken:
+            self.on_broken()
             _log.error("audit_log_broken", problem=str(broken))
         if due.sequence == chain.expired:
             return False

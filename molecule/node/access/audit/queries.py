@@ -38,6 +38,7 @@ class AuditQueries:
     store: StateStore
     writer: AuditWriter
     barrier: ReadBarrier
+    on_broken: Callable[[], None]
 
     @handles_read(audit.LIST_AUDIT)
     async def page(self, _name: str, query: Mapping[str, str]) -> View:
@@ -85,6 +86,7 @@ class AuditQueries:
             if end == chain.last or verifier.head.sequence < end:
                 verifier.finish()
         except BrokenChain as broken:
+            self.on_broken()
             return {**view, "problem": str(broken), "sequence": broken.sequence}
         return {
             **view,

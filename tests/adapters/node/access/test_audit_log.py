@@ -47,6 +47,7 @@ class AuditedNode:
 
     def __init__(self, gateway: GatewayFixture) -> None:
         self.gateway, self.node, self.guard = gateway, gateway.node, gateway.service._guard
+        self.breaks = []
         self.audit = AuditComponents(
             self.node.config,
             state=lambda: self.node.state,
@@ -54,6 +55,7 @@ class AuditedNode:
             forwarder=self.node.forwarder,
             barrier=gateway.service._barrier,
             epoch=lambda: 1,
+            on_broken=lambda: self.breaks.append(1),
         )
         self.guard.auditor = self.audit.auditor
         self.guard.authenticator.validators.append(self._user)
@@ -311,6 +313,7 @@ async def test_verification_names_the_first_broken_record(site, sql, sequence, p
     await site.edit_store(sql, sequence)
     result = await site.audit.queries.verify("", {})
     assert result["problem"].startswith(f"record {sequence} {problem}")
+    assert len(site.breaks) == 1
 
 
 async def test_expiry_keeps_the_chain_verifiable_and_stops_at_a_broken_record(site):
@@ -321,6 +324,7 @@ async def test_expiry_keeps_the_chain_verifiable_and_stops_at_a_broken_record(si
     expiry = replace(site.audit.expiry, now_ms=lambda: now_ms + 60_000)
     assert await expiry.expire_some()
     assert not await expiry.expire_some()
+    assert len(site.breaks) == 2
     await site.flush_store()
     assert list(await site.node.store.audit_records(1, 4)) == [4]
     assert (await site.audit.queries.verify("", {}))["sequence"] == 3
