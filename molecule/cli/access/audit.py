@@ -1,5 +1,6 @@
 """The `molecule audit` commands: list, verify and export the audit log."""
 
+import re
 import sys
 from collections.abc import Iterator
 from dataclasses import replace
@@ -71,7 +72,8 @@ def list_records(
 
 def _table_row(record: dict[str, Any]) -> dict[str, Any]:
     action, outcome = record["action"], record["outcome"]
-    if record["operation"] and not action.endswith(record["operation"]):
+    # Name the operation only if it says more than the action.
+    if set(record["operation"].split("_")) - {"", "api", *re.split("[._]", action)}:
         action += f" ({record['operation']})"
     if record["count"] > 1:
         outcome += f" x{record['count']}"

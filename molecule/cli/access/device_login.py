@@ -33,7 +33,7 @@ def sign_in(
             session = dict(cluster.request(poll).value)
         except Failure as failure:
             if failure.problem in ("unauthenticated", "forbidden"):
-                failure.then = f"then start again with: {_RETRY_HINT}"
+                failure.then = f"start again with: {_RETRY_HINT}"
             raise
         state = session.pop("state")
         if state == "signed_in":

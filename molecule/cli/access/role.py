@@ -1,23 +1,25 @@
 """The `molecule role` commands: manage roles and grant them to users and groups."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Annotated, Any, Final
 from urllib.parse import quote
 
 from cyclopts import App, Parameter
 
+from molecule.cli.access.grant_warnings import print_warnings
 from molecule.cli.client import input_documents, options, output
 from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import PAGE, SHARED, CommonOptions, PageOptions, non_empty
 from molecule.config import Limits
 from molecule.definition.syntax import safe_yaml
-from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.findings import Findings, did_you_mean
 
 app = App(name="role", help="Manage roles, and grant them to users and groups.")
 
 _DEFINITIONS: Final = "/api/v1/role-definitions"
+_SECTIONS: Final = ("roles", "grants")
 _Name = Annotated[str, Parameter(help="Name of the role.")]
 _Subject = Annotated[str, Parameter(help="user:NAME, group:NAME, token:NAME or certificate:NAME.")]
 _Environment = Annotated[str, Parameter(help="Environment, or a pattern with *. Default: all.")]
@@ -77,7 +79,7 @@ def grant(
     with shared.cluster() as cluster:
         request = ApiRequest(f"grant {role}", "POST", "/api/v1/grants", body=body)
         granted = cluster.request(request).value
-    _print_warnings(granted.pop("warnings", ()))
+        print_warnings(cluster, [environment], granted.pop("warnings", ()))
     output.show(granted, form=shared.output)
 
 
@@ -147,7 +149,8 @@ def apply(
     body = {**_read_definitions(file), "plan": plan, "prune": prune}
     with shared.cluster() as cluster:
         changes = cluster.request(ApiRequest("apply roles", "POST", _DEFINITIONS, body=body)).value
-    _print_warnings(changes.get("warnings", ()))
+        environments = (item["environment"] for item in changes["added_grants"])
+        print_warnings(cluster, environments, changes.get("warnings", ()))
     lines = list(_describe(changes))
     if shared.output == "table":
         print(output.escape_control_characters("\n".join(lines) or "no changes"))
@@ -156,21 +159,23 @@ def apply(
     return ExitCode.DIFFERENT if plan and lines else ExitCode.DONE
 
 
-def _print_warnings(warnings: Iterable[str]) -> None:
-    for warning in warnings:
-        output.print_status(f"warning: {warning}")
-
-
 def _read_definitions(file: Path) -> dict[str, Any]:
     findings = Findings(str(file), limit=10)
     root = safe_yaml.load(input_documents.read_content(file), findings, Limits())
-    if root is None or root.kind != "map" or not root.items.keys() <= {"roles", "grants"}:
+    for key, position in root.keys.items() if root else ():
+        if key not in _SECTIONS:
+            findings.add(position, "", f"unknown field {key}", did_you_mean(key, _SECTIONS))
+    if root is None or root.kind != "map" or findings.errors:
         raise Failure(
             f"{file} is not a valid role file",
-            why="\n".join(map(str, findings.errors)) or "it may contain only `roles` and `grants`",
+            why="\n".join(map(str, findings.errors)) or "it must have `roles` or `grants`",
             hint="`molecule role export` prints the expected format",
             code=ExitCode.WRONG_USAGE,
         )
+    # An empty description is harmless. An empty scope stays an error, because it would mean all.
+    for role in root.items["roles"].elements if "roles" in root.items else ():
+        if "description" in role.items and role.items["description"].plain() is None:
+            del role.items["description"]
     return {name: node.plain() or [] for name, node in root.items.items()}
 
 

@@ -5,6 +5,7 @@ from urllib.parse import quote
 
 from cyclopts import App, Parameter
 
+from molecule.cli.access.grant_warnings import print_warnings
 from molecule.cli.access.login import WHO_AM_I
 from molecule.cli.access.password_input import read_new_password, read_password
 from molecule.cli.client import options, output
@@ -30,9 +31,11 @@ def create(
     """Create a user. The password comes from a prompt or from standard input."""
     body = {"name": name, "role": role, "environment": environment, "process": process}
     body["password"] = read_new_password()
-    shared.request_and_print(
-        ApiRequest(f"create the user {name}", "POST", _PATH, body=body, is_repeatable=False)
-    )
+    request = ApiRequest(f"create the user {name}", "POST", _PATH, body=body, is_repeatable=False)
+    with shared.cluster() as cluster:
+        created = cluster.request(request).value
+        print_warnings(cluster, [environment])
+    output.show(created, form=shared.output)
 
 
 @app.command(name="list")

@@ -140,7 +140,11 @@ class ClusterClient:
             if may_have_applied and response.status in _INCONCLUSIVE_STATUSES:
                 problem = {"idempotency_key": call.key, **problem, "definite": False}
             rejection = from_problem(
-                call.action, problem, context=self.context.source, path=call.path
+                call.action,
+                problem,
+                context=self.context.source,
+                path=call.path,
+                uses_token_variable=bool(self.context.bearer),
             )
             if response.value.get("code") not in _FAILOVER_CODES or not is_safe:
                 raise rejection

@@ -91,6 +91,7 @@ _NOUNS: Final = {
     "tokens": "token",
     "users": "user",
     "sessions": "session",
+    "roles": "role",
 }
 """The CLI command group for the first segment of each API path."""
 
@@ -105,6 +106,12 @@ _JOIN_HINTS: Final = dict.fromkeys(
 )
 """Hints for a join request, where these errors refer to the join token and not the API token."""
 
+_TOKEN_VARIABLE_HINTS: Final = {
+    "unauthenticated": (
+        "set MOLECULE_TOKEN to a new token from `molecule token create`, or unset it"
+    ),
+}
+"""Hints for a token from the environment, which signing in would not replace."""
 
 _PROMOTION_HINTS: Final = {
     "invalid_process": (
@@ -115,7 +122,14 @@ _PROMOTION_HINTS: Final = {
 """Hints for a promotion or rollback into an environment that lacks required settings."""
 
 
-def from_problem(action: str, problem: dict[str, Any], *, context: str, path: str = "") -> Failure:
+def from_problem(
+    action: str,
+    problem: dict[str, Any],
+    *,
+    context: str,
+    path: str = "",
+    uses_token_variable: bool = False,
+) -> Failure:
     """Convert the problem document that a node returned for `path` into a `Failure`."""
     findings = problem.get("findings") or ()
     why = "\n".join(_format_finding(finding) for finding in findings) or str(
@@ -123,9 +137,16 @@ def from_problem(action: str, problem: dict[str, Any], *, context: str, path: st
     )
     is_definite = problem.get("definite", False)
     key = problem.get("idempotency_key")
-    hints = _HINTS | _JOIN_HINTS if path == f"{_API}cluster/join" else _HINTS
+    commands = _hint_commands(path)
+    hints = _HINTS | _TOKEN_VARIABLE_HINTS if uses_token_variable else dict(_HINTS)
+    if "permission" not in problem:
+        del hints["forbidden"]  # No permission would help, as with approving one's own request.
+    if not commands:
+        del hints["not_found"], hints["wrong_state"]
+    if path == f"{_API}cluster/join":
+        hints |= _JOIN_HINTS
     if path.endswith(("/promote", "/rollback")):
-        hints = _HINTS | _PROMOTION_HINTS
+        hints |= _PROMOTION_HINTS
     advice = hints.get(str(problem.get("code")), "")
     if not is_definite and advice.startswith("nothing was changed"):
         advice = ""  # The request may have taken effect on a node that was tried earlier.
@@ -140,9 +161,7 @@ def from_problem(action: str, problem: dict[str, Any], *, context: str, path: st
     failure = Failure(
         f"{action}: {problem.get('title', 'refused')}",
         why=why,
-        hint=advice.format(
-            context=context, request=problem.get("request", "?"), **_hint_commands(path)
-        ),
+        hint=advice.format(context=context, request=problem.get("request", "?"), **commands),
         code=ExitCode.FAILED if is_definite else ExitCode.OUTCOME_UNKNOWN,
     )
     failure.problem = str(problem.get("code", ""))
@@ -156,9 +175,11 @@ def from_error(error: MoleculeError) -> Failure:
 
 
 def _hint_commands(path: str) -> dict[str, str]:
-    """Return hint placeholders: the commands that list and show the resource at `path`."""
+    """Return hint placeholders: the commands that list and show the resource at `path`, if any."""
     first, _, rest = path.removeprefix(_API).partition("/")
-    noun = _NOUNS.get(first, "execution")
+    noun = _NOUNS.get(first)
+    if noun is None:
+        return {}
     if rest.startswith("postmortems"):
         command = "molecule cluster postmortem"
         return {"list": command, "show": command, "elsewhere": ""}

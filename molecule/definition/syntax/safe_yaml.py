@@ -283,6 +283,8 @@ def _hint(text: str, line: int, column: int) -> str:
         return "indent with spaces, not tabs"
     if character in {"`", "@", "%"}:
         return f"put quotes around a string that starts with {character}"
+    if line_text[: column - 1].endswith("*"):
+        return "put quotes around a string that starts with *"
     if character and not character.isprintable():
         return f"remove the non-printable character {ord(character):#04x}"
     return "check the indentation, and put quotes around strings that contain , : # [ ] { or }"

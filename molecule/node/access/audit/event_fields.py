@@ -49,6 +49,14 @@ _PROMOTION_DECISIONS: Final = (
     promotions.WITHDRAW_PROMOTION,
 )
 _ROW_OPERATIONS: Final = (operations.GET_ROW, operations.PUT_ROW, operations.DELETE_ROW)
+_ACTION_NAMES: Final = {
+    "api_token_create": "token.create",
+    "api_token_revoke": "token.revoke",
+    "user_password": "user.change_password",
+    "session_revoke": "session.revoke",
+    "sign_out": "session.sign_out",
+}
+"""Actions of the changes that any signed-in caller may request, which no permission names."""
 
 
 def is_change(call: ApiCall) -> bool:
@@ -65,6 +73,8 @@ def describe(call: ApiCall, actor: Actor, environment: str) -> c.AuditEvent:
     operation, credentials = call.operation, call.credentials
     # The key of a table row is data.
     target = "/".join(call.name.split("/")[:2]) if operation in _ROW_OPERATIONS else call.name
+    if operation in (roles.CREATE_GRANT, roles.DELETE_GRANT):
+        target = _text(call.arguments.get("subject", ""))
     details = {"owner": actor.owner.subject} if actor.owner else {}
     if is_change(call):
         is_policy = operation.permission.startswith(_POLICY_PERMISSIONS)
@@ -111,7 +121,9 @@ def _versions(view: Mapping[str, Any]) -> str:
 def _action(operation: operations.Operation) -> str:
     if operation.name.endswith("sign_in"):
         return "session.sign_in"
-    return operation.permission if "." in operation.permission else operation.name
+    if "." in operation.permission:
+        return operation.permission
+    return _ACTION_NAMES.get(operation.name, operation.name)
 
 
 def _text(value: object) -> str:

@@ -60,7 +60,9 @@ class IdentityDirectory:
         if secret.startswith(SESSION_PREFIX):
             raise Unauthenticated("the session has expired or was ended; sign in again")
         if resolved is not None:
-            raise Unauthenticated(f"the API token {resolved[0].name} has expired")
+            raise Unauthenticated(
+                f"the API token {resolved[0].name} has expired", refused_user=resolved[0].subject
+            )
         raise Unauthenticated("the API token was revoked, or is not valid for this cluster")
 
     def user_actor(self, name: str, groups: Sequence[str] = ()) -> Actor:

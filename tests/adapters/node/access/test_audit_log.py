@@ -11,7 +11,7 @@ import pytest
 from molecule.access.grants import Right
 from molecule.access.policy import ADMIN, Actor, ActorKind
 from molecule.model import operations
-from molecule.model.access_operations import audit, identity
+from molecule.model.access_operations import audit, identity, roles
 from molecule.model.errors import (
     ApprovalRequired,
     Conflict,
@@ -213,6 +213,26 @@ async def test_denied_submissions_and_waits_are_recorded(site):
     submission, wait = await site.records(actor="user:ben", outcome="denied")
     assert (submission["action"], submission["environment"]) == ("execution.submit", ENVIRONMENT)
     assert (wait["action"], wait["target"]) == ("execution.read", "e")
+
+
+@pytest.mark.parametrize("operation", [roles.CREATE_GRANT, roles.DELETE_GRANT])
+async def test_the_target_of_a_grant_is_its_subject(site, operation):
+    await site.call(operation, subject="group:support", role="viewer")
+    assert [record["target"] for record in await site.records()] == ["group:support"] * 2
+
+
+async def test_changes_that_need_no_permission_have_dotted_actions(site):
+    actions = {
+        "api_token_create": "token.create",
+        "api_token_revoke": "token.revoke",
+        "user_password": "user.change_password",
+        "session_revoke": "session.revoke",
+        "sign_out": "session.sign_out",
+    }
+    for operation in vars(identity).values():
+        if isinstance(operation, operations.Operation) and operation.name in actions:
+            await site.call(operation, "ci")
+    assert {each["operation"]: each["action"] for each in await site.records()} == actions
 
 
 async def view_row(site, bearer="anna"):
