@@ -8,7 +8,7 @@ from molecule.access import policy
 from molecule.access.grants import Grant
 from molecule.access.policy import ADMIN, Actor, ActorKind
 from molecule.model.access_operations import identity
-from molecule.model.errors import AlreadyExists, Forbidden, NotFound
+from molecule.model.errors import AlreadyExists, Conflict, Forbidden, NotFound
 from molecule.model.naming.bearer_secrets import SECRET_BYTES, TOKEN_PREFIX, secret_digest
 from molecule.model.operations import NoArguments
 from molecule.node.access.identity import validation
@@ -20,6 +20,8 @@ from molecule.node.access.roles.validation import check_delegation
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
 from molecule.wire.v1 import commands_pb2 as c
 
+TOKENS_PER_USER_MAX: Final = 1_000
+"""Keeps one user from using up the token records, which the whole cluster shares."""
 _KEEP_EXPIRED_MS: Final = 30 * 86_400_000
 """How long an expired token stays listed, so that its users learn why it stopped working."""
 
@@ -51,6 +53,11 @@ class TokenApi:
                 f"`molecule token revoke {name}`"
             )
         owner = "" if actor == ADMIN else actor.name
+        if owner and self._count_others(owner, name) >= TOKENS_PER_USER_MAX:
+            raise Conflict(
+                f"user {owner} has {TOKENS_PER_USER_MAX} API tokens, including expired ones; "
+                "first remove some with `molecule token revoke`"
+            )
         user = self._records.get(USERS, owner)
         secret = TOKEN_PREFIX + secrets.token_urlsafe(SECRET_BYTES)
         token = ApiToken(
@@ -103,6 +110,13 @@ class TokenApi:
         await self._records.commit(call.actor, changes, within_s=call.within_s)
         await call.wait_until_visible()
         return {**self._view(name, token), "state": "revoked"}
+
+    def _count_others(self, owner: str, name: str) -> int:
+        """Return how many listed tokens `owner` has besides the one called `name`."""
+        return sum(
+            token.owner == owner and other != name and self._records.version(TOKENS, other) > 0
+            for other, token in self._records.all(TOKENS).items()
+        )
 
     def _view(self, name: str, token: ApiToken) -> View:
         return {

@@ -18,7 +18,7 @@ from molecule.model.operations import ReadOperation
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.authentication import Authenticator
 from molecule.node.access.authorizer import Authorizer
-from molecule.node.access.identity import throttle
+from molecule.node.access.identity import throttle, tokens
 from molecule.node.access.identity.directory import IdentityDirectory
 from molecule.node.access.identity.password_check import PasswordCheck
 from molecule.node.access.identity.passwords import PasswordHasher
@@ -159,6 +159,17 @@ async def test_a_token_has_only_its_scope_until_it_expires(node):
     assert [item["state"] for item in (await node.send("GET /tokens"))["items"]] == ["expired"]
     await node.token("ci", role="viewer")
     assert "revoked" in await node.refuses(secret)
+
+
+async def test_one_user_cannot_use_up_the_token_records(node, monkeypatch):
+    monkeypatch.setattr(tokens, "TOKENS_PER_USER_MAX", 1)
+    anna = await node.user("anna", role="viewer")
+    await node.token("ci", role="viewer")
+    await node.token("first", anna, role="viewer")
+    refused = await node.send("POST /tokens", anna, name="second", role="viewer", status=409)
+    assert "molecule token revoke" in refused["detail"]
+    await node.send("DELETE /tokens/first", anna)
+    await node.token("second", anna, role="viewer")
 
 
 async def test_no_secret_is_stored_or_shown_again(node):
