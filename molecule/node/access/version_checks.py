@@ -38,7 +38,8 @@ def require_version_choice(
     for deployment in state.deployments.values():
         if deployment.process != process or target.environment not in ("", deployment.environment):
             continue
-        if version_id in (deployment.version, *(former.version for former in deployment.former)):
+        former = (item.version for item in deployment.former)
+        if version_id in (deployment.version, deployment.replaced, *former):
             continue
         policy.require(
             actor, operations.APPLY.permission, Resource(deployment.environment, process)

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 
 import orjson
 
+from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.rules import placement
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
@@ -159,6 +160,8 @@ class VersionActions:
             )
         target = target or active.former[0].version
         version = find_version(state, name, target)
+        resource = Resource(active.environment, name)
+        version_checks.require_version_choice(actor, state, resource, version.id)
         reason = change_reason.read(fields, self._limits)
         activation = _Activation(
             active.environment, version, active, reason, "rollback", files or {}

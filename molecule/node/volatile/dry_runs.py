@@ -9,8 +9,10 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.handlers import volatile_execution_commands
+from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model import operations
 from molecule.model.document import Document
 from molecule.model.encoding import lossless_json, payload
@@ -39,12 +41,14 @@ class DryRuns:
         self,
         *,
         node: str,
+        state: Callable[[], ClusterState],
         submitter: Submitter,
         host: VolatileHost,
         records: VolatileRecorder,
         cluster_time_ms: Callable[[], int],
     ) -> None:
         self._node = node
+        self._state = state
         self._submitter = submitter
         self._host = host
         self._records = records
@@ -64,6 +68,8 @@ class DryRuns:
             version=str(fields.get("version") or ""),
         )
         deployment, version = self._submitter.find_deployment(request)
+        target = Resource(deployment.environment, process)
+        version_checks.require_version_choice(actor, self._state(), target, version.id)
         version_checks.require_version_connections(actor, deployment.environment, version)
         documents = [
             Document(DocumentId(str(at)), value) for at, value in enumerate(fields["documents"])

@@ -74,6 +74,7 @@ class VolatileComponents:
         """Construct the handler for dry runs."""
         return DryRuns(
             node=self._config.id,
+            state=lambda: self._replica.state,
             submitter=submitter,
             host=self._host,
             records=self._records,

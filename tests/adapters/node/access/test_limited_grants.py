@@ -179,3 +179,19 @@ async def test_deploying_needs_the_use_of_each_connection(node):
     promotion = {"from_environment": "dev", "environment": "prod"}
     with pytest.raises(Forbidden, match=message):
         await site.versions.promote(without, "orders", promotion, within_s=WITHIN_S)
+
+
+async def test_the_permission_to_roll_back_covers_only_the_environments_own_versions(node):
+    site, operator = Site(node), user("viewer", "*", "*", Right(("process.rollback",)))
+    first = await site.apply("prod")
+    second = await site.apply("prod", greet=GREET.replace("Hello", "Hi"))
+    foreign = await site.apply(greet=GREET.replace("Hello", "Hey"))
+
+    async def roll_back(versions):
+        fields = {"environment": "prod", "version": versions["greet"]}
+        return await site.versions.roll_back(operator, "greet", fields, within_s=WITHIN_S)
+
+    with pytest.raises(Forbidden, match=r"process\.apply for process greet"):
+        await roll_back(foreign)
+    for versions in (first, second):
+        assert (await roll_back(versions))["version"] == versions["greet"]

@@ -7,12 +7,13 @@ from typing import Any
 import orjson
 import pytest
 
+from molecule.access.grants import Right
 from molecule.access.policy import ADMIN
 from molecule.config import Limits
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.model.effect import ErrorClass
-from molecule.model.errors import InvalidInput, StepError, Unavailable
+from molecule.model.errors import Forbidden, InvalidInput, StepError, Unavailable
 from molecule.model.settings.gate_policy import GatePolicy
 from molecule.node.clocks.cluster_clock import boottime_us
 from molecule.node.submission.submitter import Submitter
@@ -22,14 +23,16 @@ from molecule.node.volatile.local_runner import VolatileHost
 from molecule.node.workers.request_handler import WorkerStateReader
 from molecule.rehearsal import dry_run
 from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import Services
 from molecule.worker.node_client.cluster_clock import ClusterClock
 from molecule.worker.runtime.process_cache import OpenedProcess
 from molecule.worker.runtime.step_executor import StepExecutor
 from molecule.worker.services import node_requests
+from tests.adapters.node.access.callers import user
 from tests.adapters.node.gateway_fixture import GatewayFixture
-from tests.adapters.node.one_node import OneNode, one_node
+from tests.adapters.node.one_node import PACKAGE, OneNode, one_node
 from tests.fakes import target as fake_target
 from tests.fakes.executions import a_process
 from tests.fakes.node_side import HeldLease, OnePackage, _TargetClient
@@ -77,6 +80,7 @@ class Node:
         )
         self.dry_runs = DryRuns(
             node="n1",
+            state=lambda: node.state,
             submitter=submits,
             host=host,
             records=self.records,
@@ -294,3 +298,14 @@ async def test_rows_that_are_given_stand_for_the_real_ones(node: Node) -> None:
     assert (await node.run({"n": "A1"}))["documents"] == [{"left": 5}]
     given = {"stock": {"A1": {"left": 0}}}
     assert (await node.run({"n": "A1"}, tables=given))["documents"] == [{"left": 0}]
+
+
+async def test_a_dry_run_of_a_version_that_the_environment_never_had_needs_apply(node: Node):
+    stored = c.PutVersion(process="orders", version="abcdef", package=c.Payload(inline=PACKAGE))
+    await node.node.commit_command(put_version=stored)
+    tester = user("viewer", "*", "*", Right(("process.dry_run",)))
+    fields = {"documents": [{}], "version": "abcdef"}
+    with pytest.raises(Forbidden, match=r"process\.apply for process orders"):
+        await node.dry_runs.run(tester, "orders", fields, wait_ms=30_000)
+    report = await node.dry_runs.run(user("designer"), "orders", fields, wait_ms=30_000)
+    assert report["version"] == "abcdef"
