@@ -176,7 +176,7 @@ def build(
     # The last middleware added is the outermost, so rejected requests also get an id and metrics.
     app.add_middleware(HeadAsGetMiddleware, exclude_prefix=handler.PREFIX)
     app.add_middleware(LargeBodyAuthMiddleware, node_client=node_client, limits=limits)
-    app.add_middleware(SessionCookieMiddleware)
+    app.add_middleware(SessionCookieMiddleware, node_client=node_client)
     app.add_middleware(UnhandledErrorMiddleware)
     app.add_middleware(ConcurrencyLimitMiddleware, requests_max=limits.http_requests_max)
     if spans is not None:

@@ -5,21 +5,27 @@ must also send a CSRF token in a header. The token is derived from the session's
 gateway can check it, and a page on another origin can neither read nor compute it.
 """
 
+import contextlib
 import hmac
+from dataclasses import replace
 from typing import Final
 
 from starlette.requests import Request
 from starlette.responses import Response
 from starlette.types import ASGIApp, Receive, Scope, Send
 
+from molecule.api.http.api_context import request_caller
+from molecule.api.http.node_client import NodeClient, build_read_request
 from molecule.api.http.problems import problem_from_error
-from molecule.model.errors import Forbidden
+from molecule.model.access_operations import audit
+from molecule.model.errors import Forbidden, MoleculeError
 from molecule.model.naming.bearer_secrets import SESSION_PREFIX
 
 COOKIE_PREFIX: Final = "__Host-molecule-"
 """Starts the name of every cookie of the API. A process can neither read nor set these."""
 COOKIE: Final = f"{COOKIE_PREFIX}session"
 CSRF_HEADER: Final = "molecule-csrf-token"
+_REPORT_WAIT_S: Final = 1.0
 _API: Final = "/api/v1/"
 _SIGN_IN_PATHS: Final = ("/api/v1/auth/login", "/api/v1/auth/oidc")
 """Prefixes of the paths that ignore the cookie, so that an ended session cannot block a sign-in."""
@@ -46,8 +52,8 @@ def without_api_cookies(header: str) -> str:
 class SessionCookieMiddleware:
     """ASGI middleware that presents the session cookie to the API routes as a bearer token."""
 
-    def __init__(self, app: ASGIApp) -> None:
-        self._app = app
+    def __init__(self, app: ASGIApp, node_client: NodeClient) -> None:
+        self._app, self._node_client = app, node_client
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Handle one ASGI request."""
@@ -56,6 +62,7 @@ class SessionCookieMiddleware:
             sent = Request(scope).headers.get(CSRF_HEADER, "").encode()
             is_safe = scope["method"] in _SAFE_METHODS
             if not is_safe and not hmac.compare_digest(sent, csrf_token(secret).encode()):
+                await self._report_refusal(Request(scope), secret)
                 error = Forbidden(
                     f"the header {CSRF_HEADER} is missing or wrong; send the `csrf_token` that "
                     "GET /api/v1/auth/whoami returns"
@@ -65,6 +72,18 @@ class SessionCookieMiddleware:
                 return
             scope["headers"] = [*scope["headers"], (b"authorization", f"Bearer {secret}".encode())]
         await self._app(scope, receive, send)
+
+    async def _report_refusal(self, request: Request, secret: str) -> None:
+        """Have the node process record the refusal in the audit log."""
+        # The rest of the path may contain data, such as the key of a table row.
+        resource = request.scope["path"].removeprefix(_API).partition("/")[0]
+        report = build_read_request(
+            audit.REPORT_CSRF_REFUSAL,
+            f"{request.method} /{resource}",
+            caller=replace(request_caller(request), bearer=secret, reason=""),
+        )
+        with contextlib.suppress(MoleculeError):
+            await self._node_client.read(report, timeout_s=_REPORT_WAIT_S)
 
 
 def _cookie_secret(scope: Scope) -> str:

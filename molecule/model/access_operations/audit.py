@@ -3,7 +3,7 @@
 from typing import Final
 
 from molecule.model.operation_scopes import Scope
-from molecule.model.operations import ReadOperation
+from molecule.model.operations import SIGNED_IN, ReadOperation
 
 OUTCOMES: Final = ("started", "succeeded", "pending", "failed", "denied", "unknown")
 
@@ -11,3 +11,5 @@ LIST_AUDIT = ReadOperation("audit", permission="audit.list", scope=Scope.FILTERE
 # The chain spans all environments, so only the whole log can be verified.
 VERIFY_AUDIT = ReadOperation("audit_verify", permission="audit.verify", redact=False)
 EXPORT_AUDIT = ReadOperation("audit_export", permission="audit.export", redact=False)
+# The gateway checks CSRF tokens itself, and reports a refusal so that it is recorded.
+REPORT_CSRF_REFUSAL = ReadOperation("csrf_check", permission=SIGNED_IN)

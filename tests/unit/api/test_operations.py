@@ -58,7 +58,7 @@ async def test_every_operation_has_a_route(sent: list[Any]) -> None:
     """Listeners are undocumented routes; tests/unit/api/ingress covers their two operations."""
     reads = {call.resource for call in sent if isinstance(call, ReadRequest)}
     actions = {call.action for call in sent if isinstance(call, ActRequest)}
-    assert reads | {operations.LIST_LISTENERS.name} == set(READS)
+    assert reads | {operations.LIST_LISTENERS.name, "csrf_check"} == set(READS)
     assert actions | {operations.AUTHENTICATE_LISTENER_REQUEST.name} == set(ACTIONS)
 
 

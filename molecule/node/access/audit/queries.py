@@ -14,7 +14,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.access_operations import audit
 from molecule.model.encoding import audit_chain
 from molecule.model.encoding.audit_chain import AuditChain, BrokenChain, ChainVerifier, Link
-from molecule.model.errors import Conflict, InvalidInput, MoleculeError, Unavailable
+from molecule.model.errors import Conflict, Forbidden, InvalidInput, MoleculeError, Unavailable
 from molecule.node.access.audit.writer import AuditWriter, is_enabled
 from molecule.node.access.request_guard import current_caller
 from molecule.node.operation_handlers import View, handles_read
@@ -107,6 +107,11 @@ class AuditQueries:
             "items": [audit_chain.decode(row) for row in await self._read(chain, after + 1, last)],
             "next": str(last) if last < chain.last else None,
         }
+
+    @handles_read(audit.REPORT_CSRF_REFUSAL)
+    async def deny_csrf(self, _name: str, _query: Mapping[str, str]) -> View:
+        """Raise `Forbidden`, which the request guard records like any other denial."""
+        raise Forbidden("the CSRF token is missing or wrong")
 
     async def _chain(self, query: Mapping[str, str]) -> AuditChain:
         """Return the ends of the chain, as current as a majority can confirm within a second."""

@@ -278,6 +278,15 @@ async def test_a_stopping_node_commits_outcomes_denials_and_counts(site, monkeyp
     assert site.node.state.audit.last == 4
 
 
+async def test_a_csrf_refusal_is_recorded(site):
+    with pytest.raises(Forbidden):
+        await site.call(
+            audit.REPORT_CSRF_REFUSAL, handle=lambda _: site.audit.queries.deny_csrf("", {})
+        )
+    (record,) = await site.records(actor="anna")
+    assert (record["action"], record["outcome"]) == ("csrf_check", "denied")
+
+
 async def test_a_denied_scrape_is_recorded(site):
     request = d.ReadRequest(
         resource=operations.GET_METRICS.name,

@@ -77,6 +77,7 @@ class Node:
         self._actions = ActionRouter(owners, barrier=barrier, read=None)
         self._reads = find_handlers(ReadOperation, owners)
         self.http = None
+        self.csrf_refusals = []
 
     async def _catch_up(self):
         self.barriers += 1
@@ -88,6 +89,9 @@ class Node:
         return SimpleNamespace(outcomes=self.replica.commit(*commands).outcomes)
 
     async def read(self, request, **_options):
+        if request.resource == "csrf_check":
+            self.csrf_refusals.append((request.credentials.bearer, request.id))
+            raise Forbidden("recorded")
         handler, query = self._reads[request.resource], dict(request.query)
         call = ApiCall(handler.operation, request.id, query, request.credentials)
         view = await self._guard.run(call, lambda _: handler.method(request.id, query))
@@ -370,6 +374,7 @@ async def test_a_cookie_needs_the_csrf_token_for_changes(node):
 
     for headers in ({}, {CSRF_HEADER: "0" * 64}):
         assert (await node.http.post("/auth/logout", headers=headers)).status_code == 403
+    assert node.csrf_refusals == [(secret, "POST /auth")] * 2
     assert (await node.http.post("/auth/logout", headers={CSRF_HEADER: csrf})).status_code == 200
     assert COOKIE not in node.http.cookies
     await node.refuses(secret)
