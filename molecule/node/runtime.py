@@ -22,6 +22,7 @@ from molecule.node.access.peer_access import PeerAccess
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.rights_directory import RightsDirectory
 from molecule.node.access.voter_keys import VoterKeys, report_keys
+from molecule.node.access.work_credentials import WorkCredentials
 from molecule.node.agent.graceful_shutdown import GracefulShutdown
 from molecule.node.agent.local_session import LocalSession
 from molecule.node.agent.service import Agent, LeaderSession
@@ -69,6 +70,7 @@ from molecule.rpc.server import PeerServer
 from molecule.telemetry import otlp
 from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.vault.vault import Vault
+from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.peer_pb2_grpc import add_PeerServicer_to_server
 
@@ -318,14 +320,19 @@ class Runtime:
             self._launch, self._gateway_service, workers=self._workers, limits=limits
         )
         listen = config.rpc_listen or config.rpc
-        self._server = PeerServer(listen, self._channels.credentials, limits=limits)
-        self._certificates.register(self._server, is_gone=self._members.is_gone)
         access = PeerAccess(
             state=lambda: self._replica.state,
             addresses=self._addresses,
             catch_up=self._catch_up,
             tests_on=self._leader.tests_on,
+            credentials=WorkCredentials(
+                state=lambda: self._replica.state, read=self._stored_packages.read, limits=limits
+            ),
         )
+        self._server = PeerServer(
+            listen, self._channels.credentials, limits=limits, admit=access.certificate_refusal
+        )
+        self._certificates.register(self._server, is_gone=self._members.is_gone)
         # A replica without a leader may be too far behind to know that a node has rejoined.
         self._links.is_refused = lambda peer: (
             access.is_outsider(peer)
@@ -441,7 +448,7 @@ class Runtime:
         others = [voter for voter in self._addresses.voters if voter != self._config.id]
         # Ask the leader first: it is known to be responsive.
         others.sort(key=lambda voter: voter != self._leader_id())
-        return await self._clients.package_of_any(others, owner, slot)
+        return await self._clients.package_of_any(others, p.PackageRequest(owner=owner, slot=slot))
 
     def _to_worker(self, worker: str, message: w.ToWorker) -> None:
         # Looked up late: the worker links depend on the agent and are built after it.

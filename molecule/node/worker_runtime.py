@@ -156,7 +156,10 @@ class WorkerRuntime:
             on_removed=on_refused,
         )
         packages = PackageCache(
-            read=self._package, environment_digest=lambda _name: "", limits=limits
+            read=self._package,
+            environment_digest=lambda _name: "",
+            limits=limits,
+            read_credentials=self._fetch,
         )
         request_handler = WorkerRequestHandler(
             agent=self._agent,
@@ -215,12 +218,15 @@ class WorkerRuntime:
         return await self._workers.request(request)
 
     async def _package(self, owner: str, slot: str) -> bytes:
+        return await self._fetch(p.PackageRequest(owner=owner, slot=slot))
+
+    async def _fetch(self, request: p.PackageRequest) -> bytes:
         # Ask the leader first: it has the package and is responsive. A frozen voter would use up
         # the whole timeout.
         voters = sorted(
             self._addresses.voters, key=lambda voter: voter != self._leader_watch.leader
         )
-        return await self._clients.package_of_any(voters, owner, slot)
+        return await self._clients.package_of_any(voters, request)
 
     async def _group(self, name: str, token: int) -> w.GroupState:
         leader = self._leader_id()

@@ -8,7 +8,7 @@ Invariant: the identity never comes from a request message.
 
 import re
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from molecule.model.errors import Forbidden, invariant
@@ -29,6 +29,8 @@ class Identity:
     cluster: str
     role: str
     name: str
+    valid_from_ms: int = field(default=0, compare=False)
+    """The start of the validity period of the certificate that a peer presented."""
 
     @property
     def uri(self) -> str:

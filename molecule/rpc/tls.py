@@ -11,9 +11,12 @@ import socket
 import ssl
 import threading
 from collections.abc import Callable
+from dataclasses import replace
+from functools import lru_cache
 from typing import Any, Final
 
 import grpc
+from cryptography import x509
 
 from molecule.model.errors import Forbidden, InvalidConfig, Unavailable
 from molecule.rpc import identity as identities
@@ -112,14 +115,26 @@ def authenticate_peer(
         raise Forbidden(f"{identity.uri} is not a member of cluster {cluster!r}")
     if identity.role != identities.NODE:
         raise Forbidden(f"{identity.uri} is not a node")
+    if certificate_pem := _single_value(auth.get("x509_pem_cert")):
+        identity = replace(identity, valid_from_ms=valid_from_ms(certificate_pem))
     if (reason := admit(identity)) is not None:
         raise Forbidden(f"{identity.uri} was rejected: {reason}")
-    if seen is not None and (certificate_pem := _single_value(auth.get("x509_pem_cert"))):
+    if seen is not None and certificate_pem:
         seen.pop(identity.name, None)
         seen[identity.name] = certificate_pem
         if len(seen) > _SEEN_MAX:
             del seen[next(iter(seen))]
     return identity
+
+
+@lru_cache(maxsize=_SEEN_MAX)
+def valid_from_ms(certificate_pem: bytes) -> int:
+    """Return the start of a certificate's validity period, or 0 if it cannot be parsed."""
+    try:
+        certificate = x509.load_pem_x509_certificate(certificate_pem)
+    except ValueError:
+        return 0
+    return int(certificate.not_valid_before_utc.timestamp()) * 1000
 
 
 def _single_value(values: Any) -> bytes:

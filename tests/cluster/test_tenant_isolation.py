@@ -5,6 +5,7 @@ import json
 import os
 import sys
 from contextlib import asynccontextmanager
+from pathlib import Path
 
 import pytest
 import pytest_asyncio
@@ -12,7 +13,7 @@ import pytest_asyncio
 from molecule.cli.local.serve import load_config
 from molecule.model.errors import Forbidden, StaleToken
 from molecule.node.certificates import node_certificate
-from molecule.rpc import errors
+from molecule.rpc import certificate_signing, errors
 from molecule.rpc.document_service import DocumentsClient
 from molecule.rpc.peer_channels import PeerChannels
 from molecule.wire.v1 import peer_pb2 as p
@@ -189,6 +190,7 @@ async def test_a_worker_node_reads_nothing_of_other_work(pair):
             for owner, slot in (
                 ("environment/trial", "settings"),
                 ("credentials:trial", "sealed"),
+                ("credentials:shop", "sealed"),
                 (execution, "input"),
             ):
                 with pytest.raises(Forbidden, match="no work assigned"):
@@ -203,6 +205,34 @@ async def test_a_worker_node_reads_nothing_of_other_work(pair):
         # The node may read back the result that it wrote, but not the finished work's input.
         reads = await asyncio.gather(*map(documents.get, digests), return_exceptions=True)
         assert {type(read) for read in reads} == {Forbidden, bytes}
+
+
+async def test_a_worker_node_gets_each_credential_with_the_work_that_uses_it(pair):
+    files = {"environments/keyed.yaml": "environment: keyed\nconnections:\n"}
+    for name in ("first", "second"):
+        await pair.put(f"/api/v1/credentials/keyed/{name}-key", {"value": name * 8})
+        files["environments/keyed.yaml"] += f"  {name}: {{credential: {name}-key}}\n"
+        files[f"connections/{name}.yaml"] = f"connection: {name}\nconnector: data\n"
+        files[f"processes/{name}.yaml"] = (
+            f"molecule: 1\nprocess: {name}\n"
+            f"steps: [{{id: sign, type: data.sign, connection: {name}, from: iban}}]\n"
+        )
+    await pair.deployed(files, "keyed")
+
+    async def signed(process):
+        execution = await start(pair, process, "keyed", iban="DE02")
+        shown = await pair.ended(execution)
+        assert (shown["state"], shown["node"]) == ("COMPLETED", "n2")
+        result = (await pair.get(f"/api/v1/executions/{execution}/result")).json()
+        return result | {"execution": None}
+
+    before = await signed("first")
+    assert await signed("second") != before
+    assert await signed("first") == before
+    await pair.put("/api/v1/credentials/keyed/first-key", {"value": "rotated" * 8})
+    tested = await pair.post("/api/v1/connections/keyed/second/test", {})
+    assert [item["result"] for item in tested.json()["items"]] == ["ok", "ok"]
+    assert await signed("first") != before
 
 
 async def test_a_removed_node_is_refused_on_an_open_connection(pair):
@@ -221,3 +251,18 @@ async def test_a_removed_node_is_refused_on_an_open_connection(pair):
         return "removed from the cluster" in pair.log("n2") or None
 
     await wait_for(stopped, "the node to learn of its removal", 60, lambda: pair.log("n2")[-500:])
+
+    request = certificate_signing.create_request("n2")
+    token = (await pair.post("/api/v1/cluster/tokens", {})).json()["token"]
+    _, cluster, _, secret = token.split("_", 3)
+    requests = dict.fromkeys(("node_request", "gateway_request"), request.request_pem.decode())
+    body = {"cluster": cluster, "secret": secret, "node": "n2", **requests}
+    joined = (await pair.post("/api/v1/cluster/join", body)).json()
+    async with as_worker_node(pair) as (peer, _, _):
+        with pytest.raises(Forbidden, match="earlier node named n2"):
+            await ask(peer.Members(p.MembersRequest()))
+    files = load_config(pair.place("n2").config, {}).tls
+    await asyncio.to_thread(Path(files.certificate).write_text, joined["node_certificate"])
+    await asyncio.to_thread(Path(files.key).write_bytes, request.key_pem)
+    async with as_worker_node(pair) as (peer, _, _):
+        assert (await ask(peer.Members(p.MembersRequest()))).leader == "n1"

@@ -14,4 +14,6 @@ class _EveryNode:
 class OpenAccess(PeerAccess):
     def __init__(self):
         addresses = SimpleNamespace(voters=_EveryNode(), learners=())
-        super().__init__(state=ClusterState, addresses=addresses, catch_up=None, tests_on=None)
+        super().__init__(
+            state=ClusterState, addresses=addresses, catch_up=None, tests_on=None, credentials=None
+        )

@@ -71,7 +71,11 @@ def admit_node(state: ClusterState, command: wire.AdmitNode, changes: Changes) -
     changes.dirty.mark("join_tokens", token.digest)
     changes.dirty.mark("admissions", node)
     state.join_tokens[token.digest] = replace(token, used_by=node, request=command.request)
-    state.admissions[node] = Admission(node, command.role, gone=False, at_ms=state.time_ms)
+    earlier = state.admissions.get(node)
+    from_ms = max(earlier.certificates_from_ms, command.certificate_from_ms) if earlier else 0
+    state.admissions[node] = Admission(
+        node, command.role, gone=False, at_ms=state.time_ms, certificates_from_ms=from_ms
+    )
     return Applied()
 
 
@@ -110,11 +114,15 @@ def forget_node(state: ClusterState, command: wire.ForgetNode, changes: Changes)
     changes.dirty.mark("admissions", name)
     changes.nodes[name] = None
     state.nodes.pop(name, None)
+    from_ms = admission.certificates_from_ms if admission is not None else 0
     if not is_banned:
-        state.admissions.pop(name, None)
+        if not from_ms:  # Otherwise the record still keeps a removed node's certificate out.
+            state.admissions.pop(name, None)
         return Applied()
     _prune_removed(state, changes)
-    state.admissions[name] = Admission(name, role, gone=True, at_ms=state.time_ms)
+    state.admissions[name] = Admission(
+        name, role, gone=True, at_ms=state.time_ms, certificates_from_ms=from_ms
+    )
     return Applied()
 
 

@@ -46,6 +46,7 @@ FIELDS: Final[dict[str, int]] = {
     "VersionOptions.requires": 7,
     "PutEnvironment.drivers": 7,
     "Listener.body": 7,
+    "AdmitNode.certificate_from_ms": 7,
     "SubmitExecution.rerun_failed_before_ms": 7,
 }
 """The rules version that added each field to an existing protobuf message, keyed by

@@ -161,7 +161,11 @@ def _load_join_token(state: ClusterState, key: str, value: bytes) -> None:
 def _load_admission(state: ClusterState, key: str, value: bytes) -> None:
     row = state_pb2.AdmissionRow.FromString(value)
     state.admissions[NodeId(key)] = Admission(
-        node=NodeId(row.node), role=row.role, gone=row.gone, at_ms=row.at_ms
+        node=NodeId(row.node),
+        role=row.role,
+        gone=row.gone,
+        at_ms=row.at_ms,
+        certificates_from_ms=row.certificates_from_ms,
     )
 
 

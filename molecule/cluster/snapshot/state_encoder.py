@@ -171,7 +171,11 @@ def _encode_admission(state: ClusterState, key: str) -> bytes | None:
     if admission is None:
         return None
     return state_pb2.AdmissionRow(
-        node=admission.node, role=admission.role, gone=admission.gone, at_ms=admission.at_ms
+        node=admission.node,
+        role=admission.role,
+        gone=admission.gone,
+        at_ms=admission.at_ms,
+        certificates_from_ms=admission.certificates_from_ms,
     ).SerializeToString(deterministic=True)
 
 

@@ -27,3 +27,5 @@ class Admission:
     role: str
     gone: bool
     at_ms: int
+    certificates_from_ms: int = 0
+    """Certificates whose validity starts earlier belong to a removed node of the same name."""

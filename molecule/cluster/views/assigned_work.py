@@ -8,21 +8,31 @@ from molecule.cluster.state.execution import NO_NODE, Execution
 from molecule.model.naming import completion_signals, queue_names
 from molecule.model.naming.ids import ExecutionId, GroupId, NodeId
 from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
 
 
 class Work(NamedTuple):
-    """The process version that a piece of work runs. A notification has only an environment."""
+    """The process version that a piece of work runs. A notification has a route instead."""
 
     environment: str
     process: str
     version: str
+    connection: str = ""
+    """The only connection that the work uses, if it is a connection test."""
+    route: str = ""
+
+    @classmethod
+    def of_test(cls, test: w.TestConnection) -> "Work":
+        """Return the work of a connection test or a notification delivery."""
+        return cls(
+            test.environment, test.process, test.version, test.connection, test.delivery.route
+        )
 
     def needs(self, owner: str, slot: str) -> bool:
-        """Return whether this is the work's package, or its environment's settings or secrets."""
+        """Return whether this is the work's package or its environment's settings."""
         return (owner, slot) in (
             (f"version/{self.process}/{self.version}", "package"),
             (f"environment/{self.environment}", "settings"),
-            (f"credentials:{self.environment}", "sealed"),
         )
 
 

@@ -1,6 +1,6 @@
 """Build views of credentials: metadata for users and encrypted values for workers."""
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from typing import Any
 
 from molecule.cluster.snapshot import credential_rows
@@ -33,8 +33,14 @@ def credential_view(name: CredentialName, record: Credential) -> View:
     }
 
 
-def encrypted_for_workers(state: ClusterState, environment: str) -> w.SealedCredentials:
-    """Return the encrypted credentials that workers need to run work in this environment."""
+def encrypted_for_workers(
+    state: ClusterState, environment: str, only: Container[str] | None = None
+) -> w.SealedCredentials:
+    """Return the encrypted credentials that workers need to run work in this environment.
+
+    Credentials outside `only` are listed without a value, so that workers can tell them from
+    deleted ones.
+    """
     return w.SealedCredentials(
         version=state.credentials_version,
         outbound=outbound_views.stored_list(state, environment),
@@ -43,7 +49,9 @@ def encrypted_for_workers(state: ClusterState, environment: str) -> w.SealedCred
                 environment=environment,
                 name=name.name,
                 version=state.credentials[name].version,
-                sealed=credential_rows.encrypted_value(state.credentials[name]),
+                sealed=credential_rows.encrypted_value(state.credentials[name])
+                if only is None or name.name in only
+                else None,
             )
             for name in sorted(state.credentials)
             if name.environment == environment

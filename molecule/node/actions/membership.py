@@ -32,7 +32,7 @@ from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
-from molecule.rpc import certificate_authorities, certificate_signing, identity
+from molecule.rpc import certificate_authorities, certificate_signing, identity, tls
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 
@@ -183,6 +183,7 @@ class MembershipActions:
             node=node,
             role=role,
             request=hashlib.sha256(b"".join(requests.values())).hexdigest(),
+            certificate_from_ms=tls.valid_from_ms(signed[identity.NODE]),
         )
         await self._propose(c.Command(version=1, admit_node=command), within_s, node=node)
         token_digest = await asyncio.to_thread(Path(config.admin_token_file).read_text, "ascii")

@@ -13,6 +13,7 @@ from molecule.config import Limits
 from molecule.model.errors import DamagedData, MoleculeError, NotFound
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.storage.state_store import StateStore
+from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 
 _log = structlog.get_logger()
@@ -38,6 +39,9 @@ ReadPackage = Callable[[str, str], Awaitable[bytes]]
 """Reads a process package, or an environment's settings or credentials. The arguments are the owner
 (a version or an environment) and the slot, which names the item to read.
 """
+
+ReadCredentials = Callable[[p.PackageRequest], Awaitable[bytes]]
+"""Reads from a voter the credentials that the work named in the request needs."""
 
 
 class StoredPackages:
@@ -132,13 +136,16 @@ class PackageCache:
         limits: Limits,
         credentials_version: Callable[[], int] = lambda: 0,
         catch_up: CatchUpReader | None = None,
+        read_credentials: ReadCredentials | None = None,
     ) -> None:
+        """Create the cache. A worker node passes `read_credentials`, since it may not read all."""
+        self._read_credentials = read_credentials
         self._read = read
         self._catch_up = catch_up
         self._credentials_version = credentials_version
         self._environment_digest = environment_digest
         self._cached_max = limits.packages_cached_max
-        self._cached: dict[tuple[str, str], bytes] = {}
+        self._cached: dict[tuple[str, str | bytes], bytes] = {}
 
     @classmethod
     def for_voter(
@@ -174,10 +181,28 @@ class PackageCache:
         )
         needed.append(w.PutPackage(version=f"environment:{environment}", content=settings))
         if work.credentials_version:
-            owner, version = f"{_CREDENTIALS}{environment}", str(work.credentials_version)
-            encrypted = await self._content(owner, _SEALED, version)
+            owner = f"{_CREDENTIALS}{environment}"
+            encrypted = await self._credentials(owner, work)
             needed.append(w.PutPackage(version=owner, content=encrypted))
         return needed
+
+    async def _credentials(self, owner: str, work: _WorkRequest) -> bytes:
+        version = str(work.credentials_version)
+        if self._read_credentials is None:
+            return await self._content(owner, _SEALED, version)
+        scope = p.CredentialScope(
+            process=work.process, version=work.version, environment_digest=work.environment_digest
+        )
+        if isinstance(work, w.TestConnection):
+            scope.connection, scope.route = work.connection, work.delivery.route
+        key = (f"{owner}/{version}", scope.SerializeToString())
+        if key in self._cached:
+            return self._cached[key]
+        content = await self._read_credentials(
+            p.PackageRequest(owner=owner, slot=_SEALED, scope=scope)
+        )
+        _require_current(owner, _SEALED, version, content)
+        return self._keep(key, content)
 
     def _pin_versions(self, work: _WorkRequest) -> None:
         """Fill in the current settings and credentials versions, unless the sender has set them."""
@@ -204,9 +229,10 @@ class PackageCache:
             if fetched is None:
                 raise
             content = fetched
-        if _is_stale(slot, digest, content):
-            # Do not cache stale content, or it would be used for this digest from now on.
-            raise NotFound(f"this node's copy of {owner} does not match the leader's")
+        _require_current(owner, slot, digest, content)
+        return self._keep(key, content)
+
+    def _keep(self, key: tuple[str, str | bytes], content: bytes) -> bytes:
         while len(self._cached) >= self._cached_max:
             self._cached.pop(next(iter(self._cached)))
         self._cached[key] = content
@@ -232,6 +258,12 @@ def _work_request(message: w.ToWorker) -> _WorkRequest | None:
                 case "test_connection":
                     return request.test_connection
     return None
+
+
+def _require_current(owner: str, slot: str, expected: str, content: bytes) -> None:
+    """Raise `NotFound` for stale content, which would otherwise stay cached under this digest."""
+    if _is_stale(slot, expected, content):
+        raise NotFound(f"this node's copy of {owner} does not match the leader's")
 
 
 def _is_stale(slot: str, expected: str, content: bytes) -> bool:

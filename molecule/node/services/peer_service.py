@@ -84,8 +84,6 @@ class PeerService(peer_pb2_grpc.PeerServicer):
 
     def _caller(self) -> str:
         """Return the calling node. Raises `Forbidden` if it was removed from the cluster."""
-        # Known limit: peers are identified by name, not by certificate fingerprint. A node that
-        # left and rejoined under the same name can still use its old certificate.
         node = identity.caller().name
         if self._is_gone(node):
             raise Forbidden(f"{node} was removed from the cluster; it can rejoin with a join token")
@@ -116,31 +114,29 @@ class PeerService(peer_pb2_grpc.PeerServicer):
                 self._membership.check_api_sender(node)
         if not commands or not all(command.HasField("register_node") for command in commands):
             self._caller()
+        self._access.require_certificate(identity.caller())
         self._access.check_commands(node, commands)
-        results = await self._proposer.propose_all([list(g.commands) for g in request.groups])
-        visible = (
-            self._access.visible_result(node, group.commands, result)
-            for group, result in zip(request.groups, results, strict=False)
-        )
-        return p.ProposeReply(groups=[wire_conversion.result_to_wire(result) for result in visible])
+        groups = [list(group.commands) for group in request.groups]
+        results = await self._access.propose(node, groups, self._proposer.propose_all)
+        return p.ProposeReply(groups=[wire_conversion.result_to_wire(result) for result in results])
 
     # gRPC also accepts a coroutine that writes to the context.
     async def Session(  # type: ignore[override]  # noqa: N802
         self, request_iterator: AsyncIterator[p.FromAgent], context: Any
     ) -> None:
         """Serve an agent's session until the node is removed. Only the leader accepts it."""
-        node = self._caller()
+        node, peer = self._caller(), identity.caller()
         is_notified = False
 
         async def read() -> AsyncIterator[p.FromAgent]:
             async for message in request_iterator:
-                if is_notified:
+                if is_notified or self._access.certificate_refusal(peer):
                     return
                 yield message
 
         async def write(messages: Sequence[p.ToAgent]) -> None:
             nonlocal is_notified
-            if self._is_gone(node):
+            if self._is_gone(node) or self._access.certificate_refusal(peer):
                 # An empty reply makes the agent register again, and so learn of its removal.
                 messages = [
                     p.ToAgent(heartbeat=p.HeartbeatReply(number=beat.number, epoch=beat.epoch))
@@ -185,6 +181,9 @@ class PeerService(peer_pb2_grpc.PeerServicer):
 
     async def Package(self, request: p.PackageRequest, _context: Any) -> p.PackageReply:  # noqa: N802
         """Return the packaged files of a process version, or the settings of an environment."""
+        if request.HasField("scope"):
+            content = await self._access.read_credentials(self._caller(), request)
+            return p.PackageReply(content=content)
         await self._access.require_package(self._caller(), request.owner, request.slot)
         return p.PackageReply(content=await self._handlers.package(request.owner, request.slot))
 
@@ -329,15 +328,14 @@ class PeerClients:
             )
         return reply
 
-    async def package(self, node: str, owner: str, slot: str) -> bytes:
+    async def package(self, node: str, request: p.PackageRequest) -> bytes:
         """Fetch a packaged process version or an environment's settings from the voter `node`."""
-        request = p.PackageRequest(owner=owner, slot=slot)
         within_s = self._limits.document_get_ms_max / 1000
         with errors.translate_errors():
             reply = await self._stub(node).Package(request, timeout=within_s)
         return bytes(reply.content)
 
-    async def package_of_any(self, voters: Iterable[str], owner: str, slot: str) -> bytes:
+    async def package_of_any(self, voters: Iterable[str], request: p.PackageRequest) -> bytes:
         """Fetch a packaged process version or an environment's settings from any voter.
 
         The voters are tried in order. If none has it, the last error is raised.
@@ -345,7 +343,7 @@ class PeerClients:
         refused: MoleculeError = NoLeader("no other voter is known")
         for voter in voters:
             try:
-                return await self.package(voter, owner, slot)
+                return await self.package(voter, request)
             except MoleculeError as error:
                 refused = error
         raise refused

@@ -1042,12 +1042,15 @@ class AdmitNode(_message.Message):
     NODE_FIELD_NUMBER: _builtins.int
     ROLE_FIELD_NUMBER: _builtins.int
     REQUEST_FIELD_NUMBER: _builtins.int
+    CERTIFICATE_FROM_MS_FIELD_NUMBER: _builtins.int
     digest: _builtins.str
     """Digest of the join token."""
     node: _builtins.str
     role: _builtins.str
     request: _builtins.str
     """Digest of the certificate signing request."""
+    certificate_from_ms: _builtins.int
+    """Start of the validity of the certificate issued for this join; 0 if none was issued."""
     def __init__(
         self,
         *,
@@ -1055,10 +1058,11 @@ class AdmitNode(_message.Message):
         node: _builtins.str = ...,
         role: _builtins.str = ...,
         request: _builtins.str = ...,
+        certificate_from_ms: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["digest", b"digest", "node", b"node", "request", b"request", "role", b"role"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["certificate_from_ms", b"certificate_from_ms", "digest", b"digest", "node", b"node", "request", b"request", "role", b"role"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -1032,22 +1032,63 @@ class PackageRequest(_message.Message):
 
     OWNER_FIELD_NUMBER: _builtins.int
     SLOT_FIELD_NUMBER: _builtins.int
+    SCOPE_FIELD_NUMBER: _builtins.int
     owner: _builtins.str
     """Owner of the payload row: version/PROCESS/VERSION or environment/NAME."""
     slot: _builtins.str
+    @_builtins.property
+    def scope(self) -> Global___CredentialScope:
+        """Set by a worker node that asks for credentials."""
+
     def __init__(
         self,
         *,
         owner: _builtins.str = ...,
         slot: _builtins.str = ...,
+        scope: Global___CredentialScope | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["scope", b"scope"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["owner", b"owner", "slot", b"slot"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["owner", b"owner", "scope", b"scope", "slot", b"slot"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___PackageRequest: _TypeAlias = PackageRequest  # noqa: Y015
+
+@_typing.final
+class CredentialScope(_message.Message):
+    """The work for which a worker node needs credentials."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    PROCESS_FIELD_NUMBER: _builtins.int
+    VERSION_FIELD_NUMBER: _builtins.int
+    ENVIRONMENT_DIGEST_FIELD_NUMBER: _builtins.int
+    CONNECTION_FIELD_NUMBER: _builtins.int
+    ROUTE_FIELD_NUMBER: _builtins.int
+    process: _builtins.str
+    version: _builtins.str
+    environment_digest: _builtins.str
+    connection: _builtins.str
+    """Set for a connection test."""
+    route: _builtins.str
+    """Set for a notification delivery, which has no process."""
+    def __init__(
+        self,
+        *,
+        process: _builtins.str = ...,
+        version: _builtins.str = ...,
+        environment_digest: _builtins.str = ...,
+        connection: _builtins.str = ...,
+        route: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["connection", b"connection", "environment_digest", b"environment_digest", "process", b"process", "route", b"route", "version", b"version"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___CredentialScope: _TypeAlias = CredentialScope  # noqa: Y015
 
 @_typing.final
 class PackageReply(_message.Message):

@@ -1666,10 +1666,12 @@ class AdmissionRow(_message.Message):
     ROLE_FIELD_NUMBER: _builtins.int
     GONE_FIELD_NUMBER: _builtins.int
     AT_MS_FIELD_NUMBER: _builtins.int
+    CERTIFICATES_FROM_MS_FIELD_NUMBER: _builtins.int
     node: _builtins.str
     role: _builtins.str
     gone: _builtins.bool
     at_ms: _builtins.int
+    certificates_from_ms: _builtins.int
     def __init__(
         self,
         *,
@@ -1677,10 +1679,11 @@ class AdmissionRow(_message.Message):
         role: _builtins.str = ...,
         gone: _builtins.bool = ...,
         at_ms: _builtins.int = ...,
+        certificates_from_ms: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["at_ms", b"at_ms", "gone", b"gone", "node", b"node", "role", b"role"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["at_ms", b"at_ms", "certificates_from_ms", b"certificates_from_ms", "gone", b"gone", "node", b"node", "role", b"role"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -5,7 +5,7 @@ A credential is decrypted only when a client is created.
 Invariant: the redactor learns each secret before any other code receives it.
 """
 
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from functools import partial
 from typing import Final, Protocol
@@ -103,29 +103,43 @@ class Credentials:
         self._vault = vault or NoVault()
         self.redactor = redactor or Redactor()
         self.on_node = on_node or NodeSecrets()
-        self._encrypted: dict[str, Mapping[str, w.SealedCredential]] = {}
+        self._encrypted: dict[str, dict[str, w.SealedCredential]] = {}
         self._newest: dict[str, int] = {}
+        self._received: dict[str, dict[str, int]] = {}
+        """For each existing credential, the version of the update that last had its value."""
         self._guards: dict[str, OutboundGuard] = {}
         self.expiries: dict[tuple[str, str], float | None] = {}
         """The expiry of each secret as Unix time, by environment and reference; None if unknown."""
 
     def put(self, environment: str, content: bytes) -> None:
-        """Replace an environment's credentials with an encoded `SealedCredentials`, unless older.
+        """Merge an encoded `SealedCredentials` into an environment's credentials.
 
-        Credentials arrive with orders, and an order may be delayed until after newer ones.
+        Credentials arrive with orders, and an order may be delayed until after newer ones. On a
+        worker node, an update lists all names but has only the values that its order needs.
         """
         update = w.SealedCredentials.FromString(content)
         self.outbound(environment).update(update.version, update.outbound)
+        received = self._received.get(environment, {})
         if update.version >= self._newest.get(environment, _MISSING):
             self._newest[environment] = update.version
-            before = self._encrypted.get(environment, {})
-            now = self._encrypted[environment] = {
-                credential.name: credential for credential in update.credentials
+            received = self._received[environment] = {
+                listed.name: received.get(listed.name, _MISSING) for listed in update.credentials
             }
-            for name in before:
-                if name not in now or now[name].version != before[name].version:
-                    # This version is no longer used, so its expiry must not raise an alert.
-                    self.expiries.pop((environment, name), None)
+        before = self._encrypted.get(environment, {})
+        now = {name: credential for name, credential in before.items() if name in received}
+        for credential in update.credentials:
+            name = credential.name
+            if (
+                credential.HasField("sealed")
+                and name in received
+                and update.version >= received[name]
+            ):
+                now[name], received[name] = credential, update.version
+        self._encrypted[environment] = now
+        for name in before:
+            if name not in now or now[name].version != before[name].version:
+                # This version is no longer used, so its expiry must not raise an alert.
+                self.expiries.pop((environment, name), None)
 
     def outbound(self, environment: str) -> OutboundGuard:
         """Return the guard with the environment's allow list, which arrives with credentials."""

@@ -4,11 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.model.errors import Forbidden
 from molecule.model.naming.queue_names import query_name
 from molecule.node.access.peer_access import PeerAccess
-from molecule.node.replication.proposer import GroupResult
+from molecule.rpc.identity import Identity
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from tests.unit.cluster.builders import ENVIRONMENT, Replica, stored
@@ -25,6 +24,7 @@ def access_to(replica, *, on_catch_up=lambda: None, tests=()):
         addresses=SimpleNamespace(voters=("n1",), learners=()),
         catch_up=catch_up,
         tests_on=lambda _node: tests,
+        credentials=None,
     )
 
 
@@ -49,11 +49,11 @@ async def test_documents_of_other_work_are_refused_until_the_node_uploads_the_sa
 
 
 async def test_a_lagging_voter_catches_up_before_it_refuses(replica):
-    credentials = (f"credentials:{ENVIRONMENT}", "sealed")
+    settings = (f"environment/{ENVIRONMENT}", "settings")
     with pytest.raises(Forbidden):
-        await access_to(replica).require_package("w1", *credentials)
+        await access_to(replica).require_package("w1", *settings)
     lagging = access_to(replica, on_catch_up=lambda: replica.start("own", "w1"))
-    await lagging.require_package("w1", *credentials)
+    await lagging.require_package("w1", *settings)
 
 
 async def test_a_connection_test_opens_only_its_own_version(replica):
@@ -83,14 +83,28 @@ def test_commands_must_belong_to_the_nodes_own_work(replica):
             access.check_commands("w1", [command])
 
 
-def test_token_commands_return_credentials_only_for_the_nodes_environments(replica):
-    replica.start("own", "w1")
-    commands = [c.Command(lock_tokens={"environment": name}) for name in (ENVIRONMENT, "other")]
-    secret = Applied(0, {"value": "encrypted"})
-    result = access_to(replica).visible_result("w1", commands, GroupResult(1, (secret, secret)))
-    assert result.outcomes == (secret, Rejected("unknown_credential"))
-
-
 def test_only_known_worker_nodes_are_kept_out_of_raft(replica):
     access = access_to(replica)
     assert [node for node in ("n1", "w1", "joining") if access.is_outsider(node)] == ["w1"]
+
+
+def remove_and_admit(replica, token, *, removed_by="token", **fields):
+    replica.say(forget_node={"node": "w1", "actor": {"kind": removed_by}})
+    replica.say(create_join_token={"digest": token, "role": "voter", "lifetime_ms": 60_000})
+    replica.say(
+        admit_node={"digest": token, "node": "w1", "role": "voter", "request": "r", **fields}
+    )
+
+
+def test_joining_under_a_removed_nodes_name_does_not_revive_its_certificate(replica):
+    old, new = (Identity("c", "node", "w1", from_ms) for from_ms in (1_000, 2_000))
+    access = access_to(replica)
+    remove_and_admit(replica, "first", certificate_from_ms=2_000)
+    access.require_certificate(new)
+    with pytest.raises(Forbidden, match="earlier node named w1"):
+        access.require_certificate(old)
+
+    # `cluster admit` issues no certificate: a replacement server uses the keys of the last one.
+    remove_and_admit(replica, "second")
+    replica.say(forget_node={"node": "w1", "actor": {"kind": "node"}})
+    assert [bool(access.certificate_refusal(peer)) for peer in (old, new)] == [True, False]
