@@ -1,5 +1,6 @@
 """With a master key from Vault, an encrypted environment's payloads appear in no file."""
 
+import asyncio
 import shutil
 
 import pytest
@@ -33,6 +34,9 @@ connections:
 
 
 class VaultCluster(Cluster):
+    async def apply(self):
+        """Skip the shared test processes, which this test does not run."""
+
     async def start_all(self):
         key_file = self.local.files.folder / "master.key"
         if not key_file.read_text().startswith("vault:"):
@@ -109,10 +113,12 @@ async def test_a_marker_is_in_no_file_after_a_failover_a_restart_and_a_restore(
             await cluster.kill(*NODES)
             assert holding(tmp_path, *forms(MARKER), *forms(KV_SECRET)) == []
 
-            place = cluster.place("n1")
-            await offline("inspect", "--data", place.data, "--config", place.config)
-            shutil.rmtree(place.data)
-            await offline("restore", backup, "--config", place.config, "--latest")
+            restored, inspected = cluster.place("n1"), cluster.place("n2")
+            shutil.rmtree(restored.data)
+            await asyncio.gather(
+                offline("restore", backup, "--config", restored.config, "--latest"),
+                offline("inspect", "--data", inspected.data, "--config", inspected.config),
+            )
             await cluster.start("n1")
             assert f"rejected {MARKER}" in str(await cluster.show(second, at="n1"))
             assert holding(tmp_path, *forms(MARKER)) == []
