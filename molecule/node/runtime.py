@@ -128,6 +128,7 @@ class Runtime:
         self._build_documents()
         self._build_members()
         self._build_agent()
+        self._build_servers()
         self.hand_over = GracefulShutdown(
             node=config.id,
             life=launch.life,
@@ -135,8 +136,8 @@ class Runtime:
             wait_until_drained=self._volatile.wait_until_drained,
             leadership=self._driver,
             limits=limits,
+            flush_audit_log=self._gateway_service.flush_audit_log,
         )
-        self._build_servers()
         self._build_monitors()
 
     def _build_members(self) -> None:
