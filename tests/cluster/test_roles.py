@@ -7,7 +7,7 @@ import pytest
 import pytest_asyncio
 
 from tests.cluster.members import restore_health
-from tests.cluster.polling import retry_until_success
+from tests.cluster.polling import retry_until_success, wait_for
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -43,6 +43,28 @@ steps:
      not_from: [submitter]}
 """,
 }
+
+
+def quoting_files(environment, inbox):
+    """Return two volatile processes, and a file trigger that rejects what is in `inbox`."""
+    volatile = "molecule: 1\ntrigger: {type: manual}\noptions: {durability: volatile}\n"
+    return {
+        f"environments/{environment}.yaml": (
+            f"environment: {environment}\nconnections: {{inbox: {{root: '{inbox}'}}}}\n"
+            "triggers: {watching: on}\n"
+        ),
+        "connections/inbox.yaml": "connection: inbox\nconnector: file\n",
+        "processes/quick-echo.yaml": volatile
+        + 'process: quick-echo\nsteps: [{id: note, type: log, message: "got ${name}"}]\n',
+        "processes/quick-failure.yaml": volatile
+        + 'process: quick-failure\nsteps: [{id: bad, type: raise, code: BAD, message: "${name}"}]\n',
+        "processes/watching.yaml": """molecule: 1
+process: watching
+trigger: {type: file.watch, connection: inbox, pattern: "*.jsonl", format: json_lines, every: 1s,
+          stable_for: 0s, after: {completed: {move: done/}, failed: {move: failed/}}}
+steps: [{id: note, type: log, message: ran}]
+""",
+    }
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="session")
@@ -134,6 +156,46 @@ async def test_a_submitter_without_payload_read_gets_only_the_state(admin):
         assert PAYLOAD in str(await submit(admin, process))
         reply = await submit(admin, process, headers=starter)
         assert (reply["state"], PAYLOAD in str(reply)) == (state, False)
+
+
+async def test_dry_runs_volatile_replies_triggers_and_refusals_are_redacted(
+    cluster, admin, tmp_path
+):
+    environment, inbox = "quoting", tmp_path / PAYLOAD
+    await cluster.deployed(quoting_files(environment, inbox), environment)
+    permissions = ["execution.*", "process.*", "trigger.*", "deadletter.*"]
+    await admin.put("/roles/blind", json={"permissions": permissions})
+    blind = await token(admin, "blind", "blind", environment)
+
+    async def trigger_error():
+        trigger = await admin.get(f"/triggers/{environment}/watching")
+        return trigger.json().get("last_error") or None
+
+    async def dead_letters():
+        return (await cluster.read("deadletters", process="watching"))["items"] or None
+
+    await wait_for(trigger_error, "an error for the missing folder", 60, str)
+    (tmp_path / "staged").mkdir()
+    (tmp_path / "staged" / f"{PAYLOAD}.jsonl").write_text(f"{{{PAYLOAD}\n")
+    (tmp_path / "staged").rename(inbox)
+    (letter,) = await wait_for(dead_letters, "a dead letter for the bad record", 60, str)
+    document = {"environment": environment, "input": {"name": PAYLOAD}}
+    requests = [
+        ("POST", "/processes/quick-echo/dry-run", document),
+        ("POST", "/processes/quick-failure/dry-run", document),
+        ("POST", "/executions?wait=30s", {**document, "process": "quick-echo"}),
+        ("POST", "/executions?wait=30s", {**document, "process": "quick-failure"}),
+        ("GET", f"/triggers/{environment}/watching", None),
+        ("GET", "/processes/watching", None),
+        ("POST", f"/deadletters/{letter['id']}/redrive", {}),
+    ]
+    for method, path, body in requests:
+        shown = await admin.request(method, path, json=body)
+        hidden = await admin.request(method, path, json=body, headers=blind)
+        assert PAYLOAD in shown.text, path
+        assert (hidden.status_code, PAYLOAD in hidden.text) == (shown.status_code, False), path
+    await admin.post(f"/deadletters/{letter['id']}/discard", json={})
+    await admin.post(f"/triggers/{environment}/watching/pause", json={})
 
 
 async def test_only_a_listed_approver_other_than_the_submitter_decides(cluster, admin):

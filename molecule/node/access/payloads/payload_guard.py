@@ -7,7 +7,7 @@ from molecule.access import policy
 from molecule.access.grants import CLUSTER, Resource
 from molecule.access.policy import Actor
 from molecule.model import operations as ops
-from molecule.model.errors import Forbidden, InvalidInput, MoleculeError, StepError
+from molecule.model.errors import Denied, Forbidden, InvalidInput, MoleculeError, NotFound, StepError
 from molecule.model.operation_scopes import Scope
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.payloads import redaction
@@ -83,11 +83,7 @@ class PayloadGuard:
 
     async def filter_error(self, actor: Actor, call: ApiCall, error: MoleculeError) -> None:
         """Remove the message and the facts of an error that may quote stored data."""
-        may_quote = isinstance(error, StepError) or (
-            call.operation in _MAY_QUOTE_IN_ERRORS
-            and (type(error) in (InvalidInput, MoleculeError) or "detail" in error.facts)
-        )
-        if may_quote and not await self._may_read_target(actor, call):
+        if _may_quote(call, error) and not await self._may_read_target(actor, call):
             error.message, error.facts = REDACTED, {}
             error.args = (REDACTED,)
 
@@ -139,6 +135,14 @@ class PayloadGuard:
     async def _execution(self, name: str) -> list[Resource]:
         resource = await self._locator.execution(name) if self._locator and name else None
         return [resource] if resource else []
+
+
+def _may_quote(call: ApiCall, error: MoleculeError) -> bool:
+    if isinstance(error, StepError):
+        return True
+    if call.operation.redact is False or error.retryable or isinstance(error, Denied | NotFound):
+        return False
+    return call.operation in _MAY_QUOTE_IN_ERRORS or "detail" in error.facts
 
 
 def _may_read(actor: Actor, resources: Collection[Resource]) -> bool:

@@ -7,7 +7,7 @@ import pytest
 from molecule.access.grants import Resource, Right
 from molecule.access.policy import ADMIN, Actor, ActorKind
 from molecule.model import operations
-from molecule.model.errors import InvalidInput, MoleculeError
+from molecule.model.errors import InvalidInput, MoleculeError, WrongState
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.payloads.payload_guard import PayloadGuard, reveals_payloads
 from molecule.node.access.payloads.redaction import REDACTED, redact
@@ -33,7 +33,7 @@ async def test_an_undeclared_operation_is_redacted():
     assert await PayloadGuard().filter_view(ADMIN, call, view) == view
 
 
-@pytest.mark.parametrize("kind", [InvalidInput, MoleculeError])
+@pytest.mark.parametrize("kind", [InvalidInput, MoleculeError, WrongState])
 @pytest.mark.parametrize(("actor", "message"), [(WITHOUT_PAYLOADS, REDACTED), (ADMIN, "secret")])
 async def test_a_workers_error_in_a_dry_run_needs_payload_read(kind, actor, message):
     error = kind("secret")
