@@ -7,7 +7,14 @@ from molecule.access import policy
 from molecule.access.grants import CLUSTER, Resource
 from molecule.access.policy import Actor
 from molecule.model import operations as ops
-from molecule.model.errors import Denied, Forbidden, InvalidInput, MoleculeError, NotFound, StepError
+from molecule.model.errors import (
+    Denied,
+    Forbidden,
+    InvalidInput,
+    MoleculeError,
+    NotFound,
+    StepError,
+)
 from molecule.model.operation_scopes import Scope
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.payloads import redaction
