@@ -31,7 +31,6 @@ from molecule.api.access import (
     tokens,
     users,
 )
-from molecule.api.access.session_cookie import SessionCookieMiddleware
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.fast_path import fast_path_routes
 from molecule.api.http.node_client import NodeClient
@@ -54,6 +53,7 @@ from molecule.api.middleware.request_handling import (
     RequestIdAndHeadersMiddleware,
     UnhandledErrorMiddleware,
 )
+from molecule.api.middleware.session_cookie import SessionCookieMiddleware
 from molecule.api.routes import (
     alerts,
     approvals,

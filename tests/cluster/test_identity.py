@@ -6,7 +6,7 @@ import os
 import stat
 import sys
 
-from molecule.api.access.session_cookie import COOKIE, CSRF_HEADER
+from molecule.api.middleware.session_cookie import COOKIE, CSRF_HEADER
 from tests.cluster.cluster import NODES
 from tests.cluster.polling import retry_until_final, retry_until_success
 

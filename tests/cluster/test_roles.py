@@ -56,8 +56,8 @@ def quoting_files(environment, inbox):
         "connections/inbox.yaml": "connection: inbox\nconnector: file\n",
         "processes/quick-echo.yaml": volatile
         + 'process: quick-echo\nsteps: [{id: note, type: log, message: "got ${name}"}]\n',
-        "processes/quick-failure.yaml": volatile
-        + 'process: quick-failure\nsteps: [{id: bad, type: raise, code: BAD, message: "${name}"}]\n',
+        "processes/quick-fail.yaml": volatile
+        + 'process: quick-fail\nsteps: [{id: bad, type: raise, code: BAD, message: "${name}"}]\n',
         "processes/watching.yaml": """molecule: 1
 process: watching
 trigger: {type: file.watch, connection: inbox, pattern: "*.jsonl", format: json_lines, every: 1s,
@@ -182,9 +182,9 @@ async def test_dry_runs_volatile_replies_triggers_and_refusals_are_redacted(
     document = {"environment": environment, "input": {"name": PAYLOAD}}
     requests = [
         ("POST", "/processes/quick-echo/dry-run", document),
-        ("POST", "/processes/quick-failure/dry-run", document),
+        ("POST", "/processes/quick-fail/dry-run", document),
         ("POST", "/executions?wait=30s", {**document, "process": "quick-echo"}),
-        ("POST", "/executions?wait=30s", {**document, "process": "quick-failure"}),
+        ("POST", "/executions?wait=30s", {**document, "process": "quick-fail"}),
         ("GET", f"/triggers/{environment}/watching", None),
         ("GET", "/processes/watching", None),
         ("POST", f"/deadletters/{letter['id']}/redrive", {}),

@@ -10,13 +10,13 @@ from fastapi import APIRouter, Request
 from pydantic import BaseModel, ConfigDict, Field
 from starlette.responses import RedirectResponse, Response
 
-from molecule.api.access.session_cookie import COOKIE_PREFIX, csrf_token, set_session_cookie
 from molecule.api.access.sessions import NewSessionShape
 from molecule.api.access.users import client_host
 from molecule.api.http import query_parameters
 from molecule.api.http.api_context import ApiContext, json_response
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import Parameter
+from molecule.api.middleware.session_cookie import COOKIE_PREFIX, csrf_token, set_session_cookie
 from molecule.model.access_operations import oidc
 from molecule.model.errors import InvalidInput
 

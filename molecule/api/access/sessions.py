@@ -7,13 +7,13 @@ from fastapi import APIRouter, Request
 from pydantic import BaseModel, ConfigDict, Field
 from starlette.responses import Response
 
-from molecule.api.access.session_cookie import csrf_token, set_session_cookie
 from molecule.api.access.tokens import Name
 from molecule.api.access.users import Password, RoleScopeShape, client_host
 from molecule.api.http import query_parameters
 from molecule.api.http.api_context import ApiContext, json_response, request_caller
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import PAGE, Parameter
+from molecule.api.middleware.session_cookie import csrf_token, set_session_cookie
 from molecule.model.access_operations import identity
 from molecule.model.errors import Forbidden, InvalidInput
 from molecule.model.naming.bearer_secrets import SESSION_PREFIX, secret_digest, session_id

@@ -11,8 +11,8 @@ only if users can sign in, which is when there can be a session to protect.
 from collections.abc import Iterable
 from typing import Final
 
-from molecule.api.access.session_cookie import COOKIE_PREFIX
 from molecule.api.middleware.request_handling import NO_CONTENT_POLICY
+from molecule.api.middleware.session_cookie import COOKIE_PREFIX
 
 _POLICY_HEADER: Final = "content-security-policy"
 SANDBOX: Final = (

@@ -16,10 +16,10 @@ from urllib.parse import parse_qsl, unquote_to_bytes
 import orjson
 from starlette.requests import Request
 
-from molecule.api.access.session_cookie import CSRF_HEADER, without_api_cookies
 from molecule.api.http.bodies import parse
 from molecule.api.http.problems import UnsupportedMediaType
 from molecule.api.ingress import multipart
+from molecule.api.middleware.session_cookie import CSRF_HEADER, without_api_cookies
 from molecule.component.formats.text_input import marked_charset
 from molecule.component.hmac_signatures import METHOD, PATH
 from molecule.component.triggering import TRIGGER_PROPERTY

@@ -134,7 +134,10 @@ class PayloadGuard:
                 bulk = self._locator.state().controls.bulks.get(call.name)
                 resources = await self._locator.bulk_items(bulk) if bulk else ()
             case Scope.PROCESS if call.operation == ops.DRY_RUN:
-                resources = [Resource(call.arguments.get("environment") or "", call.name)]
+                environment = call.arguments.get("environment") or ""
+                resources = [Resource(environment, call.name)]
+                if not environment and self._locator is not None:
+                    resources = self._locator.deployments(call.name)
             case _:
                 resources = [CLUSTER]
         return _may_read(actor, resources)

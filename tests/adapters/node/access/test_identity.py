@@ -10,8 +10,8 @@ import pytest
 
 from molecule.access import policy
 from molecule.access.grants import Grant, Resource
-from molecule.api.access.session_cookie import COOKIE, CSRF_HEADER
 from molecule.api.application import build
+from molecule.api.middleware.session_cookie import COOKIE, CSRF_HEADER
 from molecule.config import Limits
 from molecule.model.errors import Forbidden, NoLeader, Overloaded, Unauthenticated
 from molecule.model.operations import ReadOperation

@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.api.access.session_cookie import COOKIE, CSRF_HEADER
+from molecule.api.middleware.session_cookie import COOKIE, CSRF_HEADER
 from molecule.wire.v1.commands_pb2 import HttpAnswer, HttpHeader
 from tests.unit.api.ingress.test_handler import a_listener
 
