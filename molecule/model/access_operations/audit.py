@@ -12,4 +12,4 @@ LIST_AUDIT = ReadOperation("audit", permission="audit.list", scope=Scope.FILTERE
 VERIFY_AUDIT = ReadOperation("audit_verify", permission="audit.verify", redact=False)
 EXPORT_AUDIT = ReadOperation("audit_export", permission="audit.export", redact=False)
 # The gateway checks CSRF tokens itself, and reports a refusal so that it is recorded.
-REPORT_CSRF_REFUSAL = ReadOperation("csrf_check", permission=SIGNED_IN)
+REPORT_CSRF_REFUSAL = ReadOperation("csrf_check", permission=SIGNED_IN, redact=False)

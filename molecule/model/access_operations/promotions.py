@@ -37,4 +37,5 @@ WITHDRAW_PROMOTION = ActionOperation(
     idempotent=False,
     permission="promotion.withdraw",
     scope=Scope.FILTERED,
+    redact=False,
 )
