@@ -20,6 +20,7 @@ from molecule.connectors.http.oauth2.token_cache import TokenCache
 from molecule.connectors.mail.imap import Mailbox, MailServer
 from molecule.connectors.support import brokers, target_errors, tls
 from molecule.connectors.support.brokers import Address
+from molecule.connectors.support.outbound_guard import guard_of
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
@@ -181,13 +182,16 @@ class Mail:
         from aiosmtplib import SMTP
 
         address = server.address
+        tls_context = await asyncio.to_thread(address.trust)
+        checked = await guard_of(self._credential).open_socket(address.host, address.port)
         smtp = SMTP(
             hostname=address.host,
-            port=address.port,
+            port=None if checked else address.port,
+            sock=checked,
             timeout=None,
             use_tls=address.is_encrypted and not server.uses_starttls,
             start_tls=server.uses_starttls,
-            tls_context=await asyncio.to_thread(address.trust),
+            tls_context=tls_context,
         )
         try:
             await smtp.connect()
@@ -196,6 +200,8 @@ class Mail:
             elif address.user:
                 await _log_in(smtp, address.user, self._password())
         except BaseException:
+            if checked is not None and smtp.transport is None:
+                checked.close()
             smtp.close()
             raise
         return smtp

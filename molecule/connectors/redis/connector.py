@@ -23,6 +23,7 @@ from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connectors.redis.sentinel import Sentinels
 from molecule.connectors.support import brokers, tls
+from molecule.connectors.support.outbound_guard import OutboundGuard, guard_of
 from molecule.connectors.support.target_errors import (
     broken,
     missing_library,
@@ -133,6 +134,8 @@ class Redis:
             )
             sentinels = Sentinels(name, self._sentinels, connect)
             connection_class = sentinels.connection_class(connection_class)
+        else:
+            connection_class = _checked(connection_class, guard_of(self._credential))
         self._pool = BlockingConnectionPool(
             self._settings.integer("pool"),
             timeout=None,
@@ -246,6 +249,26 @@ async def _is_replica(ask: Reader) -> bool:
 def _error_prefix(error: BaseException) -> str:
     # Redis 6 wraps the error of a command that a script ran.
     return "READONLY" if "-READONLY " in str(error) else getattr(error, "status_code", None) or ""
+
+
+def _checked(base: "type[Connection]", guard: OutboundGuard) -> "type[Connection]":
+    """Return a subclass of `base` that connects only to addresses that the guard has checked."""
+
+    class CheckedConnection(base):  # type: ignore[valid-type, misc]
+        async def _connect(self) -> None:
+            await guard.connect(self.host, self._connect_to)
+
+        async def _connect_to(self, address: str) -> None:
+            self._checked_address = address
+            await super()._connect()
+
+        def _connection_arguments(self) -> dict[str, Any]:
+            arguments = {**super()._connection_arguments(), "host": self._checked_address}
+            if "ssl" in arguments:
+                arguments["server_hostname"] = self.host
+            return arguments
+
+    return CheckedConnection
 
 
 def _classify_error(error: Exception, *, sent: bool | None) -> Exception:

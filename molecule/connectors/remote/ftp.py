@@ -20,6 +20,7 @@ from molecule.connectors.file.connector import FileInfo
 from molecule.connectors.remote.connector import FIELDS, RemoteFiles, Session
 from molecule.connectors.remote.ftp_listing import parse_listing
 from molecule.connectors.support import lenient_utf8, tls
+from molecule.connectors.support.outbound_guard import guard_of
 from molecule.connectors.support.target_errors import missing_library, not_open, refused
 from molecule.model.errors import InvalidConfig
 
@@ -98,7 +99,9 @@ class Ftp(RemoteFiles):
         address = self.address
         client = aioftp.Client(encoding=lenient_utf8.ENCODING)
         try:
-            await client.connect(self.host, self.port)
+            await guard_of(self._credential).connect(
+                self.host, lambda at: client.connect(at, self.port)
+            )
             if self._tls_context is not None:
                 await _start_tls(client, self._tls_context, self.host, address)
             await client.login(self.user, self._password)
@@ -275,7 +278,8 @@ class _FtpSession:
 
         aioftp starts TLS before it sends the command, but servers wait for the command first.
         """
-        reader, writer = await asyncio.open_connection(self._host, await self._data_port())
+        server = self._client.server_host  # The checked address, under an outbound allow list.
+        reader, writer = await asyncio.open_connection(server, await self._data_port())
         try:
             await self._client.command(command, "1xx")
             control_tls = self._client.stream.writer.get_extra_info("ssl_object")

@@ -17,6 +17,7 @@ from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connectors.file.connector import FileInfo
 from molecule.connectors.remote.connector import FIELDS, RemoteFiles, Session
 from molecule.connectors.support.node_files import NODE
+from molecule.connectors.support.outbound_guard import guard_of
 from molecule.connectors.support.target_errors import missing_library, not_open, refused
 from molecule.model.errors import InvalidConfig
 
@@ -136,7 +137,8 @@ class Sftp(RemoteFiles):
             raise not_open()
         address = self.address
         try:
-            connection = await asyncssh.connect(self.host, self.port, **self._options)
+            checked = await guard_of(self._credential).open_socket(self.host, self.port)
+            connection = await asyncssh.connect(self.host, self.port, sock=checked, **self._options)
         except asyncssh.HostKeyNotVerifiable:
             message = f"{address} presented a host key that is not in known_hosts"
             raise refused(message, "host_key") from None

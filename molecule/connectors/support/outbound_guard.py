@@ -1,10 +1,12 @@
 """Enforce an environment's outbound allow list when a connection is used."""
 
 import asyncio
+import contextlib
 import os
 import socket
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import replace
+from typing import TypeVar
 
 import structlog
 
@@ -14,6 +16,7 @@ from molecule.model.settings import outbound_list
 from molecule.model.settings.outbound_list import Destination, OutboundList, Refusal
 
 _log = structlog.get_logger(__name__)
+_Opened = TypeVar("_Opened")
 
 
 class OutboundGuard:
@@ -56,13 +59,34 @@ class OutboundGuard:
     async def check_lookup(self, host: str) -> bool:
         """Resolve `host` and check its addresses. Return False if it cannot be resolved."""
         try:
-            found = await asyncio.get_running_loop().getaddrinfo(
-                host, None, type=socket.SOCK_STREAM
-            )
+            await self._checked_addresses(host)
         except OSError:
             return False
-        self.check_resolved(host, (str(entry[4][0]) for entry in found))
         return True
+
+    async def connect(self, host: str, open_at: Callable[[str], Awaitable[_Opened]]) -> _Opened:
+        """Call `open_at` with each checked address of `host`, until one raises no `OSError`.
+
+        A client that resolved the name itself could get another address than the check did. Without
+        a list, `open_at` receives the name.
+        """
+        *others, last = [host] if self.allowed is None else await self._checked_addresses(host)
+        for address in others:
+            with contextlib.suppress(OSError):
+                return await open_at(address)
+        return await open_at(last)
+
+    async def open_socket(self, host: str, port: int) -> socket.socket | None:
+        """Return a socket connected to a checked address of `host`, or None without a list."""
+        if self.allowed is None:
+            return None
+        return await self.connect(host, lambda address: _open_socket(address, port))
+
+    async def _checked_addresses(self, host: str) -> list[str]:
+        found = await asyncio.get_running_loop().getaddrinfo(host, None, type=socket.SOCK_STREAM)
+        addresses = [str(entry[4][0]) for entry in found]
+        self.check_resolved(host, addresses)
+        return addresses
 
     def _raise(self, refusal: Refusal | None) -> None:
         if refusal is not None:
@@ -71,6 +95,18 @@ class OutboundGuard:
                 error_class=ErrorClass.PERMANENT,
                 error_code=outbound_list.ERROR_CODE,
             )
+
+
+async def _open_socket(address: str, port: int) -> socket.socket:
+    opened = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET)
+    try:
+        opened.setblocking(False)
+        opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        await asyncio.get_running_loop().sock_connect(opened, (address, port))
+    except BaseException:
+        opened.close()
+        raise
+    return opened
 
 
 def guard_of(credential: Callable[[str], str]) -> OutboundGuard:
