@@ -3,7 +3,7 @@
 import asyncio
 import hashlib
 from collections import OrderedDict
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
@@ -12,7 +12,6 @@ from molecule.config import Limits
 from molecule.definition import package as packages
 from molecule.definition.resources import credential_names
 from molecule.model.errors import NotFound
-from molecule.node.documents.package_cache import ReadPackage
 
 _CACHED_MAX: Final = 4_096
 
@@ -21,7 +20,11 @@ class WorkCredentials:
     """A cache of the credential names that work needs under given environment settings."""
 
     def __init__(
-        self, *, state: Callable[[], ClusterState], read: ReadPackage, limits: Limits
+        self,
+        *,
+        state: Callable[[], ClusterState],
+        read: Callable[[str, str], Awaitable[bytes]],
+        limits: Limits,
     ) -> None:
         self._state, self._read, self._limits = state, read, limits
         self._names: OrderedDict[tuple[Work, str], frozenset[str]] = OrderedDict()
