@@ -134,6 +134,7 @@ async def test_every_change_waits_for_a_second_user(cluster, admin):
     ]
     assert trail == [
         ("token:author", "pending", None),
+        ("token:author", "pending", None),  # The rollback repeats the request for the same content.
         ("token:approver", "succeeded", "token:author"),
     ]
 
