@@ -54,6 +54,7 @@ def test_wire_names_are_unique() -> None:
 
 
 @pytest.mark.filterwarnings("ignore:Pydantic serializer warnings")
+@pytest.mark.usefixtures("own_app")
 async def test_every_operation_has_a_route(sent: list[Any]) -> None:
     """Listeners are undocumented routes; tests/unit/api/ingress covers their two operations."""
     reads = {call.resource for call in sent if isinstance(call, ReadRequest)}
@@ -63,6 +64,7 @@ async def test_every_operation_has_a_route(sent: list[Any]) -> None:
 
 
 @pytest.mark.filterwarnings("ignore:Pydantic serializer warnings")
+@pytest.mark.usefixtures("own_app")
 async def test_routes_send_the_declared_arguments(sent: list[Any]) -> None:
     """A type checker cannot compare a request body's model with the operation's `TypedDict`."""
     for call in sent:

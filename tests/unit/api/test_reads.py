@@ -157,6 +157,7 @@ async def test_readiness_does_not_hold_the_prober(
     assert node_client.timeouts_s == [limits.probe_ms_max / 1000]
 
 
+@pytest.mark.usefixtures("own_app")
 async def test_metrics_join_the_node_process_and_the_gateway(
     http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
@@ -175,6 +176,7 @@ async def test_metrics_join_the_node_process_and_the_gateway(
     assert re.search(r"molecule_gateway_open_descriptors [1-9]", text)
 
 
+@pytest.mark.usefixtures("own_app")
 async def test_who_accepts_openmetrics_gets_it_with_one_end(
     http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
@@ -196,6 +198,7 @@ def test_a_gateway_tells_how_often_it_was_started_again(monkeypatch: pytest.Monk
     assert figure(found, "gateway_restarts_total", reason="SIGSEGV") == 3
 
 
+@pytest.mark.usefixtures("own_app")
 async def test_metrics_without_the_node_process_say_so(
     http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:

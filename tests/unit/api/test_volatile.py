@@ -73,6 +73,7 @@ async def test_without_a_majority_it_is_asked_again_and_then_refused_for_certain
     assert node_client.asked > 1
 
 
+@pytest.mark.usefixtures("own_app")
 async def test_the_caller_of_a_listener_whose_time_ran_out_gets_504(
     http: httpx2.AsyncClient, node_client: VolatileDoor
 ) -> None:

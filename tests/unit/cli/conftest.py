@@ -9,11 +9,10 @@ from pathlib import Path
 import httpx2
 import pytest
 
-from molecule.api.application import build
 from molecule.cli import ansible_conflict, main
 from molecule.cli.client import api_client
-from molecule.config import Limits
 from tests.fakes.gateway_service import TOKEN, FakeGatewayService
+from tests.fakes.reused_application import reused_application
 from tests.fakes.virtual_time import VirtualTime
 
 
@@ -24,7 +23,7 @@ class NodeTransport(httpx2.BaseTransport):
     """
 
     def __init__(self, service: FakeGatewayService) -> None:
-        self._app = build(service, Limits(), retry_timing=VirtualTime().retry_timing())
+        self._app = reused_application(service, VirtualTime())
         self.silent: dict[str, Callable[[httpx2.Request], Exception]] = {}
         self.requests: list[tuple[str, str]] = []
         self.keys: list[str] = []

@@ -38,6 +38,7 @@ async def test_a_large_body_of_a_stranger_is_not_read(
     assert body.taken == 0
 
 
+@pytest.mark.usefixtures("own_app")
 async def test_a_listener_with_a_token_reads_no_large_body_of_a_stranger(
     http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
