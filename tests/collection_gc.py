@@ -1,7 +1,8 @@
-"""Pytest plugin that turns the garbage collector off while tests are collected.
+"""Pytest plugin that turns the garbage collector off during collection, and runs it rarely after.
 
 Collection creates about a million objects that live until the run ends. Scanning them repeatedly
-would take a third of each worker's start-up time.
+would take a third of each worker's start-up time. With its default thresholds, the collector also
+takes a tenth of the time of the unit tests.
 """
 
 import gc
@@ -18,4 +19,5 @@ def pytest_collection() -> Iterator[None]:
         yield
     finally:
         gc.freeze()
+        gc.set_threshold(50_000, 10, 10)
         gc.enable()

@@ -43,7 +43,7 @@ def next_group(queue: Iterable[str], *, waiting: bool) -> str | None:
 
 
 class GroupScheduler(LoadScopeScheduling):
-    """Scheduler that assigns the largest groups first and keeps the CPUs busy.
+    """Scheduler that assigns the groups in order and keeps the CPUs busy.
 
     Cluster and server tests mostly wait. With four or more workers, the last worker therefore
     starts on the CPU-bound tests while the others take the waiting groups.
@@ -69,6 +69,7 @@ def pytest_configure(config: pytest.Config) -> None:
         directory = tempfile.TemporaryDirectory(prefix="molecule-test-groups-")
         config.add_cleanup(directory.cleanup)
         config.stash[_GROUPS_FILE] = Path(directory.name) / "groups.json"
+        config.option.loadscopereorder = False  # the workers order the groups
 
 
 @pytest.hookimpl(optionalhook=True)
@@ -83,7 +84,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
     worker = getattr(session.config, "workerinput", {})
     if "groups_file" not in worker:
         return
-    session.items.sort(key=_rank)
+    session.items[:] = in_run_order(session.items)
     groups = {item.nodeid: group for item in session.items if (group := group_of(item))}
     # Every worker writes the same content; the rename keeps a reader from seeing half of it.
     draft = Path(f"{worker['groups_file']}.{worker['workerid']}")
@@ -91,14 +92,27 @@ def pytest_collection_finish(session: pytest.Session) -> None:
     draft.replace(worker["groups_file"])
 
 
-def _rank(item: pytest.Item) -> int:
-    """Put waiting tests first, so that shared clusters stop early, and then the slow tests.
+def in_run_order(items: Iterable[pytest.Item]) -> list[pytest.Item]:
+    """Sort the groups by rank and then largest first, keeping the order within each group."""
+    groups: dict[str, list[pytest.Item]] = {}
+    for item in items:
+        groups.setdefault(group_of(item) or item.nodeid, []).append(item)
+    ordered = sorted(groups.values(), key=lambda group: (_rank(group), -len(group)))
+    return [item for group in ordered for item in group]
 
-    A slow test at the end of the run would leave the other workers idle.
+
+def _rank(group: list[pytest.Item]) -> int:
+    """Order the groups so that each worker starts its shared cluster once and stops it early.
+
+    The shared cluster stops whenever its worker runs a test of another folder, and it uses CPU
+    while idle. A slow test at the end of the run would leave the other workers idle.
     """
-    if (group_of(item) or "").startswith(_WAITING):
-        return 0
-    return 1 if item.get_closest_marker("slow") else 2
+    markers = {marker.name for item in group for marker in item.iter_markers()}
+    if "cluster" in markers:
+        return 1 if any("shared" in item.fixturenames for item in group) else 0
+    if "server" in markers:
+        return 2
+    return 3 if "slow" in markers or len(group) > 1 else 4
 
 
 @pytest.hookimpl(optionalhook=True)

@@ -16,6 +16,17 @@ from tests.cluster.cluster import Cluster
 from tests.cluster.members import restore_health
 
 _HERE = f"{Path(__file__).parent}/"
+_SESSION_LOOP = pytest.mark.asyncio(loop_scope="session")
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    """Give the loop factory the scope of the session, before pytest-asyncio parametrizes it.
+
+    A factory with the scope of a function would restart the loop and the cluster for each test.
+    """
+    if inspect.iscoroutinefunction(metafunc.function):
+        metafunc.definition.add_marker(_SESSION_LOOP, append=False)
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
@@ -27,7 +38,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         if not item.get_closest_marker("quick"):
             item.add_marker(pytest.mark.slow)
         if inspect.iscoroutinefunction(getattr(item, "function", None)):
-            item.add_marker(pytest.mark.asyncio(loop_scope="session"), append=False)
+            item.add_marker(_SESSION_LOOP, append=False)
 
 
 @pytest_asyncio.fixture(scope="package", loop_scope="session")

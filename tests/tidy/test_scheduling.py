@@ -3,8 +3,11 @@
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
-from tests.scheduling import next_group
+import pytest
+
+from tests.scheduling import in_run_order, next_group
 from tests.tidy.source import ROOT
 
 _RECORDING_TESTS = """
@@ -58,3 +61,29 @@ def test_waiting_and_cpu_bound_groups_can_be_picked_separately() -> None:
     assert next_group(queue, waiting=True) == "waiting:test_a.py"
     assert next_group(queue, waiting=False) == "tidy"
     assert next_group(queue[2:], waiting=True) is None
+
+
+def test_groups_that_share_the_cluster_are_adjacent_whatever_their_size() -> None:
+    def group(file: str, size: int, marker: str = "", *fixtures: str) -> list[SimpleNamespace]:
+        markers = {marker: getattr(pytest.mark, marker)} if marker else {}
+        return [
+            SimpleNamespace(
+                nodeid=f"{file}::{number}",
+                fixturenames=fixtures,
+                iter_markers=markers.values,
+                get_closest_marker=markers.get,
+            )
+            for number in range(size)
+        ]
+
+    items = [
+        *group("fast", 1),
+        *group("small", 1, "cluster", "shared"),
+        *group("server", 2, "server"),
+        *group("large", 3, "cluster", "shared"),
+        *group("own", 1, "cluster"),
+        *group("simulation", 1, "slow"),
+    ]
+    assert " ".join(item.nodeid for item in in_run_order(items)) == (
+        "own::0 large::0 large::1 large::2 small::0 server::0 server::1 simulation::0 fast::0"
+    )
