@@ -32,9 +32,11 @@ from molecule.node.wiring.audit import AuditComponents
 from molecule.storage import audit_sql
 from molecule.storage.snapshot_stream import SnapshotSink
 from molecule.storage.state_store import StateStore
+from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.wire.v1 import door_pb2 as d
 from tests.adapters.node.gateway_fixture import TOKEN, CallContext, GatewayFixture
 from tests.adapters.node.one_node import ENVIRONMENT
+from tests.fakes.metric_values import figure
 
 USERS = {
     "anna": Actor(ActorKind.USER, "anna", rights=(Right(("*",)),)),
@@ -47,7 +49,7 @@ class AuditedNode:
 
     def __init__(self, gateway: GatewayFixture) -> None:
         self.gateway, self.node, self.guard = gateway, gateway.node, gateway.service._guard
-        self.breaks = []
+        self.metrics = NodeMetrics(software="0", limits=self.node.limits)
         self.audit = AuditComponents(
             self.node.config,
             state=lambda: self.node.state,
@@ -55,7 +57,7 @@ class AuditedNode:
             forwarder=self.node.forwarder,
             barrier=gateway.service._barrier,
             epoch=lambda: 1,
-            on_broken=lambda: self.breaks.append(1),
+            on_broken=self.metrics.audit_chain_breaks.inc,
         )
         self.guard.auditor = self.audit.auditor
         self.guard.authenticator.validators.append(self._user)
@@ -342,7 +344,7 @@ async def test_verification_names_the_first_broken_record(site, sql, sequence, p
     await site.edit_store(sql, sequence)
     result = await site.audit.queries.verify("", {})
     assert result["problem"].startswith(f"record {sequence} {problem}")
-    assert len(site.breaks) == 1
+    assert figure(site.metrics.registry, "audit_chain_breaks_total") == 1
 
 
 async def test_expiry_keeps_the_chain_verifiable_and_stops_at_a_broken_record(site):
@@ -353,7 +355,7 @@ async def test_expiry_keeps_the_chain_verifiable_and_stops_at_a_broken_record(si
     expiry = replace(site.audit.expiry, now_ms=lambda: now_ms + 60_000)
     assert await expiry.expire_some()
     assert not await expiry.expire_some()
-    assert len(site.breaks) == 2
+    assert figure(site.metrics.registry, "audit_chain_breaks_total") == 2
     await site.flush_store()
     assert list(await site.node.store.audit_records(1, 4)) == [4]
     assert (await site.audit.queries.verify("", {}))["sequence"] == 3
