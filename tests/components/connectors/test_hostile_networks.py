@@ -79,6 +79,7 @@ async def test_content_that_came_before_the_encryption_is_no_part_of_a_file(
     monkeypatch.setattr(ftp, "asyncio", its_own)
     monkeypatch.setattr(ftp._FtpSession, "_data_port", port)
     monkeypatch.setattr(ftp._ResumingContext, "resuming", lambda _: None)
+    wire.server_host = "127.0.0.1"
     session = ftp._FtpSession(cast("Any", wire), "files.example.com", supports_mlst=True)
     with pytest.raises(ConnectionError, match="before the TLS handshake"):
         assert [chunk async for chunk in session.read("/upload/a.csv")] == []
