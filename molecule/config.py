@@ -19,8 +19,10 @@ from pydantic import (
 
 from molecule.model.settings.backup_settings import BackupSettings
 from molecule.model.settings.expression_and_watchdog_limits import ExpressionLimits, WatchdogLimits
+from molecule.model.settings.oidc_settings import OidcSettings
 from molecule.model.settings.storage_settings import Headroom, Retention, Settings
 from molecule.model.settings.telemetry_settings import TelemetrySettings
+from molecule.model.settings.vault_settings import VaultSettings
 
 NODE_NAME: Final = r"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"
 Name = Annotated[str, Field(pattern=NODE_NAME)]
@@ -370,6 +372,13 @@ class NodeConfig(Settings):
             "or file:PATH."
         ),
     )
+    vault: VaultSettings | None = Field(
+        None,
+        description=(
+            "The Vault or OpenBao server that unwraps `master_key` and holds the secrets of "
+            "`vault:` references."
+        ),
+    )
     credentials_from: tuple[Annotated[str, Field(pattern="^(env:.|file:/)")], ...] = Field(
         (),
         description=(
@@ -380,6 +389,20 @@ class NodeConfig(Settings):
     )
     admin_token_file: str = Field(
         description=("Path of the file that contains the SHA-256 digest (hex) of the admin token.")
+    )
+    oidc: OidcSettings | None = Field(
+        None, description="See [single sign-on](../access/single-sign-on.md#settings)."
+    )
+    client_ca: str | None = Field(
+        None,
+        description=(
+            "PEM file of the CAs that issue client certificates for listeners with `auth: mtls`. "
+            "If set, the HTTPS port asks every client for an optional certificate."
+        ),
+    )
+    metrics_require_token: bool = Field(
+        default=False,
+        description="Whether `/metrics` needs a token with the permission `metrics.read`.",
     )
     timing_profile: Literal["normal", "relaxed"] = "normal"
     timing: Timing = Timing()

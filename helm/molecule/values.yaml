@@ -131,6 +131,9 @@ certificates:
   # Secret with the `tls.crt` and `tls.key` for HTTPS, issued by a CA that clients trust. Default: a
   # certificate from the cluster CA.
   gatewaySecret: ""
+  # ConfigMap with the `ca.crt` that issues client certificates for listeners with `auth: mtls`.
+  # Their callers must reach the pods without a proxy that terminates TLS.
+  clientCaConfigMap: ""
 masterKey:
   # Secret with the `master.key` that encrypts stored credentials. Default: generated on first
   # install and retained.
@@ -141,6 +144,37 @@ adminToken:
   existingSecret: ""
   # SHA-256 digest of the admin token (64 hex digits), as an alternative to a Secret.
   sha256: ""
+oidc:
+  # Issuer URL of the OpenID Connect provider. Setting it enables [single
+  # sign-on](../../docs/access/single-sign-on.md).
+  issuer: ""
+  # Client ID of Molecule at the provider.
+  clientId: ""
+  # Secret with the `client-secret`. Leave it empty for a public client.
+  existingSecret: ""
+  # Group of the first admins, whose members need no grant.
+  adminGroup: ""
+  # URL at which browsers reach the cluster. Default: `https://` and `ingress.host`.
+  publicUrl: ""
+  # ConfigMap with the `ca.crt` of the provider's CA, if the image does not trust that CA.
+  caConfigMap: ""
+  # Additional `oidc` settings, such as `username_claim`, `groups_claim`, `scopes` and `audience`.
+  settings: {}
+vault:
+  # URL of [Vault or OpenBao](../../docs/access/vault.md). Setting it requires one login method.
+  address: ""
+  # Role for a Kubernetes login as the service account in `pod.serviceAccountName`.
+  kubernetesRole: ""
+  # Audience of the service account token for a Kubernetes login. The role must accept it.
+  audience: vault
+  # Role ID for an AppRole login.
+  roleId: ""
+  # Secret with the AppRole's `secret-id` or, without `roleId`, with a Vault `token`.
+  existingSecret: ""
+  # ConfigMap with the `ca.crt` of Vault's CA, if the image does not trust that CA.
+  caConfigMap: ""
+  # Additional `vault` settings, such as `namespace`, `kv_mount` and `transit_key`.
+  settings: {}
 
 service:
   # Service type: `ClusterIP`, `NodePort` or `LoadBalancer`.
@@ -173,6 +207,9 @@ networkPolicy:
 monitoring:
   # Create a ServiceMonitor for the Prometheus Operator.
   serviceMonitor: false
+  # Secret with the API `token` that the ServiceMonitor sends. Required with
+  # `settings.metrics_require_token`.
+  tokenSecret: ""
   # Create a PrometheusRule with the alerts in `files/`.
   rules: false
   # Create a ConfigMap for each Grafana dashboard in `dashboards/`.

@@ -19,6 +19,18 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from molecule import __version__
+from molecule.api.access import (
+    audit,
+    encryption,
+    environments,
+    oidc,
+    outbound,
+    promotions,
+    roles,
+    sessions,
+    tokens,
+    users,
+)
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.fast_path import fast_path_routes
 from molecule.api.http.node_client import NodeClient
@@ -41,6 +53,7 @@ from molecule.api.middleware.request_handling import (
     RequestIdAndHeadersMiddleware,
     UnhandledErrorMiddleware,
 )
+from molecule.api.middleware.session_cookie import SessionCookieMiddleware
 from molecule.api.routes import (
     alerts,
     approvals,
@@ -82,6 +95,7 @@ def build(
     expired: Callable[[], str] = str,
     take_certificate: Callable[[], object] = bool,
     spans: SpanRecorder | None = None,
+    metrics_require_token: bool = False,
 ) -> FastAPI:
     """Build the REST application, which forwards requests to `node_client`.
 
@@ -116,6 +130,12 @@ def build(
         processes,
         dry_runs,
         deployments,
+        environments,
+        promotions,
+        audit,
+        outbound,
+        roles,
+        encryption,
         dead_letters,
         connections,
         tables,
@@ -138,17 +158,25 @@ def build(
         *cluster_modules,
         backups,
         node_diagnostics,
+        tokens,
+        users,
+        sessions,
+        oidc,
     ):
         include(module.router(api))
     include(certificates.router(api, take_certificate))
     include(handler.router(api), prefix="")
-    include(health_and_metrics.router(api, metrics, expired), prefix="")
+    probes = health_and_metrics.router(
+        api, metrics, expired, metrics_require_token=metrics_require_token
+    )
+    include(probes, prefix="")
     app.add_exception_handler(MoleculeError, handle_molecule_error)
     app.add_exception_handler(HTTPException, handle_http_error)
     app.add_exception_handler(RequestValidationError, _handle_validation_error)
     # The last middleware added is the outermost, so rejected requests also get an id and metrics.
     app.add_middleware(HeadAsGetMiddleware, exclude_prefix=handler.PREFIX)
     app.add_middleware(LargeBodyAuthMiddleware, node_client=node_client, limits=limits)
+    app.add_middleware(SessionCookieMiddleware, node_client=node_client)
     app.add_middleware(UnhandledErrorMiddleware)
     app.add_middleware(ConcurrencyLimitMiddleware, requests_max=limits.http_requests_max)
     if spans is not None:

@@ -106,6 +106,19 @@ _COMMANDS: Final = (
         "Create, test, inspect, promote and pause processes.",
         _CLUSTER,
     ),
+    ("audit", "molecule.cli.access.audit:app", "List, verify and export the audit log.", _CLUSTER),
+    (
+        "environment",
+        "molecule.cli.access.environment:app",
+        "Inspect environments and set their policies.",
+        _CLUSTER,
+    ),
+    (
+        "promotion",
+        "molecule.cli.access.promotion:app",
+        "Review, approve and reject requested deployments.",
+        _CLUSTER,
+    ),
     (
         "execution",
         "molecule.cli.commands.execution_actions:app",
@@ -139,12 +152,29 @@ _COMMANDS: Final = (
         "Inspect and test notification routes.",
         _CLUSTER,
     ),
+    ("role", "molecule.cli.access.role:app", "Manage roles, and grant them.", _CLUSTER),
+    ("auth", "molecule.cli.access.auth:app", "Check permissions.", _CLUSTER),
     (
         "credential",
         "molecule.cli.commands.credential:app",
         "Manage the credentials that connections use.",
         _CLUSTER,
     ),
+    (
+        "login",
+        "molecule.cli.access.login:login",
+        (
+            "Sign in to a cluster.\n\n"
+            "The password comes from a prompt or from standard input. Without a context file, "
+            "pass --url and --ca. Later commands use the session instead of the token file."
+        ),
+        _CLUSTER,
+    ),
+    ("logout", "molecule.cli.access.login:logout", "End the stored session.", _CLUSTER),
+    ("whoami", "molecule.cli.access.login:whoami", "Show your identity and roles.", _CLUSTER),
+    ("user", "molecule.cli.access.user:app", "Manage local users and their passwords.", _CLUSTER),
+    ("token", "molecule.cli.access.token:app", "Create, list and revoke API tokens.", _CLUSTER),
+    ("session", "molecule.cli.access.session:app", "List and revoke sessions.", _CLUSTER),
     ("table", "molecule.cli.commands.table:app", "Read and edit the rows of key tables.", _CLUSTER),
     ("queue", "molecule.cli.commands.queue:app", "Inspect, pause and purge queues.", _CLUSTER),
     (
@@ -225,6 +255,7 @@ app = App(
     name="molecule",
     help="A clustered integration runtime.",
     version=__version__,
+    help_epilogue="Commands that change the cluster accept --reason TEXT for the audit log.",
     help_format="plaintext",
     result_action="return_value",
     suppress_keyboard_interrupt=False,

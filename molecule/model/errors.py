@@ -13,6 +13,7 @@
         AlreadyExists · KeyConflict · Overlap · StaleEpoch · StaleToken · WrongState
         QuorumAtRisk · LastVoter · MemberExists · MemberRemoved · CredentialUnavailable
         NeedsFinalize · ReadOnly · Decided
+        VaultUnavailable         a `CredentialUnavailable` that is retryable
         TooOld                                               (not definite)
       Unavailable                wait and retry
         NoLeader · Overloaded · Draining · StorageFull       (definite: nothing happened)
@@ -177,6 +178,24 @@ class AlreadyExists(Conflict):
     code = "already_exists"
 
 
+class ApprovalRequired(Conflict):
+    """The deployment is stored as a promotion request, which another user must approve."""
+
+    code = "approval_required"
+
+
+class ChecksFailed(Conflict):
+    """A version fails the tests, the lint or the owner check that the environment requires."""
+
+    code = "checks_failed"
+
+
+class TestsRequired(Conflict):
+    """The environment requires passing process tests, and the request contains no test cases."""
+
+    code = "tests_required"
+
+
 class KeyConflict(Conflict):
     """The idempotency key was already used with a different request body."""
 
@@ -243,6 +262,14 @@ class CredentialUnavailable(Conflict):
     """A credential is not set, or this node cannot decrypt it. The message explains the fix."""
 
     code = "credential_unavailable"
+
+
+class VaultUnavailable(CredentialUnavailable):
+    """Vault is unreachable or sealed. The same request may succeed later."""
+
+    code = "vault_unavailable"
+    http = 503
+    retryable = True
 
 
 class NeedsFinalize(Conflict):
@@ -348,6 +375,15 @@ class DeadlineExceeded(Unavailable):
     code = "deadline_exceeded"
     http = 504
     definite = False
+
+
+class IdentityProviderUnavailable(MoleculeError):
+    """The OIDC provider cannot be reached or used. Other kinds of credentials still work."""
+
+    code = "identity_provider_unavailable"
+    http = 503
+    retryable = True
+    definite = True
 
 
 class DamagedData(MoleculeError):

@@ -7,6 +7,7 @@ the leader, the agent with its workers, and finally the services and servers.
 import asyncio
 import os
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any
 
 import structlog
@@ -16,13 +17,19 @@ from molecule.cluster.rules import maintenance_mode
 from molecule.cluster.state.command_outcome import Outcome
 from molecule.config import NodeConfig
 from molecule.model.errors import NoLeader
+from molecule.node.access.encryption import follow_master_key
+from molecule.node.access.peer_access import PeerAccess
+from molecule.node.access.record_store import RecordStore
+from molecule.node.access.rights_directory import RightsDirectory
+from molecule.node.access.voter_keys import VoterKeys, report_keys
+from molecule.node.access.work_credentials import WorkCredentials
 from molecule.node.agent.graceful_shutdown import GracefulShutdown
 from molecule.node.agent.local_session import LocalSession
 from molecule.node.agent.service import Agent, LeaderSession
 from molecule.node.agent.supervisor_channel import SupervisorChannel
 from molecule.node.certificates import node_certificate
 from molecule.node.certificates.manager import create_manager
-from molecule.node.clocks.cluster_clock import ClusterClock
+from molecule.node.clocks.cluster_clock import ClusterClock, wall_ms
 from molecule.node.documents.package_cache import PackageCache, StoredPackages
 from molecule.node.leader.connection_tests import cluster_tester, worker_tester
 from molecule.node.leader.service import LeaderService
@@ -62,6 +69,8 @@ from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.server import PeerServer
 from molecule.telemetry import otlp
 from molecule.telemetry.node_metrics import NodeMetrics
+from molecule.vault.vault import Vault
+from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.peer_pb2_grpc import add_PeerServicer_to_server
 
@@ -105,7 +114,9 @@ class Runtime:
         self._proposer = Proposer(
             self._commit, self._clock, replica.has_time, limits, replica.admit
         )
-        self._clients = PeerClients(self._addresses, self._channels, limits)
+        self._vault = Vault.of_node(config)
+        self._own_keys = partial(report_keys, self._vault)
+        self._clients = PeerClients(self._addresses, self._channels, limits, self._own_keys)
         self._forwarder = Forwarder(
             me=config.id,
             leader=self._leader_id,
@@ -117,6 +128,7 @@ class Runtime:
         self._build_documents()
         self._build_members()
         self._build_agent()
+        self._build_servers()
         self.hand_over = GracefulShutdown(
             node=config.id,
             life=launch.life,
@@ -124,8 +136,8 @@ class Runtime:
             wait_until_drained=self._volatile.wait_until_drained,
             leadership=self._driver,
             limits=limits,
+            flush_audit_log=self._gateway_service.flush_audit_log,
         )
-        self._build_servers()
         self._build_monitors()
 
     def _build_members(self) -> None:
@@ -255,8 +267,19 @@ class Runtime:
 
     def _build_servers(self) -> None:
         config, opened, limits = self._config, self._opened, self._config.limits
+        records = RecordStore(lambda: self._replica.state, self._forwarder, wall_ms)
+        voter_keys = VoterKeys(
+            me=config.id,
+            vault=self._vault,
+            state=lambda: self._replica.state,
+            members=lambda: (*self._addresses.voters, *self._addresses.learners),
+            keys_at=self._clients.master_keys,
+        )
         self._gateway_service = build_gateway_service(
             GatewayDependencies(
+                records=records,
+                voter_keys=voter_keys,
+                rights=RightsDirectory(records),
                 config=config,
                 replica=self._replica,
                 store=opened.store,
@@ -275,7 +298,7 @@ class Runtime:
                 health=self._health,
                 certificates=self._certificates,
                 diagnostics=NodeDiagnostics(
-                    config, opened.folder.generation.state, self._driver.links
+                    config, opened.folder.generation.state, self._driver.links, opened.storage_key
                 ).view,
                 age_s=self._driver.age_s,
                 majority=MajorityCheck(
@@ -298,10 +321,27 @@ class Runtime:
             self._launch, self._gateway_service, workers=self._workers, limits=limits
         )
         listen = config.rpc_listen or config.rpc
-        self._server = PeerServer(listen, self._channels.credentials, limits=limits)
+        access = PeerAccess(
+            state=lambda: self._replica.state,
+            addresses=self._addresses,
+            catch_up=self._catch_up,
+            tests_on=self._leader.tests_on,
+            credentials=WorkCredentials(
+                state=lambda: self._replica.state, read=self._stored_packages.read, limits=limits
+            ),
+        )
+        self._server = PeerServer(
+            listen, self._channels.credentials, limits=limits, admit=access.certificate_refusal
+        )
         self._certificates.register(self._server, is_gone=self._members.is_gone)
+        # A replica without a leader may be too far behind to know that a node has rejoined.
+        self._links.is_refused = lambda peer: (
+            access.is_outsider(peer)
+            and self._driver.has_live_leader()
+            and peer != self._leader_id()
+        )
         self._links.register(self._server)
-        self._documents.register(self._server)
+        self._documents.register(self._server, access)
         self._server.register(
             add_PeerServicer_to_server,
             PeerService(
@@ -310,6 +350,7 @@ class Runtime:
                 membership=self._members.membership,
                 is_gone=self._members.is_gone,
                 barrier=self._driver.barrier,
+                access=access,
                 answers=PeerHandlers(
                     members=lambda: self._addresses.to_members_reply(leader=self._leader_id()),
                     package=self._stored_packages.read,
@@ -317,6 +358,8 @@ class Runtime:
                     gate=self.gates.acquire_for_peer,
                     dispatch=self._dispatcher.start,
                     volatile=self._volatile.run_for_peer,
+                    master_keys=self._own_keys,
+                    check_joining_keys=voter_keys.require_on_joining,
                 ),
                 limits=limits,
             ),
@@ -359,6 +402,7 @@ class Runtime:
                 for part in (self._members.run(), self._certificates.run(), self._retention.run()):
                     group.create_task(part)
                 group.create_task(self._opened.failed())
+                group.create_task(follow_master_key(self._vault, self._opened.storage_key))
         finally:
             await self._local.stop()
             await self._server.stop()
@@ -405,7 +449,7 @@ class Runtime:
         others = [voter for voter in self._addresses.voters if voter != self._config.id]
         # Ask the leader first: it is known to be responsive.
         others.sort(key=lambda voter: voter != self._leader_id())
-        return await self._clients.package_of_any(others, owner, slot)
+        return await self._clients.package_of_any(others, p.PackageRequest(owner=owner, slot=slot))
 
     def _to_worker(self, worker: str, message: w.ToWorker) -> None:
         # Looked up late: the worker links depend on the agent and are built after it.

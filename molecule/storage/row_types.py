@@ -107,6 +107,10 @@ class Batch:
     """The keys of dead letters to delete. A deletion is always buffered after the dead letter
     itself.
     """
+    audit_records: tuple[tuple[int, bytes], ...] = ()
+    """New records of the audit log, with their sequence numbers."""
+    audit_expired: int = 0
+    """The sequence number up to which audit records are deleted, or 0."""
 
     @property
     def row_count(self) -> int:
@@ -118,6 +122,7 @@ class Batch:
             + len(self.payloads)
             + len(self.dead_letters)
             + len(self.letters_gone)
+            + len(self.audit_records)
         )
 
     @property
@@ -146,6 +151,8 @@ class HistoryQuery:
     ended_to_ms: int | None = None
     part_of: str | None = None
     """Match only child executions of this parent. None matches only top-level executions."""
+    within: frozenset[str] | None = None
+    """Match only these processes, each written as `ENVIRONMENT/PROCESS`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -159,6 +166,8 @@ class DeadLetterQuery:
     error_code: str | None = None
     from_ms: int | None = None
     to_ms: int | None = None
+    within: frozenset[str] | None = None
+    """Match only these processes, each written as `ENVIRONMENT/PROCESS`."""
 
 
 @dataclass(frozen=True, slots=True)

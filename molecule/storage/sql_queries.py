@@ -13,11 +13,13 @@ import orjson
 
 from molecule.model.errors import InvalidInput
 from molecule.model.naming import part_ids
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage.row_types import DeadLetterQuery, DeadLetterRow, HistoryQuery, HistoryRow
 
 _INTEGER_MAX: Final = 2**63 - 1
 """The largest integer that SQLite can store."""
 
+_IN_JSON: Final = "IN (SELECT value FROM json_each(?))"
 _HISTORY: Final = """
 SELECT h.execution, h.process, h.environment, h.state, h.submitted_at_ms, h.ended_at_ms,
        h.log_index, h.body,
@@ -40,7 +42,7 @@ GROUP BY process, error_class
 DEAD_LETTER_ONE: Final = _DEAD_LETTERS + "WHERE log_index = ? AND position = ?"
 HISTORY_ONE: Final = _HISTORY + "WHERE h.execution = ?"
 _SELECT_PAYLOADS: Final = "SELECT p.execution, p.slot, p.inline, p.digest, p.size_bytes, p.sum"
-PAYLOAD: Final = _SELECT_PAYLOADS + " FROM payloads AS p WHERE p.execution = ? AND p.slot = ?"
+PAYLOAD: Final = _SELECT_PAYLOADS + " FROM payloads AS p WHERE p.execution = ? AND p.slot IN (?, ?)"
 TIMELINE: Final = (
     "SELECT execution, log_index, position, at_ms, event, body, sum FROM timeline "
     "WHERE execution = ? AND (log_index, position) > (?, ?) ORDER BY log_index, position LIMIT ?"
@@ -60,7 +62,9 @@ def payloads(count: int) -> str:
     )
 
 
-def history(query: HistoryQuery, cursor: str, limit: int) -> tuple[str, list[Any]]:
+def history(
+    query: HistoryQuery, cursor: str, limit: int, cipher: StorageCipher = PLAINTEXT
+) -> tuple[str, list[Any]]:
     """Return SQL and values for up to `limit` + 1 finished executions, newest first."""
     conditions: list[str] = []
     values: list[Any] = []
@@ -75,10 +79,14 @@ def history(query: HistoryQuery, cursor: str, limit: int) -> tuple[str, list[Any
         add(f"h.state IN ({', '.join('?' * len(query.states))})", *query.states)
     if query.environment is not None:
         add("h.environment = ?", query.environment)
-    for pair in query.track:
+    if query.within is not None:
+        add(f"h.environment || '/' || h.process {_IN_JSON}", _as_json(query.within))
+    for name, value in query.track:
         add(
-            "h.execution IN (SELECT execution FROM history_track WHERE name = ? AND value = ?)",
-            *pair,
+            "h.execution IN "
+            "(SELECT execution FROM history_track WHERE name = ? AND value IN (?, ?))",
+            name,
+            *cipher.stored_forms(value),
         )
     if query.ended_from_ms is not None:
         add("h.ended_at_ms >= ?", query.ended_from_ms)
@@ -105,6 +113,8 @@ def matches_history_query(row: HistoryRow, query: HistoryQuery, cursor: str) -> 
     )
     if any(expected not in (None, actual) for expected, actual in wanted):
         return False
+    if query.within is not None and f"{row.environment}/{row.process}" not in query.within:
+        return False
     if query.states and row.state not in query.states:
         return False
     if any(pair not in row.track for pair in query.track):
@@ -123,19 +133,24 @@ def history_sort_key(row: HistoryRow) -> tuple[int, str]:
     return row.ended_at_ms, row.execution
 
 
-def dead_letters(query: DeadLetterQuery, cursor: str, limit: int) -> tuple[str, list[Any]]:
+def dead_letters(
+    query: DeadLetterQuery, cursor: str, limit: int, cipher: StorageCipher = PLAINTEXT
+) -> tuple[str, list[Any]]:
     """Return SQL and values for up to `limit` + 1 dead letters, newest first."""
     wanted = {
         "process = ?": query.process,
         "environment = ?": query.environment,
-        "execution = ?": query.execution,
         "error_class = ?": query.error_class,
         "error_code = ?": query.error_code,
         "at_ms >= ?": query.from_ms,
         "at_ms < ?": query.to_ms,
+        f"environment || '/' || process {_IN_JSON}": _as_json(query.within),
     }
     conditions = [condition for condition, value in wanted.items() if value is not None]
     values: list[Any] = [value for value in wanted.values() if value is not None]
+    if query.execution is not None:
+        conditions.append("execution IN (?, ?)")
+        values.extend(cipher.stored_forms(query.execution))
     if cursor:
         conditions.append("(log_index, position) < (?, ?)")
         values.extend(_decode_cursor(cursor, (int, int)))
@@ -165,6 +180,8 @@ def matches_dead_letter_query(row: DeadLetterRow, query: DeadLetterQuery, cursor
     )
     if any(expected not in (None, actual) for expected, actual in wanted):
         return False
+    if query.within is not None and f"{row.environment}/{row.process}" not in query.within:
+        return False
     if query.from_ms is not None and row.at_ms < query.from_ms:
         return False
     if query.to_ms is not None and row.at_ms >= query.to_ms:
@@ -177,9 +194,9 @@ def dead_letter_key(row: DeadLetterRow) -> tuple[int, int]:
     return row.log_index, row.position
 
 
-def history_row(columns: tuple[Any, ...]) -> HistoryRow:
+def history_row(columns: tuple[Any, ...], cipher: StorageCipher = PLAINTEXT) -> HistoryRow:
     """Convert a result row of a history query to a `HistoryRow`."""
-    track = tuple((name, value) for name, value in orjson.loads(columns[8]))
+    track = tuple((name, str(cipher.decrypt(value))) for name, value in orjson.loads(columns[8]))
     execution, process, environment, state, submitted, ended, log_index, body = columns[:8]
     return HistoryRow(
         execution, process, environment, state, submitted, ended, log_index, track, body
@@ -194,6 +211,10 @@ def history_cursor(row: HistoryRow) -> str:
 def dead_letter_cursor(row: DeadLetterRow) -> str:
     """Return the cursor of the dead letter page that follows `row`."""
     return _encode_cursor(*dead_letter_key(row))
+
+
+def _as_json(names: frozenset[str] | None) -> str | None:
+    return None if names is None else orjson.dumps(sorted(names)).decode()
 
 
 def _where(conditions: list[str]) -> str:

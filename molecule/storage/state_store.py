@@ -19,11 +19,20 @@ import aiosqlite
 from molecule.config import Limits
 from molecule.model.errors import LimitExceeded, MoleculeError, StorageFull
 from molecule.model.runtime.retention_classes import RetentionClass
-from molecule.storage import flush_statements, read_pool, retention_sql, schema, sql_queries
+from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
+from molecule.storage import (
+    audit_sql,
+    flush_statements,
+    read_pool,
+    retention_sql,
+    schema,
+    sql_queries,
+)
 from molecule.storage.directory_lock import DirectoryLock
 from molecule.storage.read_pool import ReadPool
 from molecule.storage.retention_sql import Usage
 from molecule.storage.row_checksums import with_track
+from molecule.storage.row_encryption import snapshot_rows
 from molecule.storage.row_types import (
     Batch,
     DeadLetterPage,
@@ -57,30 +66,32 @@ class StateStore:
         mark: Mark,
         writer: aiosqlite.Connection,
         readers: Sequence[aiosqlite.Connection],
+        cipher: StorageCipher = PLAINTEXT,
     ) -> None:
+        self._cipher = cipher
         self._path = path
         self._limits = limits
         self._lock = lock
         self._mark = mark
         self._writer = writer
         self._readers = tuple(readers)
-        pool = ReadPool(path, self._readers)
+        pool = ReadPool(path, self._readers, cipher)
         self._lookup, self._scan = pool.lookup, pool.scan
         self._buffer = WriteBuffer(mark)
         self._flushing = asyncio.Lock()
         self._has_space = asyncio.Event()
         self._has_space.set()
         self._broken: MoleculeError | None = None
-        self._snapshot_readers = SnapshotReaders(path, limits)
+        self._snapshot_readers = SnapshotReaders(path, limits, cipher)
 
     @classmethod
-    async def create(cls, path: Path, *, limits: Limits) -> Self:
+    async def create(cls, path: Path, *, limits: Limits, cipher: StorageCipher = PLAINTEXT) -> Self:
         """Create an empty store at `path`. Raises `DamagedData` if the file exists."""
         await asyncio.to_thread(schema.create, path)
-        return await cls.open(path, limits=limits)
+        return await cls.open(path, limits=limits, cipher=cipher)
 
     @classmethod
-    async def open(cls, path: Path, *, limits: Limits) -> Self:
+    async def open(cls, path: Path, *, limits: Limits, cipher: StorageCipher = PLAINTEXT) -> Self:
         """Verify and open the store at `path`.
 
         Raises `DamagedData` if the file is missing, corrupt, truncated, not a Molecule database,
@@ -98,13 +109,16 @@ class StateStore:
                         await opened[-1].execute(setting)
                     if number:
                         await opened[-1].execute("PRAGMA query_only=1")
+                        await opened[-1].create_function("decrypt", 1, cipher.decrypt)
                 mark = await read_mark(opened[0])
         except BaseException:
             for connection in opened:
                 await connection.close()
             lock.release()
             raise
-        return cls(path, limits, lock=lock, mark=mark, writer=opened[0], readers=opened[1:])
+        return cls(
+            path, limits, lock=lock, mark=mark, writer=opened[0], readers=opened[1:], cipher=cipher
+        )
 
     async def close(self) -> None:
         """Close the store. Unflushed changes are recovered from the log, as after a crash."""
@@ -163,7 +177,9 @@ class StateStore:
             if not batches:
                 return self._mark
             mark = batches[-1].mark or self._mark
-            statements = await asyncio.to_thread(flush_statements.merge_batches, batches, mark)
+            statements = await asyncio.to_thread(
+                flush_statements.merge_batches, batches, mark, self._cipher
+            )
             try:
                 with schema.storage_errors(self._path):
                     await self._write(statements)
@@ -293,8 +309,7 @@ class StateStore:
             schema.storage_errors(self._path),
             closing(sqlite3.connect(self._path, isolation_level=None)) as connection,
         ):
-            for row in connection.execute("SELECT table_name, key, value, sum FROM snapshot"):
-                yield SnapshotRow(*schema.verify_row(self._path, "snapshot", row))
+            yield from snapshot_rows(self._cipher, self._path, connection)
 
     async def payload(self, execution: str, slot: str) -> PayloadRow | None:
         """Return the payload that an execution stores under the name `slot`, or None.
@@ -304,7 +319,9 @@ class StateStore:
         staged = self._buffer.payload(execution, slot)
         if staged is not None:
             return None if staged.inline is None and staged.digest is None else staged
-        stored = await self._lookup(sql_queries.PAYLOAD, (execution, slot))
+        stored = await self._lookup(
+            sql_queries.PAYLOAD, (execution, *self._cipher.stored_forms(slot))
+        )
         return self._payload(stored[0]) if stored else None
 
     def _payload(self, columns: tuple[Any, ...]) -> PayloadRow:
@@ -315,7 +332,12 @@ class StateStore:
     ) -> Mapping[tuple[str, str], PayloadRow]:
         """Return the existing payloads for these (execution, slot) pairs, read in batches."""
         rows = {name: staged for name in names if (staged := self._buffer.payload(*name))}
-        left = [name for name in names if name not in rows]
+        left = [
+            (execution, stored_slot)
+            for execution, slot in names
+            if (execution, slot) not in rows
+            for stored_slot in set(self._cipher.stored_forms(slot))
+        ]
         for start in range(0, len(left), _PAYLOAD_BATCH_SIZE):
             part = left[start : start + _PAYLOAD_BATCH_SIZE]
             values = [value for name in part for value in name]
@@ -355,7 +377,7 @@ class StateStore:
         return self._history(stored[0]) if stored else None
 
     def _history(self, columns: tuple[Any, ...]) -> HistoryRow:
-        row = sql_queries.history_row(columns)
+        row = sql_queries.history_row(columns, self._cipher)
         self._verify_row("history", (*with_track((*row[:7], row.body), row.track), columns[-1]))
         return row
 
@@ -374,7 +396,10 @@ class StateStore:
             for row in self._buffer.history_rows()
             if sql_queries.matches_history_query(row, query, cursor)
         ]
-        stored = map(self._history, await self._scan(*sql_queries.history(query, cursor, limit)))
+        stored = map(
+            self._history,
+            await self._scan(*sql_queries.history(query, cursor, limit, self._cipher)),
+        )
         rows = {row.execution: row for row in (*stored, *staged)}
         ordered = sorted(rows.values(), key=sql_queries.history_sort_key, reverse=True)
         page = tuple(ordered[:limit])
@@ -396,7 +421,7 @@ class StateStore:
             if sql_queries.matches_dead_letter_query(row, query, cursor)
         ]
         deleted = frozenset(self._buffer.deleted_dead_letters)
-        read = await self._scan(*sql_queries.dead_letters(query, cursor, limit))
+        read = await self._scan(*sql_queries.dead_letters(query, cursor, limit, self._cipher))
         stored = [DeadLetterRow(*self._verify_row("dead_letters", row)) for row in read]
         rows = {sql_queries.dead_letter_key(row): row for row in (*stored, *staged)}
         ordered = [rows[key] for key in sorted(rows, reverse=True)]
@@ -425,6 +450,16 @@ class StateStore:
             return staged
         stored = await self._lookup(sql_queries.DEAD_LETTER_ONE, (log_index, position))
         return DeadLetterRow(*self._verify_row("dead_letters", stored[0])) if stored else None
+
+    async def audit_records(self, first: int, last: int) -> dict[int, bytes]:
+        """Return the audit records from `first` to `last` by sequence number, oldest first.
+
+        Records not yet written to SQLite are included. Checksums are not checked, so that the
+        verification of the hash chain can name a damaged record.
+        """
+        staged = {at: row for at, row in self._buffer.audit_records.items() if first <= at <= last}
+        stored = await self._scan(audit_sql.RANGE, (audit_sql.key(first), audit_sql.key(last)))
+        return dict(sorted(({int.from_bytes(key): row for key, row in stored} | staged).items()))
 
     def snapshot(self) -> AbstractAsyncContextManager[SnapshotReader]:
         """Open a consistent copy of the store as of the last flush. Flushes may continue.

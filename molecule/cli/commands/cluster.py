@@ -20,6 +20,11 @@ _LAZY_COMMANDS: Final = (
         "Summarize the contents of a voter's data directory.",
     ),
     (
+        "wrap-key",
+        "molecule.cli.install.offline_commands:wrap_key",
+        "Write a master key file that only Vault Transit can unwrap.",
+    ),
+    (
         "verify-backup",
         "molecule.cli.install.offline_commands:verify_backup",
         (
@@ -150,9 +155,15 @@ def _summary(view: dict[str, Any]) -> dict[str, Any]:
         **_maintenance(view.get("maintenance", {})),
         "epoch": view["epoch"],
         "log index": view["index"],
-        "accepted": view["accepted"],
-        "executions": counts,
-        "unaccounted": view["conservation_gap"],
+        **(
+            {"unfinished executions": counts}
+            if view["accepted"] is None
+            else {
+                "accepted": view["accepted"],
+                "executions": counts,
+                "unaccounted": view["conservation_gap"],
+            }
+        ),
         **_alerts(view.get("alerts", ())),
         **_held(view.get("held_processes", 0)),
     }

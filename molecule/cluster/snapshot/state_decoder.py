@@ -11,8 +11,15 @@ from typing import Final
 
 from molecule.cluster.lifecycle import deadline_breaches, dedup_window, subscriptions
 from molecule.cluster.node_handlers import upgrade_commands
-from molecule.cluster.rules import connection_gates, listener_routes, retention, run_queues
+from molecule.cluster.rules import (
+    audit_log,
+    connection_gates,
+    listener_routes,
+    retention,
+    run_queues,
+)
 from molecule.cluster.snapshot import (
+    access_rows,
     alert_rows,
     baseline_rows,
     credential_rows,
@@ -154,7 +161,11 @@ def _load_join_token(state: ClusterState, key: str, value: bytes) -> None:
 def _load_admission(state: ClusterState, key: str, value: bytes) -> None:
     row = state_pb2.AdmissionRow.FromString(value)
     state.admissions[NodeId(key)] = Admission(
-        node=NodeId(row.node), role=row.role, gone=row.gone, at_ms=row.at_ms
+        node=NodeId(row.node),
+        role=row.role,
+        gone=row.gone,
+        at_ms=row.at_ms,
+        certificates_from_ms=row.certificates_from_ms,
     )
 
 
@@ -256,7 +267,8 @@ def _load_retained(state: ClusterState, key: str, value: bytes) -> None:
         row.ended_at_ms,
         row.serial,
         tuple(Digest(digest) for digest in row.digests),
-        (row.environment, ProcessName(row.process)) if row.process else None,
+        row.environment,
+        row.process,
     )
 
 
@@ -318,6 +330,8 @@ READERS: Final[Mapping[str, Callable[[ClusterState, str, bytes], None]]] = {
     "collections": queue_rows.restore_collection,
     "baselines": baseline_rows.restore,
     "credentials": credential_rows.restore,
+    "access": access_rows.restore,
+    "audit_chain": audit_log.restore,
     **override_rows.READERS,
     "upgrades": upgrade_commands.restore,
     **alert_rows.READERS,
@@ -339,7 +353,7 @@ def _rebuild_indexes(state: ClusterState) -> None:
         _share_strings(state, execution)
         state.keys[execution.idempotency_key] = execution.id
         state.counts[execution.state] += 1
-        run_queues.share_of(state, execution).open += 1
+        run_queues.count_open(state, execution, 1)
         if execution.deadline_at_ms and execution.state not in PARKED:
             state.deadlines.add(execution.deadline_at_ms, execution.id)
         never_began = execution.state is _S.PENDING and not execution.started_at_ms

@@ -10,8 +10,9 @@ from typing import Final
 
 from molecule.cluster.lifecycle import deadline_breaches, subscriptions
 from molecule.cluster.node_handlers import upgrade_commands
-from molecule.cluster.rules import listener_routes, retention
+from molecule.cluster.rules import audit_log, listener_routes, retention
 from molecule.cluster.snapshot import (
+    access_rows,
     alert_rows,
     baseline_rows,
     credential_rows,
@@ -68,6 +69,8 @@ def all_rows(state: ClusterState) -> Iterator[Row]:
         ("collections", [row_codec.join_row_key(name) for name in state.collections]),
         ("letters", list(state.letters)),
         ("credentials", [row_codec.join_row_key(name) for name in state.credentials]),
+        ("access", access_rows.keys(state)),
+        ("audit_chain", [""] if state.audit.last else []),
         ("upgrades", [str(rules) for rules in state.upgrades]),
         ("alerts", list(state.alerts.fired)),
         ("silences", list(state.alerts.silences)),
@@ -168,7 +171,11 @@ def _encode_admission(state: ClusterState, key: str) -> bytes | None:
     if admission is None:
         return None
     return state_pb2.AdmissionRow(
-        node=admission.node, role=admission.role, gone=admission.gone, at_ms=admission.at_ms
+        node=admission.node,
+        role=admission.role,
+        gone=admission.gone,
+        at_ms=admission.at_ms,
+        certificates_from_ms=admission.certificates_from_ms,
     ).SerializeToString(deterministic=True)
 
 
@@ -279,15 +286,14 @@ def _encode_retained(state: ClusterState, key: str) -> bytes | None:
     record = retention.find(state, ExecutionId(key))
     if record is None:
         return None
-    environment, process = record.owner or ("", "")
     return state_pb2.RetainedRow(
         id=record.id,
         retention_class=record.retention_class,
         ended_at_ms=record.ended_at_ms,
         serial=record.serial,
         digests=record.digests,
-        environment=environment,
-        process=process,
+        environment=record.environment,
+        process=record.process,
     ).SerializeToString(deterministic=True)
 
 
@@ -365,6 +371,8 @@ _ENCODERS: Final[Mapping[str, Callable[[ClusterState, str], bytes | None]]] = {
     "collections": queue_rows.encode_collection,
     "baselines": baseline_rows.encode,
     "credentials": credential_rows.encode,
+    "access": access_rows.encode,
+    "audit_chain": audit_log.encode,
     **override_rows.ENCODERS,
     "upgrades": upgrade_commands.encode,
     **alert_rows.ENCODERS,

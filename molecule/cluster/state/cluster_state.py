@@ -9,6 +9,7 @@ from collections import OrderedDict
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
+from molecule.cluster.state.access_record import AccessRecords
 from molecule.cluster.state.alert import Alerts
 from molecule.cluster.state.collection import Collection
 from molecule.cluster.state.concurrency_key import KeyHold, KeyName, Straggler
@@ -32,6 +33,7 @@ from molecule.cluster.state.listener import Listener
 from molecule.cluster.state.node_admission import Admission, JoinToken
 from molecule.cluster.state.operator_controls import OperatorControls
 from molecule.cluster.state.queue_item import ItemQueue, QueueName
+from molecule.cluster.state.quota import Usage
 from molecule.cluster.state.replicated_limits import Bounds
 from molecule.cluster.state.restore_records import (
     FIRST_GENERATION,
@@ -45,6 +47,7 @@ from molecule.cluster.state.restore_records import (
 from molecule.cluster.state.retained_documents import DocumentUse, RetainedExecution
 from molecule.cluster.state.upgrade import Upgrade
 from molecule.model.alerting.deadline import Breaches, Deadline
+from molecule.model.encoding.audit_chain import AuditChain
 from molecule.model.naming.ids import (
     Digest,
     Epoch,
@@ -387,6 +390,8 @@ class ClusterState:
     """Connections by environment and name."""
 
     credentials: dict[CredentialName, Credential] = field(default_factory=dict)
+    access: AccessRecords = field(default_factory=AccessRecords)
+    audit: AuditChain = field(default_factory=AuditChain)
     credentials_version: int = 0
     """Counter of credential changes. The next credential that is set gets the next number."""
 
@@ -408,6 +413,8 @@ class ClusterState:
     in flight.
     """
     shares: dict[DeploymentName, Share] = field(default_factory=dict)
+    usage: dict[str, Usage] = field(default_factory=dict)
+    """The counters for quotas, by environment."""
     turn: int = 0
     """The fair-share virtual time of the last scheduled process. A process that was idle resumes
     from this value, so idling earns no credit.

@@ -32,6 +32,7 @@ from molecule.connectors.sql.dialects.postgresql import Postgresql
 from molecule.connectors.sql.dialects.sqlite import Sqlite
 from molecule.connectors.sql.dialects.sqlserver import SqlServer
 from molecule.connectors.support import tls
+from molecule.connectors.support.outbound_guard import guard_of
 from molecule.connectors.support.unreachable import unreachable
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, MoleculeError, StepError
@@ -320,7 +321,7 @@ def _create_dialect(settings: Config, credential: Callable[[str], str]) -> Diale
         settings.duration_ms("busy_timeout"),
     )
     if match := _SQLITE.fullmatch(url):
-        return Sqlite(match["path"], pool=pool, busy_ms=busy_ms)
+        return Sqlite(match["path"], pool=pool, busy_ms=busy_ms, guard=guard_of(credential))
     server = _SERVER_DIALECTS.get(url.partition("://")[0])
     if server is not None:
         reference = settings.optional_text("password")

@@ -179,6 +179,10 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "the target system rejected the user name, password or token",
         "correct the credential",
     ),
+    "vault_unavailable": (
+        "Vault is unreachable or sealed, and the worker has not cached the secret or master key",
+        "restore or unseal Vault; the step is retried according to its retry policy",
+    ),
     "credential_unavailable": (
         "a credential is not set in this environment, or the node cannot decrypt it",
         (
@@ -203,6 +207,10 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         _RETRY,
     ),
     "timed_out": ("the target system did not respond within the step's timeout", _RETRY),
+    "outbound_refused": (
+        "the environment's outbound allow list does not include the host, port, file or secret",
+        "ask an administrator to run the command in the message",
+    ),
     "proxy": (
         "the forward proxy could not be reached, or it refused to forward the request",
         "check the connection's `proxy` and `proxy_credential`, or the node's proxy variables",

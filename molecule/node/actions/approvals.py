@@ -7,8 +7,7 @@ gets an error that names who decided.
 import hashlib
 from typing import Any, Final
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.handlers.deployment_commands import actor_text
 from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.config import Limits
@@ -17,6 +16,7 @@ from molecule.model.encoding import payload
 from molecule.model.errors import InvalidInput, LimitExceeded, MoleculeError, Unavailable
 from molecule.model.naming import approval_ids
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.node.access.approvers import check_approver
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.approvals import ApprovalQueries
 from molecule.node.replication import rejections, wire_conversion
@@ -47,7 +47,6 @@ class ApprovalActions:
         pending or running, for example after a decision on another document; a retry may then
         succeed.
         """
-        policy.check(actor, Action.DECIDE)
         choice, comment = str(fields["choice"]), str(fields.get("comment", ""))
         allowed = self._limits.approval_comment_length_max
         if len(comment) > allowed:
@@ -55,6 +54,11 @@ class ApprovalActions:
                 limit="approval_comment_length_max", allowed=allowed, asked=len(comment)
             )
         pending = await self._reads.pending_question(name)
+        if pending is not None and (pending.question.approvers or pending.question.excluded):
+            submitters = await self._reads.submitters.subjects(
+                approval_ids.split_approval_id(name)[0]
+            )
+            check_approver(actor, pending.question, submitters)
         if pending is not None and choice not in pending.question.choices:
             choices = ", ".join(pending.question.choices)
             raise InvalidInput(

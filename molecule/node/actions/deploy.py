@@ -11,7 +11,8 @@ from typing import Any
 import orjson
 
 from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.grants import Resource
+from molecule.access.policy import Actor
 from molecule.cluster.rules import feature_gates, listener_routes, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.cluster.state.command_outcome import Rejected
@@ -27,7 +28,8 @@ from molecule.model.errors import (
     Unavailable,
 )
 from molecule.model.naming.ids import ProcessName, VersionId
-from molecule.node.actions import deploy_batches, required_software, undeploy
+from molecule.node.access import apply_checks
+from molecule.node.actions import deploy_batches, outbound_lists, required_software, undeploy
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.source_files import SourceQueries
@@ -35,6 +37,7 @@ from molecule.node.replication import rejections, upgrade_guard, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.upgrade_guard import FINALIZE_COMMAND
 from molecule.node.submission.submitter import AskWorker
+from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -50,8 +53,10 @@ class Deployer:
         ask_worker: AskWorker,
         state: Callable[[], ClusterState],
         sources: SourceQueries,
+        gate: PromotionGate,
         limits: Limits,
     ) -> None:
+        self._gate = gate
         self._state = state
         self._sources = sources
         self._forwarder = forwarder
@@ -68,6 +73,7 @@ class Deployer:
             within_s=call.within_s,
             settings_only=bool(call.arguments.get("settings_only")),
             prune=bool(call.arguments.get("prune")),
+            reason=call.reason,
         )
         await call.wait_until_visible()
         return result
@@ -81,22 +87,40 @@ class Deployer:
         within_s: float,
         settings_only: bool = False,
         prune: bool = False,
+        reason: str = "",
     ) -> Mapping[str, Any]:
         """Deploy the files of a user's repository to `environment`.
 
         Raises `InvalidProcess` with all validation errors, in which case the active versions do not
         change.
         """
-        reply = await self.build(
-            actor, environment, files, settings_only=settings_only, prune=prune
-        )
+        reply = await self.build(environment, files, settings_only=settings_only, prune=prune)
+        await self.check_outbound(environment, reply)
         pruned = await self.pruned(actor, environment, reply) if prune else []
+        if not apply_checks.may_change_everything(actor, environment):
+            settings = await self._sources.settings(environment)
+            changes = apply_checks.ApplyChanges(self._state(), environment, settings, reply)
+            changes.require_apply(actor, pruned)
         deleted = [undeploy.deletion_view(self._state(), deployment) for deployment in pruned]
         commands = await self._commands(actor, environment, reply, settings_only=settings_only)
         # Deletions precede activations, because they may release a listener's path.
         commands[1:1] = [undeploy.delete_command(actor, deployment) for deployment in pruned]
         entries = deploy_batches.split(self._state(), commands, self._limits)
-        result = await deploy_batches.commit(self._forwarder, entries, within_s=within_s)
+        packages = {built.process: built.package for built in reply.versions}
+        result = await self._gate.deploy(
+            Proposal(
+                actor,
+                "apply",
+                environment,
+                commands,
+                reason,
+                files,
+                reply.environment_settings,
+                packages,
+            ),
+            lambda: deploy_batches.commit(self._forwarder, entries, within_s=within_s),
+            within_s=within_s,
+        )
         for outcome in result.outcomes:
             if isinstance(outcome, Rejected) and outcome.reason == "overtaken":
                 raise OutcomeUnknown(
@@ -125,7 +149,6 @@ class Deployer:
 
     async def build(
         self,
-        actor: Actor,
         environment: str,
         files: Mapping[str, bytes],
         *,
@@ -137,7 +160,6 @@ class Deployer:
         With `settings_only`, the reply contains the currently active versions instead of the new
         ones.
         """
-        policy.check(actor, Action.APPLY)
         if not environment:
             raise InvalidInput("specify the environment to apply to", field="environment")
         if prune and settings_only:
@@ -162,6 +184,13 @@ class Deployer:
         self._check_software(reply)
         self._check_rates(reply.versions)
         return reply
+
+    async def check_outbound(self, environment: str, reply: w.WorkerReply) -> None:
+        """Raise `InvalidProcess` if the environment's outbound allow list refuses the build."""
+        packages = [built.package for built in reply.versions]
+        await outbound_lists.check_deployment(
+            self._state(), self._sources, environment, packages, reply.environment_settings
+        )
 
     async def pruned(
         self, actor: Actor, environment: str, reply: w.WorkerReply
@@ -320,17 +349,12 @@ class Deployer:
     ) -> list[c.Command]:
         wire_actor = wire_conversion.actor_to_wire(actor)
         settings = reply.environment_settings
-        put = c.PutEnvironment(
-            environment=environment,
-            settings=await self._payloads.payload(settings),
-            digest=hashlib.sha256(settings).hexdigest(),
-            drivers=required_software.drivers(orjson.loads(settings)["connections"]),
-            actor=wire_actor,
-        )
-        commands = [c.Command(version=1, put_environment=put)]
+        commands = [await settings_command(wire_actor, environment, settings, self._payloads)]
         state = self._state()
         for built in self._activation_order(environment, reply.versions):
             name = ProcessName(built.process)
+            if not policy.allows(actor, operations.APPLY.permission, Resource(environment, name)):
+                continue  # It is unchanged, and activating it could undo a concurrent deployment.
             if (
                 settings_only
                 and state.deployments[environment, name].trigger_on == built.trigger_on
@@ -356,6 +380,20 @@ class Deployer:
                 commands.append(c.Command(version=1, put_version=version))
             commands.append(c.Command(version=1, activate_version=activate))
         return commands
+
+
+async def settings_command(
+    actor: c.Actor, environment: str, settings: bytes, payloads: PayloadStore
+) -> c.Command:
+    """Store an environment's settings, and return the command that applies them."""
+    put = c.PutEnvironment(
+        environment=environment,
+        settings=await payloads.payload(settings),
+        digest=hashlib.sha256(settings).hexdigest(),
+        drivers=required_software.drivers(orjson.loads(settings)["connections"]),
+        actor=actor,
+    )
+    return c.Command(version=1, put_environment=put)
 
 
 def _findings(faults: Iterable[w.FoundFault]) -> tuple[Finding, ...]:

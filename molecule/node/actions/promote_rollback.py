@@ -7,20 +7,26 @@ Invariant: the command is never retried after an unknown outcome, because that c
 that an operator made in between.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 import orjson
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.grants import Resource
+from molecule.access.policy import Actor
 from molecule.cluster.rules import placement
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.config import Limits
 from molecule.model import operations
 from molecule.model.errors import Conflict, Finding, InvalidProcess, NotFound
 from molecule.model.naming.ids import ProcessName
-from molecule.node.actions import change_reason, missing_credentials, required_software
+from molecule.node.access import version_checks
+from molecule.node.actions import (
+    change_reason,
+    missing_credentials,
+    outbound_lists,
+    required_software,
+)
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.source_files import (
     JsonObject,
@@ -31,6 +37,7 @@ from molecule.node.queries.source_files import (
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.submitter import find_deployment
+from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.wire.v1 import commands_pb2 as c
 
 
@@ -42,6 +49,8 @@ class _Activation:
     version: Version
     active: Deployment | None
     reason: str
+    action: str
+    files: Mapping[str, bytes]
 
 
 class VersionActions:
@@ -54,8 +63,10 @@ class VersionActions:
         forwarder: Forwarder,
         sources: SourceQueries,
         state: Callable[[], ClusterState],
+        gate: PromotionGate,
         limits: Limits,
     ) -> None:
+        self._gate = gate
         self._node = node
         self._forwarder = forwarder
         self._sources = sources
@@ -64,15 +75,22 @@ class VersionActions:
 
     @handles_action(operations.PROMOTE)
     async def _handle_promote(self, call: ActionCall[operations.PromoteArguments]) -> View:
-        result = await self.promote(call.actor, call.name, call.arguments, within_s=call.within_s)
+        result = await self.promote(
+            call.actor, call.name, call.arguments, within_s=call.within_s, files=call.files
+        )
         await call.wait_until_visible()
         return result
 
     async def promote(
-        self, actor: Actor, process: str, fields: operations.PromoteArguments, *, within_s: float
+        self,
+        actor: Actor,
+        process: str,
+        fields: operations.PromoteArguments,
+        *,
+        within_s: float,
+        files: Mapping[str, bytes] | None = None,
     ) -> JsonObject:
         """Activate in one environment the version that is active in another."""
-        policy.check(actor, Action.APPLY)
         state, name = self._state(), ProcessName(process)
         source, target = str(fields["from_environment"]), str(fields["environment"])
         source_deployment = find_deployment(state, name, source)
@@ -92,6 +110,8 @@ class VersionActions:
             state.versions[name, source_deployment.version],
             None if current is None or current.is_deleted else current,
             change_reason.read(fields, self._limits),
+            "promote",
+            files or {},
         )
         _check_expected_version(activation, fields)
         fit = await self._check_fit(activation)
@@ -112,15 +132,22 @@ class VersionActions:
 
     @handles_action(operations.ROLL_BACK)
     async def _handle_roll_back(self, call: ActionCall[operations.RollbackArguments]) -> View:
-        result = await self.roll_back(call.actor, call.name, call.arguments, within_s=call.within_s)
+        result = await self.roll_back(
+            call.actor, call.name, call.arguments, within_s=call.within_s, files=call.files
+        )
         await call.wait_until_visible()
         return result
 
     async def roll_back(
-        self, actor: Actor, process: str, fields: operations.RollbackArguments, *, within_s: float
+        self,
+        actor: Actor,
+        process: str,
+        fields: operations.RollbackArguments,
+        *,
+        within_s: float,
+        files: Mapping[str, bytes] | None = None,
     ) -> JsonObject:
         """Activate the previously active version, or the one named in `fields`."""
-        policy.check(actor, Action.APPLY)
         state, name = self._state(), ProcessName(process)
         active = find_deployment(state, name, str(fields.get("environment") or ""))
         target = str(fields.get("version") or "")
@@ -133,8 +160,12 @@ class VersionActions:
             )
         target = target or active.former[0].version
         version = find_version(state, name, target)
+        resource = Resource(active.environment, name)
+        version_checks.require_version_choice(actor, state, resource, version.id)
         reason = change_reason.read(fields, self._limits)
-        activation = _Activation(active.environment, version, active, reason)
+        activation = _Activation(
+            active.environment, version, active, reason, "rollback", files or {}
+        )
         _check_expected_version(activation, fields)
         fit = await self._check_fit(activation)
         return await self._activate(actor, activation, fit, within_s=within_s)
@@ -142,9 +173,16 @@ class VersionActions:
     async def _check_fit(self, activation: _Activation) -> JsonObject:
         """Check the version against its environment. Raises `InvalidProcess` if it cannot run."""
         settings = await self._sources.settings(activation.environment)
-        description = await self._sources.describe(
-            await self._sources.package(activation.version), settings
+        package = await self._sources.package(activation.version)
+        await outbound_lists.check_deployment(
+            self._state(),
+            self._sources,
+            activation.environment,
+            [package],
+            settings,
+            with_routes=False,
         )
+        description = await self._sources.describe(package, settings)
         fit: JsonObject = description["fit"]
         if fit["findings"]:
             raise InvalidProcess(tuple(Finding(**finding) for finding in fit["findings"]))
@@ -154,6 +192,7 @@ class VersionActions:
         self, actor: Actor, activation: _Activation, fit: JsonObject, *, within_s: float
     ) -> JsonObject:
         version, active = activation.version, activation.active
+        version_checks.require_version_connections(actor, activation.environment, version)
         settings = orjson.loads(await self._sources.settings(activation.environment))
         required = placement.requirements(self._state(), activation.environment, version)
         is_volatile = version.durability == "volatile"
@@ -169,10 +208,20 @@ class VersionActions:
             replaces=active.version if active else "",
             reason=activation.reason,
         )
-        result = await self._forwarder.propose_with_retry(
-            [c.Command(version=1, activate_version=command)],
+        commands = [c.Command(version=1, activate_version=command)]
+        result = await self._gate.deploy(
+            Proposal(
+                actor,
+                activation.action,
+                activation.environment,
+                commands,
+                activation.reason,
+                activation.files,
+            ),
+            lambda: self._forwarder.propose_with_retry(
+                commands, within_s=within_s, repeat_unknown=False
+            ),
             within_s=within_s,
-            repeat_unknown=False,
         )
         rejections.require_applied(
             result, process=version.process, environment=activation.environment

@@ -2,8 +2,7 @@
 
 from collections.abc import Callable, Collection, Mapping
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.rules import listener_routes, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.config import Limits
@@ -16,6 +15,7 @@ from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication import rejections, upgrade_guard, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.submitter import find_deployment
+from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.wire.v1 import commands_pb2 as c
 
 
@@ -28,8 +28,10 @@ class ProcessDeleter:
         forwarder: Forwarder,
         sources: SourceQueries,
         state: Callable[[], ClusterState],
+        gate: PromotionGate,
         limits: Limits,
     ) -> None:
+        self._gate = gate
         self._forwarder = forwarder
         self._sources = sources
         self._state = state
@@ -44,8 +46,11 @@ class ProcessDeleter:
         deployment = await self._check(call)
         view = deletion_view(self._state(), deployment)
         reason = change_reason.read(call.arguments, self._limits)
-        result = await self._forwarder.propose_with_retry(
-            [delete_command(call.actor, deployment, reason=reason)], within_s=call.within_s
+        commands = [delete_command(call.actor, deployment, reason=reason)]
+        result = await self._gate.deploy(
+            Proposal(call.actor, "delete", deployment.environment, commands, reason),
+            lambda: self._forwarder.propose_with_retry(commands, within_s=call.within_s),
+            within_s=call.within_s,
         )
         rejections.require_applied(result, process=deployment.process)
         await call.wait_until_visible()
@@ -53,7 +58,6 @@ class ProcessDeleter:
 
     async def _check(self, call: ActionCall[operations.ProcessArguments]) -> Deployment:
         """Return the deployment to delete, or raise the reason why it cannot be deleted."""
-        policy.check(call.actor, Action.APPLY)
         state = self._state()
         environment = str(call.arguments.get("environment", ""))
         target = find_deployment(state, ProcessName(call.name), environment, or_deleted=True)

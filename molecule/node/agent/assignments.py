@@ -68,6 +68,8 @@ def lease_message(until_us: int, cluster_time_ms: int, reply: p.HeartbeatReply) 
         cluster_time_ms=cluster_time_ms,
         steered=reply.steered,
         log_levels=reply.log_levels,
+        outbound=reply.outbound,
+        is_encrypted_at_rest=reply.is_encrypted_at_rest,
     )
     return w.ToWorker(lease=renewal)
 

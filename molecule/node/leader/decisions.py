@@ -17,11 +17,13 @@ from molecule.cluster.state import replicated_limits as cluster_bounds
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
+from molecule.cluster.views import outbound_views
 from molecule.config import Limits, Timing
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import Epoch, ExecutionId, NodeId, ProcessName, Token
 from molecule.model.runtime.disk_usage import DiskReport
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.storage_cipher import RECORD_KIND
 from molecule.model.settings.storage_settings import Headroom
 from molecule.node.leader import assignment_messages
 from molecule.scheduler import disk_pressure
@@ -168,6 +170,8 @@ class LeaderCore:
                 for entry in state.connections.values()
                 if entry.is_overridden_or_open
             ],
+            outbound=outbound_views.for_running_executions(state, record),
+            is_encrypted_at_rest=bool(state.access.kinds.get(RECORD_KIND)),
             log_levels=[
                 w.LogLevel(process=entry.process, level=entry.level)
                 for entry in log_level_commands.active_levels(state, time_ms=cluster_time_ms)

@@ -20,6 +20,8 @@ from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming import approval_ids
 from molecule.model.naming.ids import ExecutionId, SignalId
+from molecule.node.access import visibility
+from molecule.node.access.approvers import SubmitterLookup
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search
@@ -53,6 +55,7 @@ class ApprovalQueries:
         self._store = store
         self._payloads = payloads
         self._page_size_max = page_size_max
+        self.submitters = SubmitterLookup(state, store)
 
     @handles_read(operations.LIST_APPROVALS)
     async def approvals(self, _name: str, query: Mapping[str, str]) -> View:
@@ -63,9 +66,10 @@ class ApprovalQueries:
         for number, execution in enumerate(list(self._state().executions.values())):
             if number % _SCANNED_AT_ONCE == _SCANNED_AT_ONCE - 1:
                 await asyncio.sleep(0)
-            if _matches(execution, query):
-                names = sorted(pending_correlations(execution))
-                positions = [(execution.accepted_serial, name) for name in names]
+            if _matches(execution, query) and (names := pending_correlations(execution)):
+                if not visibility.includes(execution.environment, execution.process):
+                    continue
+                positions = [(execution.accepted_serial, name) for name in sorted(names)]
                 matches += [(position, execution) for position in positions if position > after]
             if len(matches) > limit:
                 break
@@ -157,6 +161,8 @@ def _view(execution: Execution, correlation: str, pending: OpenApproval) -> View
         "step": pending.step,
         "show": lossless_json.loads_stored(pending.question.show),
         "choices": list(pending.question.choices),
+        "from": list(pending.question.approvers),
+        "not_from": list(pending.question.excluded),
         "asked_at_ms": pending.since_ms,
         "wait_until_ms": pending.until_ms,
         "on_timeout": pending.question.on_timeout or "fail",

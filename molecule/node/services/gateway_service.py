@@ -5,13 +5,12 @@ The service is thin: it authenticates the caller, calls one handler and translat
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping
 from typing import Any
 
 import orjson
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import ADMIN, Actor
 from molecule.cluster.rules import listener_routes
 from molecule.config import Limits
 from molecule.model import operations
@@ -22,9 +21,13 @@ from molecule.model.errors import (
     NoLeader,
     NotFound,
     OutcomeUnknown,
+    Overloaded,
     StorageFull,
 )
 from molecule.model.naming.ids import ExecutionId
+from molecule.node.access.api_call import ApiCall
+from molecule.node.access.audit import submissions
+from molecule.node.access.request_guard import RequestGuard
 from molecule.node.actions.bulk_runner import BulkRunner
 from molecule.node.actions.execution_retry import RetryBuilder
 from molecule.node.actions.router import ActionRouter
@@ -32,12 +35,13 @@ from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.monitoring.scrape_cache import ScrapeCache
 from molecule.node.notifications.notifier import Notifier
+from molecule.node.operation_handlers import View
 from molecule.node.queries.completion_waiter import CompletionWaiter, omit_documents
 from molecule.node.queries.router import QueryRouter
 from molecule.node.replication.replica import Replica
 from molecule.node.submission import listener_requests
-from molecule.node.submission.authentication import Authenticator
 from molecule.node.submission.majority_check import MajorityCheck
+from molecule.node.submission.refused_result import refused_result
 from molecule.node.submission.submitter import SubmissionResult, Submitter
 from molecule.storage.state_store import StateStore
 from molecule.telemetry.exposition import MetricsFormat
@@ -52,7 +56,7 @@ _STALE_REPLICA_ERRORS = (NotFound, InMaintenance, StorageFull)
 key.
 """
 
-SubmitVolatile = Callable[[d.SubmitRequest, int], Awaitable[d.SubmitReply | None]]
+SubmitVolatile = Callable[[Actor, d.SubmitRequest, int], Awaitable[d.SubmitReply | None]]
 """A callback that runs the submissions of a volatile process, given the longest wait in ms. It
 returns None if the process is durable.
 """
@@ -69,7 +73,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
     def __init__(
         self,
         *,
-        authenticator: Authenticator,
+        guard: RequestGuard,
         submitter: Submitter,
         actions: ActionRouter,
         queries: QueryRouter,
@@ -85,10 +89,12 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         age_s: Callable[[], float | None] = lambda: 0.0,
         volatile: SubmitVolatile | None = None,
         majority: MajorityCheck | None = None,
+        run_audit_log: Callable[[], Coroutine[Any, Any, None]] | None = None,
     ) -> None:
+        self._run_audit_log = run_audit_log
         self._majority = majority
         self._actions, self._barrier, self._queries = actions, actions.barrier, queries
-        self._authenticator, self._age_s = authenticator, age_s
+        self._guard, self._authenticator, self._age_s = guard, guard.authenticator, age_s
         self._submitter, self._volatile = submitter, volatile
         self._retries = RetryBuilder(reads=queries, store=store, payloads=payloads)
         self._completions = CompletionWaiter(
@@ -100,23 +106,38 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         self._bulk_runner = bulk_runner
 
     async def run(self) -> None:
-        """Process bulk actions and deliver notifications while this node is the leader."""
+        """Write the audit log and, on the leader, process bulk actions and notifications."""
         async with asyncio.TaskGroup() as group:
+            if self._run_audit_log is not None:
+                group.create_task(self._run_audit_log())
             if self._bulk_runner is not None:
                 group.create_task(self._bulk_runner.run())
             if self.notifier is not None:
                 group.create_task(self.notifier.run())
 
+    async def flush_audit_log(self) -> None:
+        """Commit the buffered audit records before the node stops. The wait is bounded."""
+        if self._guard.auditor is not None:
+            await self._guard.auditor.writer.flush_before_stop()
+
     async def submit(self, request: d.SubmitRequest, left_s: float) -> d.SubmitReply:
         """Accept the submissions and, if requested, wait for them to finish."""
+        reply = await self._guard.audit_submission(
+            request, lambda: self._submit_and_wait(request, left_s)
+        )
+        await self._guard.filter_submission(request, reply)
+        return reply
+
+    async def _submit_and_wait(self, request: d.SubmitRequest, left_s: float) -> d.SubmitReply:
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + left_s
         if request.retry_of:
-            policy.check(self._authenticator.actor(request.credentials.bearer), Action.SUBMIT)
+            actor = await self._guard.check_executions(
+                request.credentials, operations.SUBMIT, [request.retry_of]
+            )
             # The original execution may have just finished on another node.
             await self._barrier.catch_up()
-            keys = self._replica.state.keys
-            is_known = all(item.idempotency_key in keys for item in request.submissions)
+            is_known = await self._is_repeated_retry(actor, request)
             request = await self._retries.build_request(request, is_known=is_known)
         volatile_ms = _clamp_wait(request.wait_ms, deadline_s - loop.time())
         outcome = await self._submit_with_catch_up(request, volatile_ms)
@@ -147,13 +168,28 @@ class GatewayService(door_pb2_grpc.DoorServicer):
             ) from error
         return reply
 
+    async def _is_repeated_retry(self, actor: Actor, request: d.SubmitRequest) -> bool:
+        """Return whether the idempotency keys of a retry have already been accepted."""
+        original = await self._queries.locator.execution(request.retry_of)
+        if original is None:
+            return False
+        state = self._replica.state
+        target = d.SubmitRequest(environment=original.environment, process=original.process)
+        return all(
+            listener_requests.effective_key(state, target, actor, item.idempotency_key)
+            in state.keys
+            for item in request.submissions
+        )
+
     async def _submit_with_catch_up(
         self, request: d.SubmitRequest, volatile_ms: int
     ) -> d.SubmitReply | tuple[list[SubmissionResult], int]:
         """Submit, and retry after catching up if a lagging replica may have caused a rejection."""
         try:
             outcome = await self._try_submit(request, volatile_ms)
-        except _STALE_REPLICA_ERRORS:
+        except (*_STALE_REPLICA_ERRORS, Overloaded) as error:
+            if isinstance(error, Overloaded) and "quota" not in error.facts:
+                raise
             # Nothing was proposed. A deployment, or a submission with the same key, may have gone
             # through another node and not be applied here yet.
             await self._barrier.catch_up()
@@ -182,13 +218,19 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         For a durable process, return each submission's result and the log index from which the
         accepted executions are visible.
         """
+        try:
+            actor = await listener_requests.submitting_actor(
+                self._replica.state, request, self._authenticator
+            )
+        except NoLeader as error:
+            # The caller's rights are unknown, so look for the keys in every scope.
+            self._raise_if_accepted_earlier(ADMIN, request, error)
+            raise
+        self._guard.authorizer.authorize_submission(actor, request)
         if self._volatile is not None:
-            ended = await self._volatile(request, volatile_ms)
+            ended = await self._volatile(actor, request, volatile_ms)
             if ended is not None:
                 return ended
-        actor = listener_requests.submitting_actor(
-            self._replica.state, request, self._authenticator
-        )
         await self._wait_for_majority(actor, request, volatile_ms)
         return await self._submitter.submit(actor, request, within_s=self._barrier.within_s)
 
@@ -200,21 +242,37 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         try:
             await self._majority.wait(wait_ms / 1000 if request.wait_ms else self._barrier.within_s)
         except NoLeader as error:
-            keys = self._replica.state.keys
-            if any(
-                listener_requests.effective_key(request, actor, item.idempotency_key) in keys
-                for item in request.submissions
-            ):
-                # A definite error would tell the caller that its accepted submission never ran.
-                raise OutcomeUnknown(
-                    "the idempotency key was accepted earlier, but its execution cannot be "
-                    f"confirmed: {error.message}"
-                ) from None
+            self._raise_if_accepted_earlier(actor, request, error)
             raise
+
+    def _raise_if_accepted_earlier(
+        self, actor: Actor, request: d.SubmitRequest, error: NoLeader
+    ) -> None:
+        state = self._replica.state
+        if any(
+            listener_requests.effective_key(state, request, actor, item.idempotency_key)
+            in state.keys
+            for item in request.submissions
+        ):
+            # A definite error would tell the caller that its accepted submission never ran.
+            raise OutcomeUnknown(
+                "the idempotency key was accepted earlier, but its execution cannot be "
+                f"confirmed: {error.message}"
+            ) from None
 
     async def Await(self, request: d.AwaitRequest, context: Any) -> d.AwaitReply:  # noqa: N802
         """Wait for executions to finish, and return their status when the wait ends."""
-        policy.check(self._authenticator.actor(request.credentials.bearer), Action.READ)
+        call = ApiCall(submissions.WAIT, ",".join(request.executions), {}, request.credentials)
+        async with self._guard.audited(call) as audited:
+            audited.actor = await self._authenticator.authenticate(request.credentials)
+            await self._guard.authorizer.authorize_executions(
+                audited.actor, call.operation.permission, request.executions
+            )
+            reply = await self._wait(audited.actor, request, context)
+            audited.revealed_payloads = any(result.result for result in reply.results)
+            return reply
+
+    async def _wait(self, actor: Actor, request: d.AwaitRequest, context: Any) -> d.AwaitReply:
         if any(not self._is_known(execution) for execution in request.executions):
             # It was either just accepted through another node, or never existed.
             await self._barrier.catch_up()
@@ -223,6 +281,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         left_s = context.time_remaining()
         wait_ms = request.wait_ms if left_s is None else _clamp_wait(request.wait_ms, left_s)
         await self._completions.wait(results, wait_ms, accepted=False)
+        await self._guard.payloads.filter_results(actor, results)
         return reply
 
     async def Read(self, request: d.ReadRequest, _context: Any) -> d.ReadReply:  # noqa: N802
@@ -231,6 +290,11 @@ class GatewayService(door_pb2_grpc.DoorServicer):
             case operations.GET_HEALTH.name:
                 return d.ReadReply(json=orjson.dumps(self._health()))
             case operations.GET_METRICS.name:
+                if request.query.get("authorize"):
+                    call = ApiCall(operations.GET_METRICS, "", {}, request.credentials)
+                    async with self._guard.audited(call) as audited:
+                        audited.actor = await self._authenticator.authenticate(call.credentials)
+                        await self._guard.authorizer.authorize(audited.actor, call)
                 text = await self._scrapes.text(MetricsFormat(request.query["form"] or "text"))
                 return d.ReadReply(json=orjson.dumps({"text": text.decode()}))
             case operations.LIST_LISTENERS.name:
@@ -239,8 +303,17 @@ class GatewayService(door_pb2_grpc.DoorServicer):
                 if request.fresh:
                     await self._barrier.catch_up()
                 listener_views = listener_routes.gateway_views(self._replica.state)
-                return d.ReadReply(json=orjson.dumps({"items": listener_views}))
-        policy.check(self._authenticator.actor(request.credentials.bearer), Action.READ)
+                table = {"items": listener_views, "has_sign_in": self._authenticator.has_sign_in()}
+                return d.ReadReply(json=orjson.dumps(table))
+        operation = self._queries.operation(request.resource)
+        call = ApiCall(operation, request.id, dict(request.query), request.credentials)
+        reply = d.ReadReply()
+        view = await self._guard.run(call, lambda _actor: self._read(request, reply))
+        reply.json = lossless_json.dumps(view)
+        return reply
+
+    async def _read(self, request: d.ReadRequest, reply: d.ReadReply) -> View:
+        """Return a resource, and set the age of the data in `reply`."""
         if request.fresh:
             await self._barrier.catch_up()
         # Take the age before the read, so that it is an upper bound.
@@ -260,7 +333,8 @@ class GatewayService(door_pb2_grpc.DoorServicer):
             # accepted.
             await self._barrier.catch_up_if_possible()
             view = await self._queries.read_resource(request.resource, request.id, query)
-        return d.ReadReply(json=lossless_json.dumps(view), age_ms=age_ms)
+        reply.age_ms = age_ms
+        return view
 
     def _age_ms(self) -> int:
         """Return an upper bound on how stale this node's replica is, in milliseconds.
@@ -276,10 +350,19 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         """Carry out an action and return what it changed."""
         if request.action == operations.AUTHENTICATE_LISTENER_REQUEST.name:
             # The gateway's own admission check, made before it processes a caller's request body.
-            await self._admit(request)
+            async with self._guard.audited(submissions.listener_call(request)):
+                await self._admit(request)
             return d.ReadReply()
-        actor = self._authenticator.actor(request.credentials.bearer)
-        return d.ReadReply(json=lossless_json.dumps(await self._actions.act(actor, request)))
+        handler = self._actions.handlers.get(request.action)
+        operation = (
+            handler.operation
+            if handler
+            else operations.Operation(request.action, permission=operations.SIGNED_IN)
+        )
+        arguments = lossless_json.loads_stored(request.json) if request.json else {}
+        call = ApiCall(operation, request.id, arguments, request.credentials)
+        view = await self._guard.run(call, lambda actor: self._actions.act(actor, request))
+        return d.ReadReply(json=lossless_json.dumps(view))
 
     async def _admit(self, request: d.ActRequest) -> None:
         try:
@@ -314,11 +397,4 @@ def _submit_result(answer: SubmissionResult) -> d.SubmitResult:
             repeated_key=answer.repeated_key,
             idempotency_key=answer.idempotency_key,
         )
-    refused = answer.refusal
-    return d.SubmitResult(
-        refused_code=refused.code,
-        refused_message=refused.message,
-        refused_retryable=refused.retryable,
-        refused_definite=refused.definite,
-        refused_http=refused.http,
-    )
+    return refused_result(answer.refusal)

@@ -20,6 +20,7 @@ from molecule.model.errors import (
     OutcomeUnknown,
     Unavailable,
 )
+from molecule.node.access.peer_access import PeerAccess
 from molecule.node.leader.service import LeaderService
 from molecule.node.membership.manager import MembershipManager
 from molecule.node.replication import wire_conversion
@@ -36,6 +37,7 @@ from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import peer_pb2_grpc
 from molecule.wire.v1 import worker_pb2 as w
 
+ReportKeys = Callable[[], Awaitable[p.MasterKeysReply]]
 RunVolatile = Callable[[p.VolatileRequest, OnVolatileReply], Awaitable[w.VolatileSaid]]
 """A callback that runs a volatile execution here, passing early responses to its second
 argument.
@@ -52,6 +54,8 @@ class PeerHandlers:
     gate: Callable[[w.GateAsk], Awaitable[p.GateReply]]
     dispatch: Callable[[w.DispatchAsk], Awaitable[w.WordOutcome]]
     volatile: RunVolatile
+    master_keys: ReportKeys
+    check_joining_keys: Callable[[str, p.MasterKeysReply], Awaitable[None]]
 
 
 class PeerService(peer_pb2_grpc.PeerServicer):
@@ -66,9 +70,11 @@ class PeerService(peer_pb2_grpc.PeerServicer):
         is_gone: Callable[[str], bool],
         barrier: Callable[[], Awaitable[int]],
         answers: PeerHandlers,
+        access: PeerAccess,
         limits: Limits,
     ) -> None:
         self._handlers = answers
+        self._access = access
         self._limits = limits
         self._proposer = proposer
         self._leader = leader
@@ -78,8 +84,6 @@ class PeerService(peer_pb2_grpc.PeerServicer):
 
     def _caller(self) -> str:
         """Return the calling node. Raises `Forbidden` if it was removed from the cluster."""
-        # Known limit: peers are identified by name, not by certificate fingerprint. A node that
-        # left and rejoined under the same name can still use its old certificate.
         node = identity.caller().name
         if self._is_gone(node):
             raise Forbidden(f"{node} was removed from the cluster; it can rejoin with a join token")
@@ -110,19 +114,40 @@ class PeerService(peer_pb2_grpc.PeerServicer):
                 self._membership.check_api_sender(node)
         if not commands or not all(command.HasField("register_node") for command in commands):
             self._caller()
-        results = await self._proposer.propose_all([list(g.commands) for g in request.groups])
+        self._access.require_certificate(identity.caller())
+        self._access.check_commands(node, commands)
+        groups = [list(group.commands) for group in request.groups]
+        results = await self._access.propose(node, groups, self._proposer.propose_all)
         return p.ProposeReply(groups=[wire_conversion.result_to_wire(result) for result in results])
 
     # gRPC also accepts a coroutine that writes to the context.
     async def Session(  # type: ignore[override]  # noqa: N802
         self, request_iterator: AsyncIterator[p.FromAgent], context: Any
     ) -> None:
-        """Serve an agent's session. Only the leader accepts it."""
+        """Serve an agent's session until the node is removed. Only the leader accepts it."""
+        node, peer = self._caller(), identity.caller()
+        is_notified = False
+
+        async def read() -> AsyncIterator[p.FromAgent]:
+            async for message in request_iterator:
+                if is_notified or self._access.certificate_refusal(peer):
+                    return
+                yield message
 
         async def write(messages: Sequence[p.ToAgent]) -> None:
+            nonlocal is_notified
+            if self._is_gone(node) or self._access.certificate_refusal(peer):
+                # An empty reply makes the agent register again, and so learn of its removal.
+                messages = [
+                    p.ToAgent(heartbeat=p.HeartbeatReply(number=beat.number, epoch=beat.epoch))
+                    for message in messages
+                    if (beat := message.heartbeat).epoch
+                ]
+                is_notified = is_notified or bool(messages)
             await context.write(p.ToAgentBatch(messages=messages))
 
-        await self._leader.serve(self._caller(), request_iterator, write)
+        await self._leader.serve(node, read(), write)
+        self._caller()
 
     async def ReportDeath(self, request: c.ReportNodeDeath, _context: Any) -> p.ReportDeathReply:  # noqa: N802
         """Commit a supervisor's report that an incarnation of its own node has died.
@@ -130,7 +155,7 @@ class PeerService(peer_pb2_grpc.PeerServicer):
         Raises `NoLeader` on any node but the leader. The report is not forwarded, because the
         leader must verify from the certificate that the node reports on itself.
         """
-        if request.node != identity.caller().name:
+        if request.node != self._caller():
             raise Forbidden(
                 f"{identity.caller().name} cannot report the death of another node, {request.node}"
             )
@@ -156,7 +181,10 @@ class PeerService(peer_pb2_grpc.PeerServicer):
 
     async def Package(self, request: p.PackageRequest, _context: Any) -> p.PackageReply:  # noqa: N802
         """Return the packaged files of a process version, or the settings of an environment."""
-        self._caller()
+        if request.HasField("scope"):
+            content = await self._access.read_credentials(self._caller(), request)
+            return p.PackageReply(content=content)
+        await self._access.require_package(self._caller(), request.owner, request.slot)
         return p.PackageReply(content=await self._handlers.package(request.owner, request.slot))
 
     async def Group(self, request: p.GroupRequest, _context: Any) -> p.GroupReply:  # noqa: N802
@@ -164,24 +192,27 @@ class PeerService(peer_pb2_grpc.PeerServicer):
 
         The result reflects everything committed before the call.
         """
-        self._caller()
-        return p.GroupReply(group=await self._handlers.group(request.group, request.token))
+        node = self._caller()
+        # Read first, so that a trigger that has moved gets `StaleToken`.
+        group = await self._handlers.group(request.group, request.token)
+        await self._access.require_group(node, request.group)
+        return p.GroupReply(group=group)
 
     async def Gate(self, request: w.GateAsk, _context: Any) -> p.GateReply:  # noqa: N802
         """Return whether a connection gate admits a call from an execution on the calling node."""
-        self._caller()
+        await self._access.require_execution(self._caller(), request)
         return await self._handlers.gate(request)
 
     async def Dispatch(self, request: w.DispatchAsk, _context: Any) -> w.WordOutcome:  # noqa: N802
         """Start an execution on behalf of one that runs on the calling node."""
-        self._caller()
+        await self._access.require_execution(self._caller(), request)
         return await self._handlers.dispatch(request)
 
     async def Triggers(  # noqa: N802
         self, _request: p.TriggersRequest, _context: Any
     ) -> p.TriggersReply:
         """Return the health of the triggers, as their nodes reported it to this leader."""
-        self._caller()
+        await self._access.require_member(self._caller(), "list triggers")
         return self._leader.triggers()
 
     async def Tests(self, request: w.TestConnection, _context: Any) -> p.TestReply:  # noqa: N802
@@ -192,8 +223,16 @@ class PeerService(peer_pb2_grpc.PeerServicer):
     async def Join(self, request: p.JoinRequest, _context: Any) -> p.ChangeReply:  # noqa: N802
         """Add the calling node as a learner, so that it receives the log."""
         node = self._caller()
+        await self._handlers.check_joining_keys(node, request.master_keys)
         index = await self._membership.admit(node, birth=request.birth, address=request.address)
         return p.ChangeReply(index=index)
+
+    async def MasterKeys(  # noqa: N802
+        self, _request: p.MasterKeysRequest, _context: Any
+    ) -> p.MasterKeysReply:
+        """Return the IDs of this node's master keys."""
+        await self._access.require_member(self._caller(), "list master keys")
+        return await self._handlers.master_keys()
 
     async def Change(self, request: p.ChangeRequest, _context: Any) -> p.ChangeReply:  # noqa: N802
         """Carry out a membership change that an operator requested on the calling node."""
@@ -206,7 +245,7 @@ class PeerService(peer_pb2_grpc.PeerServicer):
         self, request: p.VolatileRequest, context: Any
     ) -> None:
         """Run a volatile execution for the calling node, and stream its responses."""
-        self._caller()
+        await self._access.require_member(self._caller(), "run volatile executions here")
         replies: asyncio.Queue[w.VolatileSaid | MoleculeError | None] = asyncio.Queue()
 
         async def run() -> None:
@@ -229,6 +268,9 @@ class PeerService(peer_pb2_grpc.PeerServicer):
 
     async def ReadIndex(self, _request: p.ReadIndexRequest, _context: Any) -> p.ReadIndexReply:  # noqa: N802
         """Return a log index that includes everything committed before the call."""
+        if self._is_gone(node := identity.caller().name):
+            # Its API stays open until it is stopped, and its callers should try another node.
+            raise NoLeader(f"{node} was removed from the cluster: use another node")
         return p.ReadIndexReply(index=await self._barrier())
 
 
@@ -248,7 +290,14 @@ async def change_members(membership: MembershipManager, request: p.ChangeRequest
 class PeerClients:
     """The client for calls to other nodes, which are addressed by node id."""
 
-    def __init__(self, addresses: MemberAddresses, channels: PeerChannels, limits: Limits) -> None:
+    def __init__(
+        self,
+        addresses: MemberAddresses,
+        channels: PeerChannels,
+        limits: Limits,
+        own_keys: ReportKeys | None = None,
+    ) -> None:
+        self._own_keys = own_keys
         self._addresses = addresses
         self._channels = channels
         self._limits = limits
@@ -279,15 +328,14 @@ class PeerClients:
             )
         return reply
 
-    async def package(self, node: str, owner: str, slot: str) -> bytes:
+    async def package(self, node: str, request: p.PackageRequest) -> bytes:
         """Fetch a packaged process version or an environment's settings from the voter `node`."""
-        request = p.PackageRequest(owner=owner, slot=slot)
         within_s = self._limits.document_get_ms_max / 1000
         with errors.translate_errors():
             reply = await self._stub(node).Package(request, timeout=within_s)
         return bytes(reply.content)
 
-    async def package_of_any(self, voters: Iterable[str], owner: str, slot: str) -> bytes:
+    async def package_of_any(self, voters: Iterable[str], request: p.PackageRequest) -> bytes:
         """Fetch a packaged process version or an environment's settings from any voter.
 
         The voters are tried in order. If none has it, the last error is raised.
@@ -295,7 +343,7 @@ class PeerClients:
         refused: MoleculeError = NoLeader("no other voter is known")
         for voter in voters:
             try:
-                return await self.package(voter, owner, slot)
+                return await self.package(voter, request)
             except MoleculeError as error:
                 refused = error
         raise refused
@@ -358,11 +406,21 @@ class PeerClients:
 
     async def join(self, node: str, *, birth: str, address: str) -> int:
         """Ask the leader `node` to add this joining node as a learner."""
-        request = p.JoinRequest(birth=birth, address=address)
+        keys = await self._own_keys() if self._own_keys else None
+        request = p.JoinRequest(birth=birth, address=address, master_keys=keys)
         within_s = self._limits.change_members_ms_max / 1000
         with errors.translate_errors():
             reply = await self._stub(node).Join(request, timeout=within_s)
         return int(reply.index)
+
+    async def master_keys(self, node: str) -> p.MasterKeysReply:
+        """Return the IDs of the master keys of the voter or learner `node`."""
+        within_s = self._limits.read_index_ms_max / 1000
+        with errors.translate_errors():
+            reply: p.MasterKeysReply = await self._stub(node).MasterKeys(
+                p.MasterKeysRequest(), timeout=within_s
+            )
+        return reply
 
     async def change(self, node: str, request: p.ChangeRequest) -> int:
         """Ask the leader `node` for a membership change."""

@@ -13,10 +13,12 @@ from typing import Final
 import orjson
 import structlog
 
+from molecule.access import policy
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.listener import Listener
 from molecule.component.listener_protocols import CHECKED_AUTHS
+from molecule.model import operations
 from molecule.model.errors import (
     InMaintenance,
     MoleculeError,
@@ -25,8 +27,9 @@ from molecule.model.errors import (
     Unavailable,
 )
 from molecule.model.naming.idempotency_keys import created_at_ms
-from molecule.model.naming.ids import ProcessName
-from molecule.node.submission.authentication import Authenticator
+from molecule.model.naming.ids import IdempotencyKey, ProcessName
+from molecule.node.access.authentication import Authenticator
+from molecule.node.access.external_credentials import is_jwt
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -73,19 +76,26 @@ def paused_error(state: ClusterState, request: d.SubmitRequest) -> InMaintenance
     return InMaintenance(f"the trigger of {request.process} is paused{because}")
 
 
-def submitting_actor(
+async def submitting_actor(
     state: ClusterState, request: d.SubmitRequest, authenticator: Authenticator
 ) -> Actor:
-    """Return the submitting actor. For a listener without token auth, that is the trigger."""
-    listener = find_listener(state, request)
-    if listener is None or listener.auth == "token":
-        return authenticator.actor(request.credentials.bearer)
-    if listener.auth not in ("none", request.admitted):
+    """Return the submitting actor. That is the trigger if the listener identifies no caller."""
+    listener, credentials = find_listener(state, request), request.credentials
+    auth = "token" if listener is None else listener.auth
+    is_unchecked = auth in CHECKED_AUTHS and auth != request.admitted
+    if is_unchecked or (auth == "mtls") != bool(credentials.certificate):
         # The gateway applied the rules of an earlier version and must refresh its routes.
         raise NotFound(
             "the listener was changed while the request was being handled",
             listener=request.listener,
         )
+    if auth == "oidc" and not is_jwt(credentials.bearer):
+        raise Unauthenticated(
+            "this listener requires a JWT from the identity provider: send it as "
+            "'Authorization: Bearer …'"
+        )
+    if auth != "none" and auth not in CHECKED_AUTHS:
+        return await authenticator.authenticate(credentials)
     return Actor(ActorKind.TRIGGER, f"{request.environment}/{request.process}")
 
 
@@ -128,17 +138,37 @@ async def authenticate_caller(
         )
 
 
-def effective_key(request: d.SubmitRequest, actor: Actor, key: str) -> str:
+def effective_key(state: ClusterState, request: d.SubmitRequest, actor: Actor, key: str) -> str:
     """Return the effective idempotency key of a submission.
 
     The key of a caller without an API token is scoped to the listener. Otherwise any caller could
-    use up the key of a scheduled run or of another caller's request in advance.
+    use up the key of a scheduled run or of another caller's request in advance. The key of
+    a caller with limited rights is scoped to the process, so that it cannot reveal or block an
+    execution elsewhere.
     """
-    lacks_token = bool(request.listener) and actor.kind is ActorKind.TRIGGER
     # Generated keys contain a timestamp and are too random to guess.
-    if not lacks_token or created_at_ms(key) is not None:
+    is_generated = created_at_ms(key) is not None
+    if actor.kind is ActorKind.TRIGGER:
+        is_scoped = request.listener and not is_generated
+        return scoped_key(request.environment, request.process, key) if is_scoped else key
+    # A caller's rights may change between two attempts, so a key that is in use takes precedence.
+    limited = limited_caller_key(request.environment, request.process, key)
+    if limited in state.keys:
+        return limited
+    if policy.allows(actor, operations.SUBMIT):
         return key
-    return scoped_key(request.environment, request.process, key)
+    execution = state.keys.get(IdempotencyKey(key))
+    known = execution and (state.executions.get(execution) or state.ended.get(execution))
+    if not known:
+        # Only an unchanged key can be rejected as too old.
+        return key if is_generated else limited
+    is_own = (known.environment, known.process) == (request.environment, request.process)
+    return key if is_own else limited
+
+
+def limited_caller_key(environment: str, process: str, key: str) -> str:
+    """Return the key that is stored for a caller who may not submit to every process."""
+    return scoped_key(f"@{environment}", process, key)
 
 
 def scoped_key(environment: str, process: str, value: str) -> str:

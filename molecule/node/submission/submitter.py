@@ -12,14 +12,14 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor, ActorKind
-from molecule.cluster.rules import maintenance_mode
+from molecule.access.policy import Actor, ActorKind
+from molecule.cluster.rules import maintenance_mode, quotas
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.config import Limits
 from molecule.model.errors import (
     Conflict,
+    Forbidden,
     InvalidInput,
     LimitExceeded,
     MoleculeError,
@@ -30,6 +30,7 @@ from molecule.model.errors import (
 )
 from molecule.model.naming import execution_ids
 from molecule.model.naming.ids import NodeId, ProcessName, VersionId
+from molecule.node.access import promotion_rules
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.replication import rejections, wire_conversion
@@ -137,7 +138,6 @@ class Submitter:
         The accepted executions are visible from that index on. An error that applies to all
         submissions is raised.
         """
-        policy.check(actor, Action.SUBMIT)
         largest_bytes = self.check_sizes(request)
         await large_payloads.wait_turn(largest_bytes)
         blocking_error = self._admission_error(actor, request, largest_bytes)
@@ -147,6 +147,7 @@ class Submitter:
             blocking_error = _deleted_error(deployment)
             stamps: Sequence[w.DoorStamp] = [w.DoorStamp() for _ in request.submissions]
         else:
+            self._check_quota(actor, request, deployment.environment)
             stamps = await self._evaluate_keys(request, deployment, version)
         commands: list[c.Command | None] = []
         reserved: Counter[NodeId] = Counter()
@@ -160,7 +161,7 @@ class Submitter:
                     deployment.environment, version.process, stamp.idempotency_key
                 )
             key = derived_keys.get(position) or listener_requests.effective_key(
-                request, actor, submission.idempotency_key
+                self._state(), request, actor, submission.idempotency_key
             )
             # A known key keeps its original result, even if the current version would reject the
             # input.
@@ -207,7 +208,6 @@ class Submitter:
 
     async def prepare_command(self, actor: Actor, request: d.SubmitRequest) -> c.SubmitExecution:
         """Validate a request with a single submission and return its command, uncommitted."""
-        policy.check(actor, Action.SUBMIT)
         largest_bytes = self.check_sizes(request)
         if request.submissions[0].idempotency_key not in self._state().keys:
             self._check_disk_space(actor, largest_bytes)
@@ -322,15 +322,25 @@ class Submitter:
                 self._check_disk_space(actor, largest_bytes)
             except StorageFull as full:
                 blocking_error = full
-        if blocking_error is None or listener_requests.derives_keys(state, request):
+        if blocking_error is None or self._may_repeat(actor, request):
             return blocking_error
-        for submission in request.submissions:
-            if (
-                listener_requests.effective_key(request, actor, submission.idempotency_key)
-                in state.keys
-            ):
-                return blocking_error
         raise blocking_error
+
+    def _may_repeat(self, actor: Actor, request: d.SubmitRequest) -> bool:
+        """Return whether a submission in the request may have a known idempotency key."""
+        state = self._state()
+        return listener_requests.derives_keys(state, request) or any(
+            listener_requests.effective_key(state, request, actor, item.idempotency_key)
+            in state.keys
+            for item in request.submissions
+        )
+
+    def _check_quota(self, actor: Actor, request: d.SubmitRequest, environment: str) -> None:
+        """Refuse a request over quota before its input reaches the log or the document store."""
+        state = self._state()
+        rejection = quotas.rejection(state, environment, time_ms=max(wall_ms(), state.time_ms))
+        if rejection is not None and not self._may_repeat(actor, request):
+            raise rejections.rejection_error(rejection, environment=environment)
 
     def _check_disk_space(self, actor: Actor, largest_bytes: int) -> None:
         """Reject the batch if disk space is too low for its largest submission."""
@@ -348,6 +358,14 @@ class Submitter:
         version = state.versions.get((process, version_id))
         if version is None:
             raise NotFound(f"process {process} has no version {version_id}")
+        environment = deployment.environment
+        if version_id != deployment.version and not promotion_rules.is_cleared(
+            state, environment, process, version_id
+        ):
+            raise Forbidden(
+                f"version {version_id} of {process} has not met the promotion rule of "
+                f"{environment}: promote it first, or use the active version"
+            )
         return deployment, version
 
     async def _evaluate_keys(

@@ -13,8 +13,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Protocol
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor
+from molecule.access.policy import Actor
 from molecule.cluster.handlers import volatile_execution_commands
 from molecule.cluster.rules import maintenance_mode, placement, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
@@ -27,10 +26,11 @@ from molecule.model.settings import node_software
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.submission import listener_requests
-from molecule.node.submission.authentication import Authenticator
+from molecule.node.submission.refused_result import refused_result
 from molecule.node.submission.submitter import Submitter, new_execution_id
 from molecule.node.volatile.history_recorder import VolatileRecorder
 from molecule.node.volatile.local_runner import OnVolatileReply, VolatileHost, most_actionable_error
+from molecule.node.volatile.quota_limiter import VolatileQuotaLimiter
 from molecule.telemetry.volatile_metrics import VolatileMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
@@ -83,7 +83,6 @@ class VolatileDispatcher:
         state: Callable[[], ClusterState],
         cluster_time_ms: Callable[[], int],
         submitter: Submitter,
-        authenticator: Authenticator,
         host: VolatileHost,
         peers: PeerClient,
         voters: Callable[[], Sequence[str]],
@@ -95,13 +94,13 @@ class VolatileDispatcher:
         self._state = state
         self._cluster_time_ms = cluster_time_ms
         self._submitter = submitter
-        self._authenticator = authenticator
         self._host = host
         self._peers = peers
         self._voters = voters
         self._records = records
         self._metrics = metrics
         self._limits = limits
+        self._quotas = VolatileQuotaLimiter()
         self._calls: dict[str, set[asyncio.Timeout]] = {}
         """The calls in flight to each other node, as timeout handles that can abort the wait."""
         self._group = asyncio.TaskGroup()
@@ -124,7 +123,9 @@ class VolatileDispatcher:
                 for call_timeout in self._calls.pop(node, ()):
                     call_timeout.reschedule(now_s)
 
-    async def submit(self, request: d.SubmitRequest, wait_ms: int) -> d.SubmitReply | None:
+    async def submit(
+        self, actor: Actor, request: d.SubmitRequest, wait_ms: int
+    ) -> d.SubmitReply | None:
         """Run the submissions and return their results.
 
         If the process is not volatile, do nothing and return None.
@@ -132,12 +133,10 @@ class VolatileDispatcher:
         try:
             deployment, version = self._submitter.find_deployment(request)
         except MoleculeError:
-            # The durable path reports this error, after it has authorized the caller.
+            # The durable path reports this error.
             return None
         if version.durability != VOLATILE:
             return None
-        actor = listener_requests.submitting_actor(self._state(), request, self._authenticator)
-        policy.check(actor, Action.SUBMIT)
         self._submitter.check_sizes(request)
         self._validate(request, wait_ms)
         if (paused := listener_requests.paused_error(self._state(), request)) is not None:
@@ -233,7 +232,11 @@ class VolatileDispatcher:
             on_reply(report)
 
         try:
-            report = await self._run_with_retries(pending, forward_reply)
+            order = pending.order
+            with self._quotas.admit(
+                self._state(), order.environment, time_ms=order.submitted_at_ms
+            ):
+                report = await self._run_with_retries(pending, forward_reply)
         except MoleculeError as refused:
             self._metrics.ended(process, "refused")
             return _rejection_result(refused)
@@ -402,14 +405,7 @@ def _submit_result(pending: _PendingSubmission, report: w.VolatileSaid) -> d.Sub
 
 
 def _rejection_result(error: MoleculeError) -> d.SubmitResult:
-    return d.SubmitResult(
-        refused_code=error.code,
-        refused_message=error.message,
-        refused_retryable=error.retryable,
-        refused_definite=error.definite,
-        refused_http=error.http,
-        volatile=True,
-    )
+    return refused_result(error, volatile=True)
 
 
 def _history_record(

@@ -8,6 +8,12 @@ from typing import Any
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits, NodeConfig
+from molecule.node.access.authorizer import Authorizer
+from molecule.node.access.encryption import EncryptionHandlers
+from molecule.node.access.record_store import RecordStore
+from molecule.node.access.request_guard import RequestGuard
+from molecule.node.access.rights_directory import RightsDirectory
+from molecule.node.access.voter_keys import VoterKeys
 from molecule.node.actions.alerts import AlertActions
 from molecule.node.actions.apply_plan import ApplyPlanner
 from molecule.node.actions.approvals import ApprovalActions
@@ -23,6 +29,7 @@ from molecule.node.actions.execution_retry import RetryBuilder
 from molecule.node.actions.executions import ExecutionActions
 from molecule.node.actions.membership import Change, MembershipActions
 from molecule.node.actions.operator_controls import OperatorControls
+from molecule.node.actions.outbound_lists import OutboundLists
 from molecule.node.actions.processes import ProcessActions
 from molecule.node.actions.promote_rollback import VersionActions
 from molecule.node.actions.router import ActionRouter
@@ -51,10 +58,14 @@ from molecule.node.replication.replica import Replica
 from molecule.node.retention.operator_api import RetentionApi
 from molecule.node.services.gateway_service import GatewayService, Health
 from molecule.node.services.submission_service import SubmissionsService
-from molecule.node.submission.authentication import Authenticator
 from molecule.node.submission.majority_check import MajorityCheck
 from molecule.node.submission.submitter import Submitter
+from molecule.node.tenants.promotion_gate import PromotionGate
+from molecule.node.wiring.audit import AuditComponents
+from molecule.node.wiring.identity import build_identity
+from molecule.node.wiring.roles import build_role_handlers
 from molecule.node.wiring.startup import LaunchParameters
+from molecule.node.wiring.tenants import build_tenants
 from molecule.node.wiring.volatile import VolatileComponents
 from molecule.node.workers.grpc_service import WorkerHost
 from molecule.node.workers.streams import WorkerStreams
@@ -98,6 +109,9 @@ class GatewayDependencies:
     volatile: VolatileComponents
     triggers: TriggerHealthClient
     test: ClusterConnectionTest
+    records: RecordStore
+    rights: RightsDirectory
+    voter_keys: VoterKeys
 
     def state(self) -> ClusterState:
         """Return this node's replica of the cluster state."""
@@ -106,15 +120,59 @@ class GatewayDependencies:
 
 def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
     """Construct this node's gateway service."""
-    authenticator = Authenticator.from_file(Path(deps.config.admin_token_file))
+    barrier = _build_barrier(deps)
+    identity = build_identity(
+        admin_token_file=Path(deps.config.admin_token_file),
+        state=deps.state,
+        records=deps.records,
+        rights=deps.rights,
+        barrier=barrier,
+        majority=deps.majority,
+        age_s=deps.age_s,
+        oidc=deps.config.oidc,
+    )
+    audit = AuditComponents(
+        deps.config,
+        state=deps.state,
+        store=deps.store,
+        forwarder=deps.forwarder,
+        barrier=barrier,
+        epoch=deps.epoch,
+        on_broken=deps.metrics.audit_chain_breaks.inc,
+    )
     sources = _build_sources(deps)
+    tenants = build_tenants(
+        state=deps.state,
+        records=deps.records,
+        forwarder=deps.forwarder,
+        payloads=deps.payloads,
+        sources=sources,
+        limits=deps.config.limits,
+    )
+    access_handlers = (
+        *tenants.handlers,
+        audit.queries,
+        *identity.handlers,
+        *build_role_handlers(deps.records, deps.rights, identity.directory),
+    )
     routes = NotificationRoutes(state=deps.state, settings=sources.settings)
-    queries = _build_queries(deps, sources, routes)
+    queries = _build_queries(deps, sources, routes, access_handlers)
     dead_letters = _build_dead_letter_actions(deps, queries)
     return GatewayService(
-        authenticator=authenticator,
+        guard=RequestGuard(
+            identity.authenticator, Authorizer(queries.locator, barrier.catch_up), audit.auditor
+        ),
+        run_audit_log=audit.run,
         submitter=deps.submit,
-        actions=_build_actions(deps, sources, routes, queries, dead_letters),
+        actions=_build_actions(
+            deps,
+            sources,
+            routes,
+            queries,
+            dead_letters,
+            access_handlers=access_handlers,
+            gate=tenants.gate,
+        ),
         queries=queries,
         bulk_runner=_build_bulk_runner(deps, queries, dead_letters),
         replica=deps.replica,
@@ -127,7 +185,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         limits=deps.config.limits,
         age_s=deps.age_s,
         majority=deps.majority,
-        volatile=deps.volatile.build_dispatcher(deps.submit, authenticator).submit,
+        volatile=deps.volatile.build_dispatcher(deps.submit).submit,
     )
 
 
@@ -137,20 +195,30 @@ def _build_actions(
     routes: NotificationRoutes,
     queries: QueryRouter,
     dead_letters: DeadLetterActions,
+    *,
+    access_handlers: Sequence[object],
+    gate: PromotionGate,
 ) -> ActionRouter:
     config, forwarder, state = deps.config, deps.forwarder, deps.state
     limits = config.limits
-    deploy = _build_deployer(deps, sources)
+    deploy = _build_deployer(deps, sources, gate)
     owners = (
+        *access_handlers,
         deploy,
-        ApplyPlanner(node=config.id, deployer=deploy, sources=sources, state=state),
+        ApplyPlanner(node=config.id, deployer=deploy, gate=gate, sources=sources, state=state),
         VersionActions(
-            node=config.id, forwarder=forwarder, sources=sources, state=state, limits=limits
+            node=config.id,
+            forwarder=forwarder,
+            sources=sources,
+            state=state,
+            gate=gate,
+            limits=limits,
         ),
         ExecutionActions(forwarder=forwarder, state=state, limits=limits),
         TableActions(forwarder=forwarder, state=state, limits=limits),
         _build_credential_actions(deps),
-        ProcessDeleter(forwarder=forwarder, sources=sources, state=state, limits=limits),
+        _build_encryption(deps),
+        ProcessDeleter(forwarder=forwarder, sources=sources, state=state, gate=gate, limits=limits),
         ProcessActions(forwarder=forwarder, state=state, limits=limits),
         deps.volatile.build_dry_runs(deps.submit),
         ConnectionActions(
@@ -167,6 +235,7 @@ def _build_actions(
         AlertActions(forwarder=forwarder, state=state),
         dead_letters,
         deps.retention,
+        OutboundLists(deps.records, state),
         OperatorControls(
             forwarder=forwarder, state=state, sources=sources, limits=limits, now_ms=wall_ms
         ),
@@ -174,8 +243,11 @@ def _build_actions(
             forwarder=forwarder, state=state, read=queries.read, limits=limits, now_ms=wall_ms
         ),
     )
-    barrier = ReadBarrier(deps.catch_up, limits.gateway_wait_for_leader_ms / 1000)
-    return ActionRouter(owners, barrier=barrier, read=queries.read)
+    return ActionRouter(owners, barrier=_build_barrier(deps), read=queries.read)
+
+
+def _build_barrier(deps: GatewayDependencies) -> ReadBarrier:
+    return ReadBarrier(deps.catch_up, deps.config.limits.gateway_wait_for_leader_ms / 1000)
 
 
 def _build_notifier(deps: GatewayDependencies, routes: NotificationRoutes) -> Notifier:
@@ -218,7 +290,10 @@ def _build_bulk_runner(
 
 
 def _build_queries(
-    deps: GatewayDependencies, sources: SourceQueries, routes: NotificationRoutes
+    deps: GatewayDependencies,
+    sources: SourceQueries,
+    routes: NotificationRoutes,
+    access_handlers: Sequence[object],
 ) -> QueryRouter:
     local_node = LocalNodeQueries(certificates=deps.certificates.view, diagnostics=deps.diagnostics)
     return QueryRouter(
@@ -231,7 +306,15 @@ def _build_queries(
         age_s=deps.age_s,
         members=deps.membership.view,
         slow_start=deps.replica.slow_start,
-        extra_owners=(sources, routes, local_node, deps.retention),
+        extra_owners=(
+            *access_handlers,
+            sources,
+            routes,
+            local_node,
+            deps.retention,
+            _build_encryption(deps),
+            OutboundLists(deps.records, deps.state),
+        ),
     )
 
 
@@ -243,15 +326,27 @@ def _build_sources(deps: GatewayDependencies) -> SourceQueries:
 def _build_credential_actions(deps: GatewayDependencies) -> CredentialActions:
     config = deps.config
     return CredentialActions(
-        vault=Vault(config.master_key, node=config.id),
+        vault=Vault.of_node(config),
         forwarder=deps.forwarder,
         state=deps.state,
         limits=config.limits,
     )
 
 
-def _build_deployer(deps: GatewayDependencies, sources: SourceQueries) -> Deployer:
+def _build_encryption(deps: GatewayDependencies) -> EncryptionHandlers:
+    async def lagging_voters() -> Sequence[str]:
+        return (await deps.replica_locator.query(always=True)).unresponsive
+
+    return EncryptionHandlers(
+        deps.state, deps.records, deps.voter_keys, deps.catch_up, lagging_voters
+    )
+
+
+def _build_deployer(
+    deps: GatewayDependencies, sources: SourceQueries, gate: PromotionGate
+) -> Deployer:
     return Deployer(
+        gate=gate,
         forwarder=deps.forwarder,
         payloads=deps.payloads,
         ask_worker=deps.ask_worker,
@@ -264,10 +359,10 @@ def _build_deployer(deps: GatewayDependencies, sources: SourceQueries) -> Deploy
 def _build_upgrade_actions(
     deps: GatewayDependencies, deploy: Deployer, sources: SourceQueries
 ) -> UpgradeActions:
-    async def recheck(actor: Actor, environment: str) -> Sequence[str]:
+    async def recheck(_actor: Actor, environment: str) -> Sequence[str]:
         exported = await sources.environment(environment, {})
         files = {path: text.encode() for path, text in exported["files"].items()}
-        return deploy.warnings(environment, await deploy.build(actor, environment, files))
+        return deploy.warnings(environment, await deploy.build(environment, files))
 
     return UpgradeActions(
         config=deps.config,

@@ -8,7 +8,6 @@ from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.replication.replica import Replica
 from molecule.node.services.peer_service import PeerClients
-from molecule.node.submission.authentication import Authenticator
 from molecule.node.submission.submitter import Submitter
 from molecule.node.volatile.dispatcher import VolatileDispatcher
 from molecule.node.volatile.dry_runs import DryRuns
@@ -54,16 +53,13 @@ class VolatileComponents:
             limits=config.limits,
         )
 
-    def build_dispatcher(
-        self, submitter: Submitter, authenticator: Authenticator
-    ) -> VolatileDispatcher:
+    def build_dispatcher(self, submitter: Submitter) -> VolatileDispatcher:
         """Construct the dispatcher for volatile submissions. Call this only once."""
         self._dispatcher = VolatileDispatcher(
             node=self._config.id,
             state=lambda: self._replica.state,
             cluster_time_ms=self._time_ms,
             submitter=submitter,
-            authenticator=authenticator,
             host=self._host,
             peers=self._clients,
             voters=lambda: self._addresses.voters,
@@ -78,6 +74,7 @@ class VolatileComponents:
         """Construct the handler for dry runs."""
         return DryRuns(
             node=self._config.id,
+            state=lambda: self._replica.state,
             submitter=submitter,
             host=self._host,
             records=self._records,

@@ -7,8 +7,7 @@ commands, the state machine checks this when it applies them.
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, Final
 
-from molecule.access import policy
-from molecule.access.policy import Action, Actor, ActorKind
+from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.handlers import submission_commands
 from molecule.cluster.rules import fencing, item_queues
 from molecule.cluster.state.cluster_state import ClusterState
@@ -107,10 +106,12 @@ class WorkerStateReader:
         fill every disk.
         """
         state = self._state()
+        time_ms = max(wall_ms(), state.time_ms)
         for submission in submissions:
             name = (submission.environment, ProcessName(submission.process))
             may_fire = fencing.may_fire(state, name, submission.trigger_token)
-            if not (may_fire and submission_commands.is_overloaded(state, submission)):
+            is_full = submission_commands.is_overloaded(state, submission, time_ms=time_ms)
+            if not (may_fire and is_full):
                 return
         if submissions:
             raise Overloaded(f"too many executions of {submissions[0].process} are open")
@@ -271,7 +272,6 @@ class WorkerRequestHandler:
     async def trigger_submit(self, submit: w.TriggerSubmit) -> w.CallAnswer:
         """Commit a trigger's submissions and its progress atomically, in one entry."""
         actor = Actor(ActorKind.TRIGGER, f"{submit.environment}/{submit.process}")
-        policy.check(actor, Action.SUBMIT)
         limit = self._limits.submissions_per_batch_max
         if len(submit.submissions) > limit:
             raise LimitExceeded(

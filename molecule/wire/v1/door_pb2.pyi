@@ -33,6 +33,8 @@ class Credentials(_message.Message):
     ADDRESS_FIELD_NUMBER: _builtins.int
     REQUEST_FIELD_NUMBER: _builtins.int
     TRACE_FIELD_NUMBER: _builtins.int
+    REASON_FIELD_NUMBER: _builtins.int
+    CERTIFICATE_FIELD_NUMBER: _builtins.int
     bearer: _builtins.str
     """The API token as sent, or empty."""
     address: _builtins.str
@@ -40,6 +42,10 @@ class Credentials(_message.Message):
     """Id of the HTTP request, for logs."""
     trace: _builtins.bytes
     """Encoded trace context of the request; empty: not traced."""
+    reason: _builtins.str
+    """Why the caller requests a change, for the audit log."""
+    certificate: _builtins.str
+    """Name in the verified client certificate. Set only for a listener with `auth: mtls`."""
     def __init__(
         self,
         *,
@@ -47,10 +53,12 @@ class Credentials(_message.Message):
         address: _builtins.str = ...,
         request: _builtins.str = ...,
         trace: _builtins.bytes = ...,
+        reason: _builtins.str = ...,
+        certificate: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["address", b"address", "bearer", b"bearer", "request", b"request", "trace", b"trace"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["address", b"address", "bearer", b"bearer", "certificate", b"certificate", "reason", b"reason", "request", b"request", "trace", b"trace"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -201,6 +209,7 @@ class SubmitResult(_message.Message):
     REFUSED_RETRYABLE_FIELD_NUMBER: _builtins.int
     REFUSED_DEFINITE_FIELD_NUMBER: _builtins.int
     REFUSED_HTTP_FIELD_NUMBER: _builtins.int
+    REFUSED_FACTS_FIELD_NUMBER: _builtins.int
     ANSWER_FIELD_NUMBER: _builtins.int
     IDEMPOTENCY_KEY_FIELD_NUMBER: _builtins.int
     VOLATILE_FIELD_NUMBER: _builtins.int
@@ -220,6 +229,8 @@ class SubmitResult(_message.Message):
     refused_retryable: _builtins.bool
     refused_definite: _builtins.bool
     refused_http: _builtins.int
+    refused_facts: _builtins.bytes
+    """JSON object that names the limit or quota reached; may be empty."""
     idempotency_key: _builtins.str
     """Set if the process replaced the caller's key."""
     volatile: _builtins.bool
@@ -242,13 +253,14 @@ class SubmitResult(_message.Message):
         refused_retryable: _builtins.bool = ...,
         refused_definite: _builtins.bool = ...,
         refused_http: _builtins.int = ...,
+        refused_facts: _builtins.bytes = ...,
         answer: _commands_pb2.HttpAnswer | None = ...,
         idempotency_key: _builtins.str = ...,
         volatile: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "error", b"error", "error_code", b"error_code", "execution", b"execution", "idempotency_key", b"idempotency_key", "refused_code", b"refused_code", "refused_definite", b"refused_definite", "refused_http", b"refused_http", "refused_message", b"refused_message", "refused_retryable", b"refused_retryable", "repeated_key", b"repeated_key", "result", b"result", "state", b"state", "volatile", b"volatile"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "error", b"error", "error_code", b"error_code", "execution", b"execution", "idempotency_key", b"idempotency_key", "refused_code", b"refused_code", "refused_definite", b"refused_definite", "refused_facts", b"refused_facts", "refused_http", b"refused_http", "refused_message", b"refused_message", "refused_retryable", b"refused_retryable", "repeated_key", b"repeated_key", "result", b"result", "state", b"state", "volatile", b"volatile"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -1666,10 +1666,12 @@ class AdmissionRow(_message.Message):
     ROLE_FIELD_NUMBER: _builtins.int
     GONE_FIELD_NUMBER: _builtins.int
     AT_MS_FIELD_NUMBER: _builtins.int
+    CERTIFICATES_FROM_MS_FIELD_NUMBER: _builtins.int
     node: _builtins.str
     role: _builtins.str
     gone: _builtins.bool
     at_ms: _builtins.int
+    certificates_from_ms: _builtins.int
     def __init__(
         self,
         *,
@@ -1677,10 +1679,11 @@ class AdmissionRow(_message.Message):
         role: _builtins.str = ...,
         gone: _builtins.bool = ...,
         at_ms: _builtins.int = ...,
+        certificates_from_ms: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["at_ms", b"at_ms", "gone", b"gone", "node", b"node", "role", b"role"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["at_ms", b"at_ms", "certificates_from_ms", b"certificates_from_ms", "gone", b"gone", "node", b"node", "role", b"role"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2681,3 +2684,66 @@ class NoticeRow(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___NoticeRow: _TypeAlias = NoticeRow  # noqa: Y015
+
+@_typing.final
+class AccessRow(_message.Message):
+    """An access record. Key: its kind and name."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    VALUE_FIELD_NUMBER: _builtins.int
+    VERSION_FIELD_NUMBER: _builtins.int
+    CHANGED_AT_MS_FIELD_NUMBER: _builtins.int
+    ACTOR_FIELD_NUMBER: _builtins.int
+    EXPIRES_AT_MS_FIELD_NUMBER: _builtins.int
+    value: _builtins.bytes
+    version: _builtins.int
+    changed_at_ms: _builtins.int
+    actor: _builtins.str
+    expires_at_ms: _builtins.int
+    def __init__(
+        self,
+        *,
+        value: _builtins.bytes = ...,
+        version: _builtins.int = ...,
+        changed_at_ms: _builtins.int = ...,
+        actor: _builtins.str = ...,
+        expires_at_ms: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "changed_at_ms", b"changed_at_ms", "expires_at_ms", b"expires_at_ms", "value", b"value", "version", b"version"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___AccessRow: _TypeAlias = AccessRow  # noqa: Y015
+
+@_typing.final
+class AuditChainRow(_message.Message):
+    """The two ends of the audit log's hash chain. Key: empty."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    EXPIRED_FIELD_NUMBER: _builtins.int
+    EXPIRED_HASH_FIELD_NUMBER: _builtins.int
+    LAST_FIELD_NUMBER: _builtins.int
+    LAST_HASH_FIELD_NUMBER: _builtins.int
+    expired: _builtins.int
+    expired_hash: _builtins.str
+    last: _builtins.int
+    last_hash: _builtins.str
+    def __init__(
+        self,
+        *,
+        expired: _builtins.int = ...,
+        expired_hash: _builtins.str = ...,
+        last: _builtins.int = ...,
+        last_hash: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["expired", b"expired", "expired_hash", b"expired_hash", "last", b"last", "last_hash", b"last_hash"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___AuditChainRow: _TypeAlias = AuditChainRow  # noqa: Y015

@@ -29,6 +29,7 @@ from molecule.model.naming import credential_references
 from molecule.model.settings.gate_policy import NO_GATE, GatePolicy
 from molecule.worker.runtime import library_loader
 from molecule.worker.security.credential_store import Credentials
+from molecule.worker.security.outbound_check import RecentChecks
 
 _log = structlog.get_logger(__name__)
 
@@ -48,11 +49,12 @@ class OpenedProcess:
     process: RunnableProcess
     credentials: Credentials = field(default_factory=Credentials)
     credential_names: tuple[str, ...] = ()
-    """The names of the cluster credentials that its connections need."""
+    """The cluster credentials and Vault secrets that its connections need."""
     versions: tuple[int, ...] = ()
-    """The version of each required cluster credential when the process was opened."""
+    """The version of each of them when the process was opened."""
     _clients: dict[str, Connector] = field(default_factory=dict)
     _opening: asyncio.Lock = field(default_factory=asyncio.Lock)
+    _checks: RecentChecks = field(default_factory=RecentChecks)
     users: int = 0
     """The number of executions and triggers that are using its clients."""
 
@@ -79,6 +81,7 @@ class OpenedProcess:
         if connection is None:
             return None
         if (existing := self._clients.get(connection)) is not None:
+            await self._check_outbound(connection)
             return existing
         async with self._opening:
             if (existing := self._clients.get(connection)) is not None:
@@ -90,11 +93,18 @@ class OpenedProcess:
 
     async def new_client(self, connection: str) -> Connector:
         """Return a new, unopened client. Raises `CredentialUnavailable` if a secret is missing."""
+        await self._check_outbound(connection)
         spec = self.process.connections[connection].connector.spec
         if isinstance(spec, ConnectorSpec):
             await library_loader.load(spec.libraries)
+        references = self.process.connections[connection].credentials
+        await self.credentials.load(self.process.environment.name, references)
         secret = self.credentials.resolver(self.process.environment.name, connection)
         return self.process.connections[connection].client(secret)
+
+    async def _check_outbound(self, connection: str) -> None:
+        guard = self.credentials.outbound(self.process.environment.name)
+        await self._checks.require(guard, self.process.connections[connection])
 
     async def client_of(self, step: StepNode) -> Any:
         """Return the client for the step's `perform`, or a pair if it has two connections."""
@@ -240,4 +250,12 @@ def _credential_names(process: RunnableProcess) -> tuple[str, ...]:
     references = (
         name for connection in process.connections.values() for name in connection.credentials
     )
-    return tuple(sorted({name for name in references if credential_references.is_name(name)}))
+    return tuple(
+        sorted(
+            {
+                name
+                for name in references
+                if not name.startswith(credential_references.LOCAL_PREFIXES)
+            }
+        )
+    )

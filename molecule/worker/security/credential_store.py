@@ -5,14 +5,17 @@ A credential is decrypted only when a client is created.
 Invariant: the redactor learns each secret before any other code receives it.
 """
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from functools import partial
 from typing import Final, Protocol
 
 from molecule.component.token_store import AccessToken, Refresh
+from molecule.connectors.support.outbound_guard import OutboundGuard
+from molecule.definition.resources import destinations
 from molecule.model.errors import CredentialUnavailable
 from molecule.model.naming import credential_references
+from molecule.model.naming.credential_references import VAULT_PREFIX
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.security import secret_expiry
@@ -32,6 +35,19 @@ class Vault(Protocol):
         ...
 
 
+class RemoteSecrets(Protocol):
+    """Resolves `vault:` references."""
+
+    async def load(self, environment: str, reference: str) -> None:
+        """Read a secret unless it is cached. Raises `CredentialUnavailable`."""
+
+    def value(self, environment: str, reference: str) -> str:
+        """Return a secret that `load` has read."""
+
+    def version(self, environment: str, reference: str) -> int:
+        """Return a number that changes when the secret does."""
+
+
 class NoVault:
     """A vault without a key, for running processes outside a cluster."""
 
@@ -41,15 +57,24 @@ class NoVault:
 
 
 @dataclass(frozen=True, slots=True)
-class _Resolver:
-    """A `credential` function that is also a `TokenStore`."""
+class _GuardedResolver:
+    """A `credential` function that obeys the outbound allow list, and passes it to the client."""
 
     resolve: Callable[[str], str]
-    tokens: SharedTokens
-    environment: str
+    outbound: OutboundGuard
 
     def __call__(self, reference: str) -> str:
+        if (secret := destinations.of_secret(reference)) is not None:
+            self.outbound.check(secret)
         return self.resolve(reference)
+
+
+@dataclass(frozen=True, slots=True)
+class _Resolver(_GuardedResolver):
+    """A `credential` function that is also a `TokenStore`."""
+
+    tokens: SharedTokens
+    environment: str
 
     async def shared_token(
         self, name: str, purpose: str, refresh: Refresh, *, rejected: str
@@ -68,49 +93,102 @@ class Credentials:
         redactor: Redactor | None = None,
         on_node: NodeSecrets | None = None,
         tokens: SharedTokens | None = None,
+        *,
+        remote: RemoteSecrets | None = None,
+        unwrap_master_key: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
+        self._remote = remote
+        self._unwrap_master_key = unwrap_master_key
         self._tokens = tokens
         self._vault = vault or NoVault()
         self.redactor = redactor or Redactor()
         self.on_node = on_node or NodeSecrets()
-        self._encrypted: dict[str, Mapping[str, w.SealedCredential]] = {}
+        self._encrypted: dict[str, dict[str, w.SealedCredential]] = {}
         self._newest: dict[str, int] = {}
+        self._received: dict[str, dict[str, int]] = {}
+        """For each existing credential, the version of the update that last had its value."""
+        self._guards: dict[str, OutboundGuard] = {}
         self.expiries: dict[tuple[str, str], float | None] = {}
         """The expiry of each secret as Unix time, by environment and reference; None if unknown."""
 
     def put(self, environment: str, content: bytes) -> None:
-        """Replace an environment's credentials with an encoded `SealedCredentials`, unless older.
+        """Merge an encoded `SealedCredentials` into an environment's credentials.
 
-        Credentials arrive with orders, and an order may be delayed until after newer ones.
+        Credentials arrive with orders, and an order may be delayed until after newer ones. On a
+        worker node, an update lists all names but has only the values that its order needs.
         """
         update = w.SealedCredentials.FromString(content)
+        self.outbound(environment).update(update.version, update.outbound)
+        received = self._received.get(environment, {})
         if update.version >= self._newest.get(environment, _MISSING):
             self._newest[environment] = update.version
-            before = self._encrypted.get(environment, {})
-            now = self._encrypted[environment] = {
-                credential.name: credential for credential in update.credentials
+            received = self._received[environment] = {
+                listed.name: received.get(listed.name, _MISSING) for listed in update.credentials
             }
-            for name in before:
-                if name not in now or now[name].version != before[name].version:
-                    # This version is no longer used, so its expiry must not raise an alert.
-                    self.expiries.pop((environment, name), None)
+        before = self._encrypted.get(environment, {})
+        now = {name: credential for name, credential in before.items() if name in received}
+        for credential in update.credentials:
+            name = credential.name
+            if (
+                credential.HasField("sealed")
+                and name in received
+                and update.version >= received[name]
+            ):
+                now[name], received[name] = credential, update.version
+        self._encrypted[environment] = now
+        for name in before:
+            if name not in now or now[name].version != before[name].version:
+                # This version is no longer used, so its expiry must not raise an alert.
+                self.expiries.pop((environment, name), None)
+
+    def outbound(self, environment: str) -> OutboundGuard:
+        """Return the guard with the environment's allow list, which arrives with credentials."""
+        if environment not in self._guards:
+            self._guards[environment] = OutboundGuard(environment)
+        return self._guards[environment]
 
     def versions(self, environment: str, names: Iterable[str]) -> tuple[int, ...]:
         """Return the version of each named credential, or 0 if it is not set."""
-        available = self._encrypted.get(environment, {})
-        return tuple(available[name].version if name in available else _MISSING for name in names)
+        return tuple(self._version(environment, name) for name in names)
+
+    def _version(self, environment: str, name: str) -> int:
+        if self._remote is not None and name.startswith(VAULT_PREFIX):
+            return self._remote.version(environment, name)
+        credential = self._encrypted.get(environment, {}).get(name)
+        return _MISSING if credential is None else credential.version
+
+    async def load(self, environment: str, references: Iterable[str]) -> None:
+        """Fetch what `value` needs from Vault, without blocking. Raises `CredentialUnavailable`."""
+        for reference in references:
+            if reference.startswith(VAULT_PREFIX):
+                await self._require_remote(reference).load(environment, reference)
+            elif self._unwrap_master_key and reference in self._encrypted.get(environment, {}):
+                await self._unwrap_master_key()
+
+    def _require_remote(self, reference: str) -> RemoteSecrets:
+        if self._remote is None:
+            raise CredentialUnavailable(
+                f"the credential {reference} needs the `vault` settings in this node's "
+                "configuration"
+            )
+        return self._remote
 
     def resolver(self, environment: str, connection: str) -> Callable[[str], str]:
         """Return the `credential` function for a connection's client."""
         resolve = partial(self.value, environment, connection)
-        return _Resolver(resolve, self._tokens, environment) if self._tokens else resolve
+        guard = self.outbound(environment)
+        if self._tokens is None:
+            return _GuardedResolver(resolve, guard)
+        return _Resolver(resolve, guard, self._tokens, environment)
 
     def value(self, environment: str, connection: str, reference: str) -> str:
         """Return the secret that a connection's credential reference points to.
 
         Raises `CredentialUnavailable`, or `InvalidConfig` if a node-local secret is unavailable.
         """
-        if not credential_references.is_name(reference):
+        if reference.startswith(VAULT_PREFIX):
+            value = self._require_remote(reference).value(environment, reference)
+        elif not credential_references.is_name(reference):
             value = self.on_node.value(reference)
         else:
             value = self._decrypt(environment, connection, reference)
@@ -132,4 +210,4 @@ class Credentials:
             )
         except CredentialUnavailable as error:
             message = f"the credential of connection {connection} is unavailable: {error.message}"
-            raise CredentialUnavailable(message) from None
+            raise type(error)(message) from None

@@ -16,7 +16,7 @@ import orjson
 from molecule.component.listener_protocols import ListenerSettings, ListeningTrigger, RawRequest
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.definition import description
+from molecule.definition import deployment_destinations, description
 from molecule.definition import package as packages
 from molecule.definition.resources.build_results import BuildResult, BuiltOptions
 from molecule.engine.control import start_at_step
@@ -30,7 +30,7 @@ from molecule.model.errors import (
     NotFound,
     Unavailable,
 )
-from molecule.model.naming.credential_references import is_name
+from molecule.model.naming.credential_references import LOCAL_PREFIXES
 from molecule.model.runtime import resource_shortages
 from molecule.model.settings.gate_policy import GatePolicy
 from molecule.wire.v1 import commands_pb2 as c
@@ -94,13 +94,16 @@ def _describe(
     """Describe a process version as JSON.
 
     If the request has environment settings, the key `fit` describes the version in that
-    environment, including its missing credentials.
+    environment, including its missing credentials, and `destinations` lists what it connects to.
     """
-    details = asdict(description.of_package(request.package, registry, limits))
-    if request.environment_settings:
-        fit = description.in_environment(
-            request.package, request.environment_settings, registry, limits
+    package, settings = request.package, request.environment_settings
+    details = asdict(description.of_package(package, registry, limits)) if package else {}
+    if settings:
+        details["destinations"] = deployment_destinations.collect(
+            package, settings, registry, limits
         )
+    if package and settings:
+        fit = description.in_environment(package, settings, registry, limits)
         details["fit"] = asdict(fit) | {
             "credentials_missing": _missing_credentials(fit.credentials, on_node)
         }
@@ -114,7 +117,7 @@ def _missing_credentials(credentials: Iterable[str], on_node: NodeSecrets) -> li
     """
     missing = []
     for reference in credentials:
-        if is_name(reference):
+        if not reference.startswith(LOCAL_PREFIXES):
             continue
         try:
             on_node.value(reference)

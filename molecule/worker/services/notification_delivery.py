@@ -26,6 +26,7 @@ from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.runtime.process_cache import ProcessCache
+from molecule.worker.security import outbound_check
 from molecule.worker.services import notification_formats
 
 _RESPONSE_LENGTH_MAX: Final = 200
@@ -37,6 +38,10 @@ async def deliver(order: w.TestConnection, packages: ProcessCache, *, within_s: 
     delivery = order.delivery
     route, connection = packages.route(order.environment, delivery.route)
     credentials = packages.credentials
+    await outbound_check.require(credentials.outbound(order.environment), connection)
+    await credentials.load(
+        order.environment, filter(None, (*connection.credentials, route.credential))
+    )
     secret = credentials.resolver(order.environment, connection.name)
     client: Any = connection.client(secret)
     notices = [notification_codec.decode_notification(notice) for notice in delivery.notices]

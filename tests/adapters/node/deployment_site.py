@@ -5,11 +5,14 @@ from typing import Any
 
 from molecule.access.policy import ADMIN
 from molecule.component.registry import discover
+from molecule.node.access.record_store import RecordStore
 from molecule.node.actions.apply_plan import ApplyPlanner
 from molecule.node.actions.deploy import Deployer
 from molecule.node.actions.promote_rollback import VersionActions
+from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.package_cache import StoredPackages
 from molecule.node.queries.source_files import SourceQueries
+from molecule.node.wiring.tenants import build_tenants
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.services import node_requests
@@ -56,7 +59,16 @@ class Site:
         self.sources = SourceQueries(
             state=lambda: node.state, read=packages.read, ask_worker=self.ask_worker
         )
+        self.tenants = build_tenants(
+            state=lambda: node.state,
+            records=RecordStore(lambda: node.state, node.forwarder, wall_ms),
+            forwarder=node.forwarder,
+            payloads=node.payloads,
+            sources=self.sources,
+            limits=node.limits,
+        )
         self.deploy = Deployer(
+            gate=self.tenants.gate,
             forwarder=node.forwarder,
             payloads=node.payloads,
             ask_worker=self.ask_worker,
@@ -65,10 +77,15 @@ class Site:
             limits=node.limits,
         )
         self.apply_plan = ApplyPlanner(
-            node="n1", deployer=self.deploy, sources=self.sources, state=lambda: node.state
+            node="n1",
+            deployer=self.deploy,
+            gate=self.tenants.gate,
+            sources=self.sources,
+            state=lambda: node.state,
         )
 
         self.versions = VersionActions(
+            gate=self.tenants.gate,
             node="n1",
             forwarder=forwarder or node.forwarder,
             sources=self.sources,

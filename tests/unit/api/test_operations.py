@@ -10,11 +10,12 @@ from pydantic import BaseModel
 
 from molecule.api.http import bodies
 from molecule.model import operations
-from molecule.model.operations import ActionOperation, Operation, ReadOperation
+from molecule.model.operations import ActionOperation, ReadOperation
+from molecule.node.access.roles.permission_catalog import all_operations
 from molecule.wire.v1.door_pb2 import ActRequest, ReadRequest
 from tests.fakes.gateway_service import FakeGatewayService
 
-OPERATIONS = [value for value in vars(operations).values() if isinstance(value, Operation)]
+OPERATIONS = all_operations()
 ACTIONS = {each.name: each for each in OPERATIONS if isinstance(each, ActionOperation)}
 READS = {each.name: each for each in OPERATIONS if isinstance(each, ReadOperation)}
 SAMPLES: dict[str, Any] = {
@@ -44,6 +45,7 @@ async def sent(
             applies = method == "post" and "settings_only" in names
             query = {"environment": "dev"} if applies else {}
             await http.request(method, re.sub(r"\{.*?\}", "x", template), params=query, json={})
+    await http.post("/api/v1/auth/logout", headers={"authorization": "Bearer mol_session_x"})
     return node_client.calls
 
 
@@ -52,15 +54,17 @@ def test_wire_names_are_unique() -> None:
 
 
 @pytest.mark.filterwarnings("ignore:Pydantic serializer warnings")
+@pytest.mark.usefixtures("own_app")
 async def test_every_operation_has_a_route(sent: list[Any]) -> None:
     """Listeners are undocumented routes; tests/unit/api/ingress covers their two operations."""
     reads = {call.resource for call in sent if isinstance(call, ReadRequest)}
     actions = {call.action for call in sent if isinstance(call, ActRequest)}
-    assert reads | {operations.LIST_LISTENERS.name} == set(READS)
+    assert reads | {operations.LIST_LISTENERS.name, "csrf_check"} == set(READS)
     assert actions | {operations.AUTHENTICATE_LISTENER_REQUEST.name} == set(ACTIONS)
 
 
 @pytest.mark.filterwarnings("ignore:Pydantic serializer warnings")
+@pytest.mark.usefixtures("own_app")
 async def test_routes_send_the_declared_arguments(sent: list[Any]) -> None:
     """A type checker cannot compare a request body's model with the operation's `TypedDict`."""
     for call in sent:

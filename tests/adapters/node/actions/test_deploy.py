@@ -5,7 +5,7 @@ from collections.abc import Sequence
 import orjson
 import pytest
 
-from molecule.access.policy import ADMIN, ANONYMOUS
+from molecule.access.policy import ADMIN
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.config import Limits
@@ -14,7 +14,6 @@ from molecule.model.errors import (
     InvalidProcess,
     LimitExceeded,
     NeedsFinalize,
-    Unauthenticated,
     Unavailable,
 )
 from molecule.model.naming.ids import ProcessName
@@ -22,7 +21,7 @@ from molecule.node.actions.deploy import Deployer
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from tests.adapters.node.deployment_site import Site
-from tests.adapters.node.one_node import ENVIRONMENT, WITHIN_S, OneNode
+from tests.adapters.node.one_node import ENVIRONMENT, SETTINGS, WITHIN_S, OneNode
 
 FILES = {"processes/late.yaml": b"process: late"}
 LATE = ProcessName("late")
@@ -35,6 +34,7 @@ def make_deployer(node: OneNode, limits: Limits | None = None) -> Deployer:
         ask_worker=node.ask_worker,
         state=lambda: node.state,
         sources=Site(node).sources,
+        gate=Site(node).tenants.gate,
         limits=limits or node.limits,
     )
 
@@ -53,7 +53,9 @@ def built(
         package=package,
         trigger_on=True,
     )
-    settings = orjson.dumps({"connections": {name: {} for name in addressed}})
+    settings = orjson.dumps(
+        orjson.loads(SETTINGS) | {"connections": {name: {} for name in addressed}}
+    )
     return w.WorkerReply(versions=[version], environment_settings=settings)
 
 
@@ -124,18 +126,16 @@ async def test_apply_that_the_state_refuses_says_what_is_invalid(node: OneNode) 
     node.replies = [
         w.WorkerReply(
             versions=[w.BuiltVersion(process="", version="v7")],
-            environment_settings=b'{"connections": {}}',
+            environment_settings=SETTINGS,
         )
     ]
     with pytest.raises(InvalidInput, match="process is invalid"):
         await make_deployer(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
 
 
-async def test_apply_needs_a_right_an_environment_and_files_within_the_limit(
+async def test_apply_needs_an_environment_and_files_within_the_limit(
     node: OneNode,
 ) -> None:
-    with pytest.raises(Unauthenticated):
-        await make_deployer(node).apply(ANONYMOUS, ENVIRONMENT, FILES, within_s=WITHIN_S)
     with pytest.raises(InvalidInput, match="environment"):
         await make_deployer(node).apply(ADMIN, "", FILES, within_s=WITHIN_S)
     narrow = make_deployer(node, Limits(package_bytes_max=3))

@@ -41,7 +41,7 @@ def test_number_that_is_no_instant_of_any_calendar_is_told_as_it_is() -> None:
 def test_every_instant_of_the_surface_is_printed_as_one() -> None:
     """Every `_ms` response field is an instant, unless it is listed here as a duration."""
     lengths = {"kept_ms", "silent_for_ms", "timeout_ms", "waited_ms", "without_leader_ms"}
-    lengths |= {"log_every_ms"}
+    lengths |= {"log_every_ms", "expires_in_ms", "rate_per_ms", "interval_ms"}
     modules = [
         import_module(module.name) for module in walk_packages(api.__path__, "molecule.api.")
     ]
@@ -165,7 +165,14 @@ def test_column_of_instants_has_no_unit_in_its_heading(capsys: pytest.CaptureFix
             "create a join token for this node with: molecule cluster token",
         ),
         ("unauthenticated", "cluster/join", "molecule cluster token"),
-        ("unauthenticated", "nodes", "check the token file configured in here"),
+        (
+            "unauthenticated",
+            "nodes",
+            (
+                "sign in with: molecule login\n"
+                "or check MOLECULE_TOKEN and the token file configured in here"
+            ),
+        ),
     ],
 )
 def test_advice_names_a_command_for_what_was_asked(code: str, path: str, then: str) -> None:

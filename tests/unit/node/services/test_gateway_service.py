@@ -2,13 +2,15 @@
 
 import asyncio
 import contextlib
+from types import MappingProxyType
 from typing import Any
 
 import pytest
 
-from molecule.access.policy import Actor, ActorKind
+from molecule.access.policy import ADMIN, Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
+from molecule.model import operations
 from molecule.model.errors import (
     DeadlineExceeded,
     InMaintenance,
@@ -20,6 +22,8 @@ from molecule.model.errors import (
     StorageFull,
     Unavailable,
 )
+from molecule.node.access.authorizer import Authorizer
+from molecule.node.access.request_guard import RequestGuard
 from molecule.node.actions.router import ActionRouter
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.replication.read_barrier import ReadBarrier
@@ -31,6 +35,8 @@ from molecule.wire.v1 import door_pb2 as d
 class Parts:
     """What the door asks, as far as these tests need it: it accepts everything as `e1`."""
 
+    handlers = MappingProxyType({})
+
     def __init__(self) -> None:
         self.refusals: list[MoleculeError] = []
         self.reading: MoleculeError | None = None
@@ -38,8 +44,11 @@ class Parts:
         self.state = ClusterState()
         self.is_behind = False
 
-    def actor(self, _bearer: str) -> Actor:
-        return Actor(ActorKind.TOKEN, "admin")
+    async def authenticate(self, _credentials: d.Credentials) -> Actor:
+        return ADMIN
+
+    def operation(self, _resource: str) -> operations.Operation:
+        return operations.GET_EXECUTION
 
     async def submit(self, *_request: Any, within_s: float) -> tuple[list[SubmissionResult], int]:
         self.said.append("submit")
@@ -75,7 +84,7 @@ def make_service(parts: Parts, *, age_s: float | None = 0.0) -> GatewayService:
     anything: Any = parts
     barrier = ReadBarrier(parts.catch_up, 5.0)
     return GatewayService(
-        authenticator=anything,
+        guard=RequestGuard(anything, Authorizer()),
         submitter=anything,
         actions=ActionRouter((), barrier=barrier, read=parts.read),
         queries=anything,

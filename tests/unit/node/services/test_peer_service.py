@@ -21,6 +21,7 @@ from molecule.rpc.identity import Identity
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
+from tests.fakes.peer_access import OpenAccess
 
 
 class Parts:
@@ -54,6 +55,15 @@ async def _group(_name: str, _token: int) -> w.GroupState:
     return w.GroupState(known=False)
 
 
+async def _master_keys() -> p.MasterKeysReply:
+    return p.MasterKeysReply()
+
+
+async def _check_joining_keys(node: str, keys: p.MasterKeysReply) -> None:
+    if keys.error:
+        raise Forbidden(f"{node} cannot join")
+
+
 async def _barrier() -> int:
     return 1
 
@@ -65,6 +75,7 @@ def service(parts: Any, *, gone: bool) -> PeerService:
         membership=parts,
         is_gone=lambda _node: gone,
         barrier=_barrier,
+        access=OpenAccess(),
         answers=PeerHandlers(
             members=p.MembersReply,
             package=_package,
@@ -72,6 +83,8 @@ def service(parts: Any, *, gone: bool) -> PeerService:
             gate=_gate,
             dispatch=_dispatch,
             volatile=_volatile,
+            master_keys=_master_keys,
+            check_joining_keys=_check_joining_keys,
         ),
         limits=Limits(),
     )
@@ -88,6 +101,7 @@ def caller() -> None:
         ("propose", p.ProposeRequest()),
         ("Join", p.JoinRequest()),
         ("Change", p.ChangeRequest(transfer="n1")),
+        ("MasterKeys", p.MasterKeysRequest()),
         ("Members", p.MembersRequest()),
         ("Package", p.PackageRequest()),
         ("Group", p.GroupRequest()),
@@ -130,6 +144,14 @@ async def test_a_node_that_left_is_told_so_when_it_registers_and_sends_people_to
             said(registers, c.Command(end_attempt=c.EndAttempt()))
         )
     assert parts.reached == ["register_node"]
+
+
+async def test_a_joining_node_whose_keys_are_refused_is_not_added() -> None:
+    parts = Parts()
+    request = p.JoinRequest(master_keys=p.MasterKeysReply(error="the key file is empty"))
+    with pytest.raises(Forbidden, match="n4 cannot join"):
+        await service(parts, gone=False).Join(request, None)
+    assert parts.reached == []
 
 
 async def test_a_newcomer_is_admitted_under_the_name_of_its_certificate() -> None:
@@ -257,12 +279,15 @@ def running(run: RunVolatile) -> PeerService:
         gate=_gate,
         dispatch=_dispatch,
         volatile=run,
+        master_keys=_master_keys,
+        check_joining_keys=_check_joining_keys,
     )
     return PeerService(
         proposer=unused,
         leader=unused,
         membership=unused,
         is_gone=lambda _node: False,
+        access=OpenAccess(),
         barrier=_barrier,
         answers=answers,
         limits=Limits(),

@@ -1,0 +1,30 @@
+"""Describe submissions and waits, which have no `Operation`, as calls for the audit log."""
+
+from typing import Final
+
+import orjson
+
+from molecule.model.operation_scopes import Scope
+from molecule.model.operations import GET_EXECUTION, SUBMIT, ActionOperation, NoArguments, Operation
+from molecule.node.access.api_call import ApiCall
+from molecule.wire.v1 import door_pb2 as d
+
+_SUBMIT: Final = Operation("submit", permission=SUBMIT, scope=Scope.PROCESS)
+_RETRY: Final = ActionOperation(
+    "retry", NoArguments, idempotent=True, permission=SUBMIT, scope=Scope.EXECUTION
+)
+WAIT: Final = Operation("wait", permission=GET_EXECUTION.permission, scope=Scope.EXECUTION)
+
+
+def as_call(request: d.SubmitRequest) -> ApiCall:
+    """Return the call for a submission. Only a retry is an action, and so recorded as a change."""
+    if request.retry_of:
+        return ApiCall(_RETRY, request.retry_of, {"version": request.version}, request.credentials)
+    arguments = {"environment": request.environment}
+    return ApiCall(_SUBMIT, request.process, arguments, request.credentials)
+
+
+def listener_call(request: d.ActRequest) -> ApiCall:
+    """Return the call for a request that a listener authenticates with its own credentials."""
+    arguments = {"environment": orjson.loads(request.json)["environment"]}
+    return ApiCall(_SUBMIT, request.id, arguments, request.credentials)
