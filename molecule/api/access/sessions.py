@@ -48,6 +48,14 @@ class SessionPage(BaseModel):
     next: str | None
 
 
+class RightShape(BaseModel):
+    """Permissions for the environments and processes that match two patterns."""
+
+    permissions: list[str]
+    environment: str
+    process: str
+
+
 class CallerShape(BaseModel):
     """The caller. `session` and `csrf_token` are present if the credential is a session."""
 
@@ -59,6 +67,10 @@ class CallerShape(BaseModel):
     groups: list[str]
     owner: str | None
     roles: list[RoleScopeShape]
+    rights: list[RightShape]
+    owner_rights: list[RightShape] | None = Field(
+        description="The rights of an API token's creator. A request needs both sets of rights."
+    )
     session: str | None = None
     csrf_token: str | None = None
 

@@ -1,6 +1,7 @@
 """Sign in and out, describe the caller, and list and revoke sessions."""
 
 from collections.abc import Mapping
+from dataclasses import asdict
 
 from molecule.access import policy
 from molecule.access.policy import Actor, ActorKind
@@ -61,6 +62,8 @@ class SessionApi:
                 {"role": role, "environment": environment, "process": process}
                 for role, environment, process in sorted(set(scopes))
             ],
+            "rights": [asdict(right) for right in actor.rights],
+            "owner_rights": actor.owner and [asdict(right) for right in actor.owner.rights],
         }
 
     @handles_read(identity.LIST_SESSIONS)

@@ -1,0 +1,66 @@
+/** Cache reads, and refresh them after changes. A read's key is `[route, target]`. */
+
+import {
+  MutationCache,
+  QueryCache,
+  QueryClient,
+  useMutation,
+  useQuery,
+} from "@tanstack/react-query";
+import type { UseQueryOptions, UseQueryResult } from "@tanstack/react-query";
+import { ApiError, request } from "./client";
+import type { Result, Route, Target } from "./client";
+
+export const CALLER_KEY = ["caller"];
+const RETRIES = 4;
+
+function checkSession(error: Error): void {
+  if (error instanceof ApiError && error.status === 401 && queryClient.getQueryData(CALLER_KEY)) {
+    void queryClient.invalidateQueries({ queryKey: CALLER_KEY });
+  }
+}
+
+function isTransient(error: Error): boolean {
+  return error instanceof ApiError && (error.status === 0 || error.status >= 502);
+}
+
+export const queryClient = new QueryClient({
+  queryCache: new QueryCache({ onError: checkSession }),
+  mutationCache: new MutationCache({ onError: checkSession }),
+  defaultOptions: {
+    queries: {
+      networkMode: "always",
+      retry: (failures, error) => failures < RETRIES && isTransient(error),
+      retryDelay: (failures) => 250 * 2 ** failures,
+    },
+    mutations: { networkMode: "always" },
+  },
+});
+
+type ReadOptions<Value> = Omit<UseQueryOptions<Value>, "queryKey" | "queryFn">;
+
+/** Read a resource, and keep it current while the component is shown. */
+export function useRead<R extends Route<"get">>(
+  route: R,
+  target: Target<R> = {},
+  options: ReadOptions<Result<"get", R>> = {},
+): UseQueryResult<Result<"get", R>> {
+  // Checking the generic types against every route is too complex for TypeScript.
+  const read = request as (method: "get", route: string, options: object) => Promise<unknown>;
+  return useQuery<unknown>({
+    queryKey: [route, target],
+    queryFn: ({ signal }) => read("get", route, { ...target, signal }),
+    ...(options as object),
+  }) as UseQueryResult<never>;
+}
+
+/** Options for a read that must not be repeated in the background, such as an audited one. */
+export const READ_ONCE = { staleTime: "static", gcTime: 0, refetchInterval: false } as const;
+
+/** Wrap a change, so that all reads on the page are refreshed after it. */
+export function useAction<Value, Input = void>(run: (input: Input) => Promise<Value>) {
+  return useMutation({
+    mutationFn: run,
+    onSettled: () => void queryClient.invalidateQueries(),
+  });
+}

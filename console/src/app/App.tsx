@@ -1,0 +1,74 @@
+import { useQuery } from "@tanstack/react-query";
+import { Compass, Lock } from "lucide-react";
+import { Suspense } from "react";
+import { Route, Switch, useLocation } from "wouter";
+import { describeMissing } from "@/api/permissions";
+import { CALLER_KEY } from "@/api/queries";
+import { EmptyState, LinkButton, Loaded, Loading, Page, Toasts } from "@/ui";
+import { ErrorBoundary } from "./ErrorBoundary";
+import { PAGES } from "./pages";
+import type { PageDefinition } from "./pages";
+import { CallerContext, loadCaller, useCan } from "./session";
+import { Shell } from "./Shell";
+import { SignIn } from "./SignIn";
+
+export function App() {
+  const query = useQuery({ queryKey: CALLER_KEY, queryFn: loadCaller });
+  if (query.data === undefined) {
+    return (
+      <main className="centered">
+        <Loaded query={query}>{() => null}</Loaded>
+      </main>
+    );
+  }
+  if (query.data === null) return <SignIn />;
+  return (
+    <CallerContext value={query.data}>
+      <Shell>
+        <CurrentPage />
+      </Shell>
+      <Toasts />
+    </CallerContext>
+  );
+}
+
+function CurrentPage() {
+  const [location] = useLocation();
+  return (
+    <ErrorBoundary key={location}>
+      <Suspense fallback={<Loading />}>
+        <Switch>
+          {PAGES.map((page) => (
+            <Route key={page.path} path={page.path}>
+              <Permitted page={page} />
+            </Route>
+          ))}
+          <Route>
+            <Page title="Page not found">
+              <EmptyState
+                icon={Compass}
+                title="There is nothing at this address"
+                action={<LinkButton href="/">Go to the overview</LinkButton>}
+              >
+                Check the address, or choose a page from the navigation.
+              </EmptyState>
+            </Page>
+          </Route>
+        </Switch>
+      </Suspense>
+    </ErrorBoundary>
+  );
+}
+
+function Permitted({ page }: { page: PageDefinition }) {
+  const can = useCan();
+  const need = page.permission ? { permission: page.permission, anywhere: true } : null;
+  if (!need || can(need)) return <page.component />;
+  return (
+    <Page title={page.navigation?.label ?? "No access"}>
+      <EmptyState icon={Lock} title="You cannot open this page">
+        {describeMissing(need)}
+      </EmptyState>
+    </Page>
+  );
+}

@@ -1,0 +1,102 @@
+import { LogOut, Monitor, Moon, Sun } from "lucide-react";
+import { useEffect, useRef, useState } from "react";
+import type { ReactNode } from "react";
+import { Link, useLocation } from "wouter";
+import { request } from "@/api/client";
+import { IconButton, toast } from "@/ui";
+import { PAGES, SECTIONS } from "./pages";
+import { useCaller, useCan } from "./session";
+import styles from "./Shell.module.css";
+import { applyTheme, savedTheme } from "./theme";
+
+const THEMES = {
+  system: { icon: Monitor, next: "light" },
+  light: { icon: Sun, next: "dark" },
+  dark: { icon: Moon, next: "system" },
+} as const;
+
+export function Shell({ children }: { children: ReactNode }) {
+  const [location] = useLocation();
+  const main = useRef<HTMLElement>(null);
+  const shown = useRef(location);
+  useEffect(() => {
+    if (shown.current === location) return;
+    shown.current = location;
+    main.current?.focus();
+    main.current?.scrollTo(0, 0);
+  }, [location]);
+  return (
+    <div className={styles.shell}>
+      <header className={styles.sidebar}>
+        <a className={styles.skip} href="#main">
+          Skip to content
+        </a>
+        <Link href="/" className={styles.brand}>
+          <img src="/favicon.svg" alt="" width={24} height={24} />
+          Molecule
+        </Link>
+        <Navigation location={location} />
+        <Account />
+      </header>
+      <main id="main" ref={main} tabIndex={-1} className={styles.main}>
+        {children}
+      </main>
+    </div>
+  );
+}
+
+function Navigation({ location }: { location: string }) {
+  const can = useCan();
+  const entries = PAGES.flatMap(({ path, permission, navigation }) =>
+    navigation && (!permission || can({ permission, anywhere: true }))
+      ? [{ path, ...navigation }]
+      : [],
+  ).sort((a, b) => a.order - b.order);
+  const isCurrent = (path: string) => location === path || location.startsWith(`${path}/`);
+  return (
+    <nav aria-label="Main" className={styles.navigation}>
+      {SECTIONS.filter((name) => entries.some(({ section }) => section === name)).map((name) => (
+        <div key={name} role="group" aria-label={name}>
+          <div className={styles.section} aria-hidden>
+            {name}
+          </div>
+          {entries
+            .filter(({ section }) => section === name)
+            .map(({ path, label, icon: Icon }) => (
+              <Link key={path} href={path} aria-current={isCurrent(path) ? "page" : undefined}>
+                <Icon size={16} aria-hidden />
+                {label}
+              </Link>
+            ))}
+        </div>
+      ))}
+    </nav>
+  );
+}
+
+function Account() {
+  const caller = useCaller();
+  const [theme, setTheme] = useState(savedTheme);
+  const { icon, next } = THEMES[theme];
+  const signOut = () =>
+    request("post", "/auth/logout").then(
+      () => location.assign("/"),
+      (error: Error) => toast(error.message, "danger"),
+    );
+  return (
+    <div className={styles.account}>
+      <span className="truncate" title={caller.subject}>
+        {caller.name}
+      </span>
+      <IconButton
+        icon={icon}
+        label={`Theme: ${theme}. Switch to ${next}`}
+        onClick={() => {
+          applyTheme(next);
+          setTheme(next);
+        }}
+      />
+      {caller.session && <IconButton icon={LogOut} label="Sign out" onClick={signOut} />}
+    </div>
+  );
+}

@@ -1,0 +1,25 @@
+/** Collect the pages that each folder in `src/pages` declares in its `pages.ts`. */
+
+import type { LucideIcon } from "lucide-react";
+import type { ComponentType } from "react";
+
+export const SECTIONS = ["Monitor", "Design", "Govern"] as const;
+
+export interface PageDefinition {
+  /** A wouter pattern, such as `/executions/:id`. */
+  path: string;
+  /** Wrap the page in `lazy`, so that its code loads only when it is opened. */
+  component: ComponentType;
+  /** A permission that the user needs somewhere to open the page. */
+  permission?: string;
+  navigation?: {
+    section: (typeof SECTIONS)[number];
+    label: string;
+    icon: LucideIcon;
+    order: number;
+  };
+}
+
+export const PAGES = Object.values(
+  import.meta.glob<PageDefinition[]>("../pages/*/pages.ts", { eager: true, import: "pages" }),
+).flat();

@@ -1,0 +1,30 @@
+import { createContext, useContext } from "react";
+import { ApiError, request, setCsrfToken } from "@/api/client";
+import { allows } from "@/api/permissions";
+import type { Caller, Need } from "@/api/permissions";
+
+export const CallerContext = createContext<Caller | null>(null);
+
+/** Return the signed-in user, or null if there is none. */
+export async function loadCaller(): Promise<Caller | null> {
+  try {
+    const caller = await request("get", "/auth/whoami");
+    setCsrfToken(caller.csrf_token ?? "");
+    return caller;
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 401) return null;
+    throw error;
+  }
+}
+
+export function useCaller(): Caller {
+  const caller = useContext(CallerContext);
+  if (!caller) throw new Error("useCaller needs a signed-in user");
+  return caller;
+}
+
+/** Return a function that tells whether the signed-in user has a permission. */
+export function useCan(): (need: Need) => boolean {
+  const caller = useCaller();
+  return (need) => allows(caller, need);
+}

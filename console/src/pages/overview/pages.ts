@@ -1,0 +1,11 @@
+import { LayoutDashboard } from "lucide-react";
+import { lazy } from "react";
+import type { PageDefinition } from "@/app/pages";
+
+export const pages: PageDefinition[] = [
+  {
+    path: "/",
+    component: lazy(() => import("./OverviewPage")),
+    navigation: { section: "Monitor", label: "Overview", icon: LayoutDashboard, order: 10 },
+  },
+];

@@ -1,0 +1,107 @@
+import { X } from "lucide-react";
+import { useState } from "react";
+import type { ReactNode } from "react";
+import { Dialog as AriaDialog, Heading, Modal, ModalOverlay } from "react-aria-components";
+import { useAction } from "@/api/queries";
+import { Button } from "./Button";
+import type { ButtonProps } from "./Button";
+import { TextField } from "./fields";
+import { ErrorNotice } from "./status";
+import { toast } from "./Toasts";
+
+interface DialogProps {
+  title: string;
+  size?: "normal" | "wide" | "full";
+  onClose: () => void;
+  children: ReactNode;
+}
+
+/** A modal dialog, which is open for as long as it is rendered. */
+export function Dialog({ title, size, onClose, children }: DialogProps) {
+  return (
+    <ModalOverlay isOpen onOpenChange={onClose} className="overlay">
+      <Modal className="dialog" data-size={size}>
+        <AriaDialog>
+          <div className="row spread">
+            <Heading slot="title">{title}</Heading>
+            <Button variant="quiet" icon={X} aria-label="Close" data-icon-only onClick={onClose} />
+          </div>
+          {children}
+        </AriaDialog>
+      </Modal>
+    </ModalOverlay>
+  );
+}
+
+interface ActionProps<Value> {
+  label: string;
+  title: string;
+  /** The label of the confirming button, if it differs from `label`. */
+  confirm?: string;
+  size?: DialogProps["size"];
+  isDestructive?: boolean;
+  requiresReason?: boolean;
+  run: (reason: string) => Promise<Value>;
+  /** The message that confirms success. */
+  done: string | ((value: Value) => string);
+  /** The consequences of the change, and any further fields. */
+  children?: ReactNode;
+}
+
+type Trigger = Pick<ButtonProps, "need" | "disabledReason" | "variant" | "small" | "icon">;
+
+/** A button that asks for confirmation and a reason, and then makes a change. */
+export function ActionButton<Value>(props: ActionProps<Value> & Trigger) {
+  const { need, disabledReason, variant, small, icon, ...action } = props;
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <>
+      <Button {...{ need, disabledReason, variant, small, icon }} onClick={() => setOpen(true)}>
+        {action.label}
+      </Button>
+      {isOpen && <ActionDialog {...action} onClose={() => setOpen(false)} />}
+    </>
+  );
+}
+
+export function ActionDialog<Value>(props: ActionProps<Value> & { onClose: () => void }) {
+  const { label, title, confirm, size, isDestructive, requiresReason, done, onClose } = props;
+  const [reason, setReason] = useState("");
+  const action = useAction(async () => {
+    const value = await props.run(reason.trim());
+    toast(typeof done === "string" ? done : done(value));
+    onClose();
+  });
+  return (
+    <Dialog title={title} size={size} onClose={onClose}>
+      <form
+        className="stack"
+        onSubmit={(event) => {
+          event.preventDefault();
+          event.stopPropagation();
+          action.mutate();
+        }}
+      >
+        {props.children}
+        <TextField
+          label={requiresReason ? "Reason" : "Reason (optional)"}
+          hint="The audit log records the reason."
+          value={reason}
+          onChange={setReason}
+          required={requiresReason}
+        />
+        <ErrorNotice error={action.error} />
+        <div className="row end">
+          <Button onClick={onClose}>Cancel</Button>
+          <Button
+            type="submit"
+            variant={isDestructive ? "danger" : "primary"}
+            busy={action.isPending}
+          >
+            {confirm ?? label}
+          </Button>
+        </div>
+      </form>
+    </Dialog>
+  );
+}

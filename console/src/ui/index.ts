@@ -1,0 +1,15 @@
+export { Badge, StateBadge, STATES } from "./Badge";
+export type { Tone } from "./Badge";
+export { Button, IconButton, LinkButton } from "./Button";
+export { DataTable } from "./DataTable";
+export type { Column } from "./DataTable";
+export { ActionButton, ActionDialog, Dialog } from "./Dialog";
+export { EnvironmentSelect } from "./EnvironmentSelect";
+export { Checkbox, Field, Select, TextArea, TextField } from "./fields";
+export { Card, Facts, Page, Stat } from "./layout";
+export { JsonView, Masked } from "./payloads";
+export { EmptyState, ErrorNotice, Loaded, Loading, Notice } from "./status";
+export { Tabs } from "./Tabs";
+export { Time, useNow } from "./Time";
+export { toast, Toasts } from "./Toasts";
+export { useUrlState } from "./useUrlState";

@@ -1,0 +1,23 @@
+import react from "@vitejs/plugin-react";
+import { fileURLToPath } from "node:url";
+import { defineConfig } from "vitest/config";
+
+export default defineConfig(({ command }) => ({
+  plugins: [react()],
+  resolve: { alias: { "@": fileURLToPath(new URL("src", import.meta.url)) } },
+  cacheDir: ".cache/vite",
+  // The gateway replaces the placeholder in every response.
+  html: command === "build" ? { cspNonce: "__CSP_NONCE__" } : {},
+  build: {
+    outDir: "../molecule/api/console/dist",
+    emptyOutDir: true,
+    assetsInlineLimit: 0,
+    manifest: true,
+  },
+  server: {
+    host: "127.0.0.1",
+    // A development cluster's certificate is signed by its own CA.
+    proxy: { "/api/": { target: process.env.MOLECULE_URL, secure: false } },
+  },
+  test: { include: ["src/**/*.test.ts"] },
+}));
