@@ -31,6 +31,7 @@ from molecule.api.access import (
     tokens,
     users,
 )
+from molecule.api.console.site import ConsoleSite
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.fast_path import fast_path_routes
 from molecule.api.http.node_client import NodeClient
@@ -184,6 +185,7 @@ def build(
     app.add_middleware(MetricsMiddleware, metrics=metrics)
     app.add_middleware(RequestIdAndHeadersMiddleware)
     app.router.routes[:0] = fast_path_routes(executions_router)
+    app.router.default = ConsoleSite(app.router.not_found)
     # FastAPI's documented extension point
     app.openapi = _cached_openapi(app)  # type: ignore[method-assign]
     return app

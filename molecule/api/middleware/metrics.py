@@ -1,7 +1,7 @@
 """Define the gateway's metrics and the middleware that records them.
 
-Label cardinality is limited. The `door` label is the first segment of a known path, or `other`. Ids
-are never used as labels.
+Label cardinality is limited. The `door` label is the first segment of a known path, `console`, or
+`other`. Ids are never used as labels.
 """
 
 import os
@@ -19,6 +19,7 @@ from molecule.telemetry.os_metrics import RESTARTS, OsMetrics, RestartCollector
 from molecule.telemetry.span_recorder import SpanRecorder
 
 _API: Final = "/api/v1/"
+_CONSOLE: Final = "console"
 _METHODS: Final = frozenset({"GET", "POST", "PUT", "DELETE", "HEAD", "OPTIONS", "PATCH"})
 _BUCKETS: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 15, 60)
 
@@ -29,7 +30,7 @@ class GatewayMetrics:
     def __init__(self, sections: Iterable[str], spans: SpanRecorder | None = None) -> None:
         self._spans = spans
         self.registry = CollectorRegistry()
-        self._sections = set(sections)
+        self._sections = {*sections, _CONSOLE}
         self._requests = Counter(
             "molecule_http_requests",
             "HTTP requests served by this gateway, by API section (`door`), method and "
@@ -90,6 +91,11 @@ class GatewayMetrics:
         return first if first in self._sections else "other"
 
 
+def mark_as_console(scope: Scope) -> None:
+    """Count a request under `console`, although a page's path may resemble an API section."""
+    scope.setdefault("state", {})[_CONSOLE] = True
+
+
 def _first_segment(path: str) -> str:
     return path.removeprefix(_API).lstrip("/").partition("/")[0].partition(":")[0]
 
@@ -122,4 +128,6 @@ class MetricsMiddleware:
             self._metrics.in_flight.dec()
             seconds = perf_counter() - started
             path, method, trace = scope["path"], scope["method"], tracing.sampled_trace_id(scope)
+            if _CONSOLE in scope.get("state", ()):
+                path = _CONSOLE
             self._metrics.record_request(path, method, code=code, seconds=seconds, trace=trace)

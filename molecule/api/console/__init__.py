@@ -1,0 +1,1 @@
+"""Serve the browser console, which is built from `console/` into `dist`."""
