@@ -158,6 +158,9 @@ async def test_why_and_post_mortem_are_the_same_everywhere_and_after_a_restart(
     # Other tests may have left it something to do, too.
     assert {one["execution"] for one in loss["executions"]} >= set(before.there)
     assert loss["moved"] == len(loss["executions"])
+    report = await shared.read(f"cluster/postmortems/{loss['id']}", fresh="true")
+    resumed_on = {one["execution"]: one["resumed_on"] for one in report["executions"]}
+    assert {resumed_on[execution] for execution in before.there} <= set(NODES) - {before.node}
     assert loss["led"]
     assert loss["without_leader_ms"] > 0
     assert all(answers == result for answers in before.told.values())

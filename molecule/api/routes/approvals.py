@@ -16,6 +16,11 @@ _SHOW: Final = (FRESH,)
 _LIST: Final = (
     Parameter("environment", "Name of the environment."),
     Parameter("process", "Name of the process."),
+    Parameter(
+        "show",
+        "If `false`, leave out each approval's `show`, so that no payload is read.",
+        "flag",
+    ),
     *PAGE,
 )
 Name = Annotated[str, Path(min_length=1, max_length=160, description="Id of the approval.")]
@@ -47,6 +52,10 @@ class ApprovalShape(BaseModel):
     step: str | None = None
     show: dict[str, Any] | None = None
     choices: list[str] | None = None
+    from_: list[str] | None = Field(
+        None, alias="from", description="The subjects who may decide. If empty, any operator may."
+    )
+    not_from: list[str] | None = Field(None, description="The subjects who may not decide.")
     asked_at_ms: int | None = None
     wait_until_ms: int | None = None
     on_timeout: str | None = None

@@ -22,7 +22,11 @@ class TriggerShape(BaseModel):
     """The trigger of a deployed process.
 
     `state` is off, paused, listening, held (after a restore), waiting (for a node), starting,
-    running, failing or unknown.
+    running, failing or unknown. `lag` is the number of messages waiting at the source, or null if
+    unknown.
+
+    For a schedule that has started, `schedule` is `cron EXPRESSION ZONE` or `every 60000ms`, and
+    `next_at_ms` is when it fires next, or 0 if it never does.
     """
 
     model_config = ConfigDict(defer_build=True, extra="allow")
@@ -31,7 +35,18 @@ class TriggerShape(BaseModel):
     process: str
     state: str
     node: str
+    listener: str
+    schedule: str = ""
+    next_at_ms: int = 0
+    lag: int | None
+    failures: int
+    last_success_at_ms: int
+    last_error: str
+    last_error_at_ms: int
+    last_warning: str = ""
+    last_warning_at_ms: int = 0
     paused: bool
+    paused_at_ms: int
     paused_by: str
     pause_reason: str
 
@@ -50,6 +65,7 @@ class QueueSteered(BaseModel):
 
     environment: str
     queue: str
+    removed: int | None = None
 
 
 def router(api: ApiContext) -> APIRouter:

@@ -45,12 +45,19 @@ class MovedExecution(_Answer):
 
     `token` is the fencing token of that assignment, and `became` is the state that the execution
     entered as a result.
+
+    The remaining fields are set only when a single report is requested. `resumed_on` is the node
+    that ran the execution next. It is empty until then, and once the timeline has been purged.
     """
 
     execution: str
     token: int
     became: str
     doubts: int
+    environment: str = ""
+    process: str = ""
+    resumed_on: str = ""
+    resumed_at_ms: int = 0
 
 
 class Postmortem(_Answer):

@@ -74,6 +74,8 @@ class ApprovalQueries:
             if len(matches) > limit:
                 break
         items = await self._views(matches[:limit])
+        if query.get("show") == "false":
+            items = [{**item, "show": None} for item in items]
         serial, name = matches[limit - 1][0] if len(matches) > limit else (0, "")
         return {"items": items, "next": f"{serial}.{name}" if name else None}
 

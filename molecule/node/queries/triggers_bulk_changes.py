@@ -2,6 +2,7 @@
 
 from collections.abc import Awaitable, Callable, Mapping
 
+from molecule.cluster.lifecycle.deadline_breaches import schedule_group_id
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.operator_controls import BulkAction
 from molecule.cluster.views import override_views
@@ -38,7 +39,9 @@ class OperatorControlQueries:
     async def _triggers(self, _name: str, query: Mapping[str, str]) -> View:
         page = await self._processes("", query)
         triggers = [
-            _trigger_view(deployment) for deployment in page["items"] if deployment["has_trigger"]
+            _trigger_view(self._state(), deployment)
+            for deployment in page["items"]
+            if deployment["has_trigger"]
         ]
         return {"items": triggers, "next": None}
 
@@ -101,7 +104,7 @@ class OperatorControlQueries:
         }
 
 
-def _trigger_view(deployment: View) -> View:
+def _trigger_view(state: ClusterState, deployment: View) -> View:
     trigger_fields = {
         name.removeprefix("trigger_"): value
         for name, value in deployment.items()
@@ -110,4 +113,11 @@ def _trigger_view(deployment: View) -> View:
     identity = {
         name: deployment[name] for name in ("environment", "process", "version", "listener")
     }
-    return {**identity, **trigger_fields}
+    progress = state.groups.get(
+        schedule_group_id((deployment["environment"], deployment["process"]))
+    )
+    schedule = {
+        "schedule": progress.name if progress else "",
+        "next_at_ms": progress.next_ms if progress else 0,
+    }
+    return {**identity, **trigger_fields, **schedule}

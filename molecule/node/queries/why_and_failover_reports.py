@@ -5,6 +5,7 @@ has.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
+from typing import Final
 
 import orjson
 
@@ -24,6 +25,9 @@ from molecule.scheduler import execution_explanation, wait_causes
 from molecule.scheduler.slow_start import SlowStart
 from molecule.storage.row_types import TimelineRow
 from molecule.storage.state_store import StateStore
+
+_ROWS_UNTIL_ASSIGNMENT: Final = 32
+"""How many timeline rows after a node loss are searched for the execution's next assignment."""
 
 
 class ExplanationQueries:
@@ -94,7 +98,26 @@ class ExplanationQueries:
                 f"there is no post-mortem {name}; ids have the form NODE.INCARNATION, and "
                 f"only the newest {failover_tracking.REPORTS_MAX} are kept"
             )
-        return await self._visible_part(core_views.failover_report_view(loss))
+        report = await self._visible_part(core_views.failover_report_view(loss))
+        executions = [await self._with_outcome(entry, loss.index) for entry in report["executions"]]
+        return {**report, "executions": executions}
+
+    async def _with_outcome(self, entry: View, loss_index: int) -> View:
+        """Add the process of a moved execution, and the node on which it resumed."""
+        name = entry["execution"]
+        resource = await self._locator.execution(name)
+        rows = await self._store.timeline(
+            name, after=(loss_index, -1), limit=_ROWS_UNTIL_ASSIGNMENT
+        )
+        assignments = (timeline_entry(row) for row in rows if row.event == "assigned")
+        resumed = next((row for row in assignments if row["token"] > entry["token"]), None)
+        return {
+            **entry,
+            "environment": resource.environment if resource else "",
+            "process": resource.process if resource else "",
+            "resumed_on": resumed["node"] if resumed else "",
+            "resumed_at_ms": resumed["at_ms"] if resumed else 0,
+        }
 
     async def _visible_part(self, report: View) -> View:
         """Return a failover report without the executions that the caller may not see."""

@@ -25,7 +25,7 @@ _CODES: Final = """
 """
 _OPERATOR_INPUT: Final = """
     actor by paused_by settled_by stopped_by trigger_paused_by pause_reason trigger_pause_reason
-    from not_from
+    from not_from schedule
 """
 _CONTAINERS: Final = """
     items facts answers doubts awaited last_death death not_chosen deployments former versions

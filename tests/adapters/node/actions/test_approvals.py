@@ -66,6 +66,8 @@ async def test_what_waits_is_listed_over_all_executions_page_by_page(node: OneNo
     rest = await gateway.read("approvals", cursor=page["next"])
     assert ([item["id"] for item in rest["items"]], rest["next"]) == (["e3.c1"], None)
     assert (await gateway.read("approvals", process="another"))["items"] == []
+    masked = await gateway.read("approvals", limit="1", show="false")
+    assert masked["items"] == [{**shown, "show": None}]
 
 
 async def test_a_decision_is_taken_once_and_others_are_told_who_decided(node: OneNode) -> None:
