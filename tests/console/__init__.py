@@ -1,0 +1,1 @@
+"""The cluster and data that the console's browser tests use."""

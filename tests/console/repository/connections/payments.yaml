@@ -1,0 +1,3 @@
+connection: payments
+connector: http
+auth: {type: bearer}

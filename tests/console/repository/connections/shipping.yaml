@@ -1,0 +1,2 @@
+connection: shipping
+connector: http

@@ -1,0 +1,120 @@
+"""Run a cluster with sample data, for the console's browser tests and for screenshots.
+
+When the cluster is ready, one line of JSON describes it. The cluster runs until this program is
+interrupted. Tests control it through `/control` on the server that also hosts the targets.
+"""
+
+import argparse
+import asyncio
+import contextlib
+import itertools
+import json
+import secrets
+import signal
+import tempfile
+from pathlib import Path
+
+from aiohttp import web
+
+from molecule.cli.local import cluster_folder, local_cluster, process_sessions
+from tests.console import sample_data
+from tests.console.targets import Targets
+
+
+class Showcase:
+    def __init__(self, cluster, client):
+        self.cluster, self.client, self.targets = cluster, client, Targets()
+        self._order_numbers = itertools.count(20_000)
+
+    async def call(self, method, path, body):
+        running = filter(self.cluster.running_supervisor, self.cluster.files.nodes)
+        response = await self.client.request(method, f"{next(running).url}/api/v1{path}", json=body)
+        if response.is_error:
+            raise RuntimeError(f"{method} {path}: {response.text}")
+        return response.json()
+
+    def routes(self):
+        return [
+            web.post("/control/kill/{node}", self._kill),
+            web.post("/control/start/{node}", self._start),
+            web.post("/control/restart", self._restart),
+            web.post("/control/orders", self._submit_orders),
+            web.get("/control/payments", self._payments),
+            *self.targets.routes(),
+        ]
+
+    async def _kill(self, request):
+        supervisor = self.cluster.running_supervisor(self.cluster.node(request.match_info["node"]))
+        process_sessions.signal_all(supervisor, signal.SIGKILL)
+        await process_sessions.wait_until_exited(supervisor, within_s=10)
+        return web.json_response({})
+
+    async def _start(self, request):
+        node = self.cluster.node(request.match_info["node"])
+        self.cluster.start(node)
+        await self.cluster.wait_until_ready(node)
+        return web.json_response({})
+
+    async def _restart(self, _request):
+        """Restart all nodes, so that they run the checkout's current code."""
+        await local_cluster.down(self.cluster.files.folder)
+        await local_cluster.up(self.cluster.files.folder)
+        return web.json_response({})
+
+    async def _submit_orders(self, request):
+        """Submit `count` orders with the other fields of the body, and return the batch result."""
+        fields = await request.json()
+        numbers = itertools.islice(self._order_numbers, fields.pop("count"))
+        submissions = [{"input": sample_data.order(number, **fields)} for number in numbers]
+        body = {"process": "fulfil-order", "environment": "prod", "submissions": submissions}
+        return web.json_response(await self.call("POST", "/executions:batch", body))
+
+    async def _payments(self, _request):
+        return web.json_response(self.targets.payments)
+
+
+async def run(folder, *, nodes, timing_profile):
+    async with contextlib.AsyncExitStack() as stack:
+        layout = cluster_folder.Layout(nodes=nodes, timing_profile=timing_profile, slots=32)
+        local_cluster.LocalCluster.at(folder, layout)
+        stack.push_async_callback(local_cluster.down, folder)
+        cluster = await local_cluster.up(folder)
+        client = await stack.enter_async_context(cluster.client(timeout_s=60))
+        showcase, application = Showcase(cluster, client), web.Application()
+        application.add_routes(showcase.routes())
+        runner = web.AppRunner(application, access_log=None, shutdown_timeout=0.1)
+        await runner.setup()
+        stack.push_async_callback(runner.cleanup)
+        await web.TCPSite(runner, "127.0.0.1", 0).start()
+        targets_url, password = f"http://127.0.0.1:{runner.addresses[0][1]}", secrets.token_hex(12)
+        await sample_data.populate(
+            showcase.call, folder=folder, targets_url=targets_url, password=password
+        )
+        description = {
+            "nodes": {node.id: node.url for node in cluster.files.nodes},
+            "context": str(folder / cluster_folder.CONTEXT_FILE),
+            "adminToken": cluster.files.token,
+            "users": list(sample_data.USERS),
+            "password": password,
+            "targets": targets_url,
+            "payloadMarker": sample_data.PAYLOAD_MARKER,
+            "secretMarker": sample_data.SECRET_MARKER,
+        }
+        print(json.dumps(description), flush=True)
+        await asyncio.Event().wait()
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--nodes", type=int, default=3)
+    parser.add_argument("--timing-profile", default="normal")
+    arguments = parser.parse_args()
+    # `asyncio.run` cleans up after SIGINT, which a background job would otherwise ignore.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
+    with tempfile.TemporaryDirectory() as directory, contextlib.suppress(KeyboardInterrupt):
+        asyncio.run(run(Path(directory) / "cluster", **vars(arguments)))
+
+
+if __name__ == "__main__":
+    main()
