@@ -44,7 +44,8 @@ export const test = base.extend<Fixtures>({
   ],
   open: async ({ page, request }, use) => {
     await use(async (user, path) => {
-      const data = { user, password: showcase.password, cookie: false };
+      const name = user === "admin" ? "owner" : user; // The name admin is reserved.
+      const data = { user: name, password: showcase.password, cookie: false };
       const response = await request.post(`${showcase.nodes.n1}/api/v1/auth/login`, { data });
       const value = (await response.json()).token;
       const cookie = { name: "__Host-molecule-session", value, secure: true, httpOnly: true };

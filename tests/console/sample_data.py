@@ -10,7 +10,7 @@ import yaml
 PAYLOAD_MARKER = "Leave it with the neighbour"
 SECRET_MARKER = "payments-secret-marker"
 USERS = {
-    "admin": "admin",
+    "owner": "admin",
     "viewer": "viewer",
     "operator": "operator",
     "designer": "designer",
