@@ -7,7 +7,7 @@ environment's settings, listing what is missing instead of raising an error.
 import hashlib
 import re
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 import orjson
@@ -56,6 +56,8 @@ class Description:
     """The type of the process's trigger."""
     dispatches: tuple[str, ...] = ()
     """The processes that its `dispatch` steps name. Computed names are not detected."""
+    steps_by_connection: Mapping[str, list[str]] = field(default_factory=dict)
+    """The paths of the steps that use each connection. The trigger is listed as `trigger`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,6 +81,7 @@ class Fit:
     """References to the secrets that the version's connections need."""
     values_missing: tuple[str, ...] = ()
     findings: tuple[Finding, ...] = ()
+    credentials_by_connection: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
 
 def of_repository(
@@ -122,6 +125,7 @@ def in_environment(package: bytes, settings: bytes, registry: Registry, limits: 
             for name in _environment_values(dict(_roots(sources, limits)))
             if name not in defined_values
         ),
+        credentials_by_connection={each.name: tuple(each.credentials) for each in connections},
     )
 
 
@@ -153,7 +157,16 @@ def _describe(
         _environment_values(roots),
         trigger,
         _dispatches(definition),
+        _steps_by_connection(definition),
     )
+
+
+def _steps_by_connection(definition: ProcessDefinition) -> dict[str, list[str]]:
+    steps = {definition.trigger.connection: ["trigger"]} if definition.trigger.connection else {}
+    for step in definition.all_steps():
+        for connection in step.connections:
+            steps.setdefault(connection, []).append(step.path)
+    return steps
 
 
 def _dispatches(definition: ProcessDefinition) -> tuple[str, ...]:

@@ -14,6 +14,7 @@ from molecule.api.schemas.tenants import (
     PromotionRuleBody,
     QuotaBody,
 )
+from molecule.api.schemas.versions import DependencyList
 from molecule.model.access_operations import environments
 
 EnvironmentName = Annotated[str, Path(min_length=1, max_length=256)]
@@ -39,6 +40,16 @@ def router(api: ApiContext) -> APIRouter:
     async def show_environment(request: Request, environment: EnvironmentName) -> Response:
         """Show an environment with its usage, its quota and its promotion rule."""
         return await api.read(request, environments.GET_ENVIRONMENT, name=environment, query=_SHOW)
+
+    @routes.get(
+        "/environments/{environment}/dependencies",
+        **response_docs(DependencyList),
+        openapi_extra=parameter_docs(_SHOW),
+    )
+    async def list_dependencies(request: Request, environment: EnvironmentName) -> Response:
+        """List the connections, credentials and lookup tables that each active process uses."""
+        operation = environments.LIST_DEPENDENCIES
+        return await api.read(request, operation, name=environment, query=_SHOW)
 
     @routes.post(
         "/environments/{environment}/quota",

@@ -1,6 +1,6 @@
 """Serve `/connections`: status, connectivity tests and operator overrides."""
 
-from typing import Annotated, Any, Final, cast
+from typing import Annotated, Final, cast
 
 from fastapi import APIRouter, Path, Request
 from pydantic import BaseModel, ConfigDict
@@ -18,6 +18,50 @@ _LIST: Final = (Parameter("environment", "Name of the environment."), *PAGE)
 Name = Annotated[str, Path(min_length=1, max_length=128)]
 
 
+class BreakerShape(BaseModel):
+    """A circuit breaker, which opens for `open_ms` after `failures` failures in `within_ms`."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    failures: int
+    within_ms: int
+    open_ms: int
+    failures_now: int
+    opened_at_ms: int
+    open_until_ms: int
+    opened_times: int
+
+
+class RateLimitShape(BaseModel):
+    """A rate limit of `limit` calls in `per_ms`."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    limit: int
+    per_ms: int
+    burst: int
+
+
+class ConcurrencyLimitShape(BaseModel):
+    """A limit on concurrent calls. `under_way` counts the calls in progress."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    limit: int
+    under_way: int
+
+
+class ConnectionOverrideShape(BaseModel):
+    """An operator's override of a connection. `lever` names the kind of override."""
+
+    model_config = ConfigDict(defer_build=True, extra="allow")
+
+    lever: str
+    at_ms: int
+    actor: str
+    reason: str
+
+
 class ConnectionShape(BaseModel):
     """The status of a connection in an environment.
 
@@ -30,11 +74,11 @@ class ConnectionShape(BaseModel):
     environment: str
     connection: str
     breaker_state: str
-    breaker: dict[str, Any] | None
-    rate: dict[str, Any] | None
-    at_once: dict[str, Any] | None = None
+    breaker: BreakerShape | None
+    rate: RateLimitShape | None
+    at_once: ConcurrencyLimitShape | None = None
     steered: str = ""
-    levers: list[dict[str, Any]] = []
+    levers: list[ConnectionOverrideShape] = []
     waiting: int
     waiting_first: str
     let_through: int

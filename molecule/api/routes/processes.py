@@ -20,11 +20,17 @@ from molecule.api.schemas.requests import (
     StopBody,
 )
 from molecule.api.schemas.responses import Deletion, ProcessPage, ProcessShape
-from molecule.api.schemas.versions import Activated, VersionSources
+from molecule.api.schemas.versions import Activated, VersionDiff, VersionSources
 from molecule.model import operations
+from molecule.model.access_operations import environments
 
 _FILTERS: Final = (Parameter("environment", "Name of the environment."), *PAGE)
 _SHOW: Final = (FRESH,)
+_DIFF: Final = (
+    Parameter("from", "Hash prefix of the older version. Without it, all files count as new."),
+    Parameter("to", "Hash prefix of the newer version."),
+    FRESH,
+)
 _DELETE_PLAN: Final = (
     Parameter("environment", "Name of the environment. Required if there is more than one."),
 )
@@ -68,6 +74,15 @@ def router(api: ApiContext) -> APIRouter:
         return await api.read(
             request, operations.GET_VERSION, name=f"{process}/{version}", query=_SHOW
         )
+
+    @routes.get(
+        "/processes/{process}/diff",
+        **response_docs(VersionDiff),
+        openapi_extra=query_parameters.parameter_docs(_DIFF),
+    )
+    async def compare_versions(request: Request, process: ProcessText) -> Response:
+        """Get the unified diff between the files of two versions."""
+        return await api.read(request, environments.COMPARE_VERSIONS, name=process, query=_DIFF)
 
     return routes
 

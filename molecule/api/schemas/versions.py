@@ -115,3 +115,34 @@ class Activated(_Answer):
     trigger_on: bool
     index: int
     warnings: list[str]
+
+
+class VersionDiff(_Answer):
+    """The unified diff between the files of two versions of a process."""
+
+    process: str
+    previous_version: str
+    version: str
+    diff: str
+
+
+class UsedConnection(TargetShape):
+    """A connection, the steps of one process that use it, and the cluster credentials it needs."""
+
+    steps: list[str]
+    credentials: list[str]
+
+
+class ProcessDependencies(_Answer):
+    """The connections of an active version, and the paths of its lookup tables."""
+
+    process: str
+    version: str
+    connections: list[UsedConnection]
+    lookup_tables: list[str]
+
+
+class DependencyList(_Answer):
+    """The dependencies of each process that is active in an environment, by process name."""
+
+    items: list[ProcessDependencies]

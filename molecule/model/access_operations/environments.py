@@ -33,6 +33,16 @@ LIST_ENVIRONMENTS = ReadOperation(
 GET_ENVIRONMENT = ReadOperation(
     "environment", permission="environment.read", scope=Scope.ENVIRONMENT, redact=False
 )
+LIST_DEPENDENCIES = ReadOperation(
+    "dependencies",
+    needs_worker=True,
+    permission="connection.list",
+    scope=Scope.ENVIRONMENT,
+    redact=False,
+)
+COMPARE_VERSIONS = ReadOperation(
+    "version_diff", permission="version.read", scope=Scope.ANY_DEPLOYMENT, redact=False
+)
 # These need a cluster-wide permission, so that a tenant's admin cannot lift the tenant's limits.
 SET_QUOTA = ActionOperation(
     "set_quota", QuotaArguments, idempotent=True, permission="environment.set_quota", redact=False

@@ -60,6 +60,7 @@ from molecule.node.services.gateway_service import GatewayService, Health
 from molecule.node.services.submission_service import SubmissionsService
 from molecule.node.submission.majority_check import MajorityCheck
 from molecule.node.submission.submitter import Submitter
+from molecule.node.tenants.deployment_reviews import DeploymentReviews
 from molecule.node.tenants.promotion_gate import PromotionGate
 from molecule.node.wiring.audit import AuditComponents
 from molecule.node.wiring.identity import build_identity
@@ -309,6 +310,7 @@ def _build_queries(
         extra_owners=(
             *access_handlers,
             sources,
+            DeploymentReviews(state=deps.state, sources=sources),
             routes,
             local_node,
             deps.retention,
