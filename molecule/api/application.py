@@ -67,6 +67,7 @@ from molecule.api.routes import (
     dead_letters,
     deployments,
     dry_runs,
+    execution_payloads,
     executions,
     health_and_metrics,
     membership,
@@ -127,6 +128,7 @@ def build(
     include(executions_router)
     work_modules = (
         signals,
+        execution_payloads,
         approvals,
         processes,
         dry_runs,

@@ -344,6 +344,12 @@ GET_EXECUTION = ReadOperation(
 GET_TIMELINE = ReadOperation(
     "timeline", permission="execution.timeline", scope=Scope.EXECUTION, redact=True
 )
+GET_INPUT = ReadOperation(
+    "execution_input", permission="execution.read", scope=Scope.EXECUTION, redact=True
+)
+GET_IN_DOUBT_REQUEST = ReadOperation(
+    "in_doubt_request", permission="execution.read", scope=Scope.EXECUTION, redact=True
+)
 EXPLAIN_EXECUTION = ReadOperation(
     "why", permission="execution.explain", scope=Scope.EXECUTION, redact=True
 )

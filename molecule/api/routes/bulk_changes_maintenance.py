@@ -37,16 +37,42 @@ _CHANGES: Final = (
 BulkName = Annotated[str, Path(min_length=1, max_length=100)]
 
 
+class BulkKind(BaseModel):
+    """The number of selected items that share a process, state, step and error code."""
+
+    process: str
+    environment: str
+    state: str
+    step: str
+    error_code: str
+    count: int
+
+
 class BulkShape(BaseModel):
     """A bulk action, or its preview if `plan` was set.
 
-    `state` is `running`, `done` or `stopped`.
+    A preview has only `action`, `items`, `matching`, `kinds`, `samples` and `effects` (the possible
+    consequences). In a started action, `state` is `running`, `done` or `stopped`, and each item is
+    `done`, `refused` or still `open`.
     """
 
     model_config = ConfigDict(defer_build=True, extra="allow")
 
     action: str
     items: int
+    matching: int = 0
+    kinds: list[BulkKind] = []
+    effects: list[str] = []
+    id: str = ""
+    state: str = ""
+    filter: str = ""
+    done: int = 0
+    refused: int = 0
+    open: int = 0
+    actor: str = ""
+    reason: str = ""
+    begun_at_ms: int = 0
+    stopped_by: str = ""
 
 
 class BulkPage(BaseModel):

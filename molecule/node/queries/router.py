@@ -22,6 +22,7 @@ from molecule.node.queries.cluster_status import ClusterQueries
 from molecule.node.queries.dead_letters import DeadLetterQueries
 from molecule.node.queries.deployments import DeploymentQueries
 from molecule.node.queries.environments import EnvironmentQueries
+from molecule.node.queries.execution_payloads import ExecutionPayloadQueries
 from molecule.node.queries.executions import ExecutionQueries
 from molecule.node.queries.list_pages import page_of
 from molecule.node.queries.queues import QueueQueries
@@ -95,6 +96,7 @@ class QueryRouter:
                 page_size_max=page_size_max,
             ),
             AlertQueries(state),
+            ExecutionPayloadQueries(store=store, payloads=payloads, execution=self.executions.get),
             EnvironmentQueries(state),
             *extra_owners,
         )

@@ -1,0 +1,55 @@
+"""Serve an execution's input and the requests of its in-doubt effects."""
+
+from typing import Any, Final, Literal
+
+from fastapi import APIRouter, Request
+from pydantic import BaseModel
+from starlette.responses import Response
+
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import response_docs
+from molecule.api.http.query_parameters import Parameter, parameter_docs
+from molecule.api.routes.executions import ExecutionName
+from molecule.api.schemas.responses import ResultDocument
+from molecule.model import operations
+
+_EFFECT: Final = (Parameter("effect", "Effect key, as listed in the execution's `doubts`."),)
+
+
+class _Payload(BaseModel):
+    outcome: Literal["found", "not_stored", "too_large"]
+
+
+class ExecutionInput(_Payload):
+    """The documents with which an execution started. An input over 4 MB is `too_large`."""
+
+    documents: list[ResultDocument]
+
+
+class InDoubtRequest(_Payload):
+    """The request that may have reached its target. A request over 4 MB is `too_large`."""
+
+    sent: Any
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for the payloads of an execution."""
+    routes = APIRouter(tags=["executions"])
+
+    @routes.get("/executions/{execution}/input", **response_docs(ExecutionInput))
+    async def execution_input(request: Request, execution: ExecutionName) -> Response:
+        """Get an execution's input documents."""
+        return await api.read(request, operations.GET_INPUT, name=execution)
+
+    @routes.get(
+        "/executions/{execution}/in-doubt-request",
+        **response_docs(InDoubtRequest),
+        openapi_extra=parameter_docs(_EFFECT),
+    )
+    async def in_doubt_request(request: Request, execution: ExecutionName) -> Response:
+        """Get the request of an in-doubt effect, as it was recorded before it was sent."""
+        return await api.read(
+            request, operations.GET_IN_DOUBT_REQUEST, name=execution, query=_EFFECT
+        )
+
+    return routes

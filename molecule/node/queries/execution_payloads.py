@@ -1,0 +1,61 @@
+"""Read the payloads that an operator needs for a repair: the input, and in-doubt requests."""
+
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any, Final
+
+from molecule.engine.checkpoints import effect_codec, positions
+from molecule.model import operations
+from molecule.model.encoding import lossless_json
+from molecule.model.errors import InvalidInput
+from molecule.model.naming.ids import Digest, EffectKey
+from molecule.node.documents.payload_store import PayloadStore
+from molecule.node.operation_handlers import View, handles_read
+from molecule.storage.state_store import StateStore
+
+SHOWN_BYTES_MAX: Final = 4_000_000
+"""The largest payload that is returned. Parsing a larger one would block the event loop."""
+
+
+class ExecutionPayloadQueries:
+    """Reads an execution's input and the requests of its in-doubt effects."""
+
+    def __init__(
+        self,
+        *,
+        store: StateStore,
+        payloads: PayloadStore,
+        execution: Callable[[str, Mapping[str, str]], Awaitable[View]],
+    ) -> None:
+        self._store, self._payloads, self._execution = store, payloads, execution
+
+    @handles_read(operations.GET_INPUT)
+    async def _input(self, name: str, _query: Mapping[str, str]) -> View:
+        size_bytes = (await self._execution(name, {}))["input_size_bytes"]
+        if size_bytes > SHOWN_BYTES_MAX:
+            return {"outcome": "too_large", "documents": []}
+        row = await self._store.payload(name, "input")
+        if row is None:
+            return {"outcome": "not_stored", "documents": []}
+        content = await self._payloads.read_row(row)
+        return {"outcome": "found", "documents": lossless_json.loads_stored(content or b"[]")}
+
+    @handles_read(operations.GET_IN_DOUBT_REQUEST)
+    async def _request(self, name: str, query: Mapping[str, str]) -> View:
+        if not (key := query.get("effect", "")):
+            raise InvalidInput(
+                "effect is required: use an `effect_key` of `doubts`", field="effect"
+            )
+        doubts = (await self._execution(name, {}))["doubts"]
+        doubt = next((doubt for doubt in doubts if doubt["effect_key"] == key), None)
+        content = await self._request_content(name, doubt) if doubt else b""
+        if not content or len(content) > SHOWN_BYTES_MAX:
+            return {"outcome": "too_large" if content else "not_stored", "sent": None}
+        return {"outcome": "found", "sent": lossless_json.loads_stored(content)["body"]}
+
+    async def _request_content(self, execution: str, doubt: Mapping[str, Any]) -> bytes:
+        """Return an encoded request. A small one is stored only in the execution's checkpoint."""
+        if doubt["request_digest"]:
+            return await self._payloads.get(Digest(doubt["request_digest"]))
+        row = await self._store.payload(execution, "position")
+        requests = positions.requests(await self._payloads.read_row(row), {}) if row else {}
+        return effect_codec.encode_request(requests.get(EffectKey(doubt["effect_key"])))
