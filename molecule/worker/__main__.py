@@ -49,6 +49,7 @@ from molecule.worker.security.credential_store import Credentials
 from molecule.worker.security.node_secrets import NodeSecrets
 from molecule.worker.security.redaction import RedactedStream, Redactor
 from molecule.worker.security.shared_tokens import SharedTokens
+from molecule.worker.services.node_requests import Design
 
 _log = structlog.get_logger()
 
@@ -70,6 +71,17 @@ def _load_dry_run() -> DryRun:
     from molecule.rehearsal import dry_run
 
     return dry_run.run
+
+
+async def _design(task: w.DesignTask, registry: Registry, limits: Limits) -> w.WorkerReply:
+    run = await asyncio.to_thread(_load_design)
+    return await run(task, registry, limits)
+
+
+def _load_design() -> Design:
+    from molecule.design import tasks
+
+    return tasks.run
 
 
 async def _run(
@@ -116,7 +128,7 @@ async def _run(
         caches=Caches(config.limits),
         metrics=WorkerMetrics(stream.send, node=config.id, spans=spans),
     )
-    host = WorkerHost(stream, services, registry, _dry_run)
+    host = WorkerHost(stream, services, registry, _dry_run, _design)
     channel = local_channel(
         Path(os.environ["MOLECULE_LOCAL_SOCKET"]),
         secret=os.environ["MOLECULE_LOCAL_SECRET"],

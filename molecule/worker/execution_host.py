@@ -56,7 +56,9 @@ class WorkerHost:
         services: Services,
         registry: Registry,
         dry_run: DryRun | None = None,
+        design: node_requests.Design | None = None,
     ) -> None:
+        self._design = design
         self._dry_run = (
             None if dry_run is None else lambda order: dry_run(order, services, registry)
         )
@@ -328,7 +330,12 @@ class WorkerHost:
             )
             return
         reply = await node_requests.handle_request(
-            request, services.packages, self._registry, services.limits, dry_run=self._dry_run
+            request,
+            services.packages,
+            self._registry,
+            services.limits,
+            dry_run=self._dry_run,
+            design=self._design,
         )
         self._reply_to(request.number)(reply)
 

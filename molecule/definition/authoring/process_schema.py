@@ -2,6 +2,9 @@
 
 Editors use it for completion and inline validation. It checks structure only: the parser rejects
 everything that the schema rejects, and more. It uses draft 7, which editors support best.
+
+The annotation `x-kind` tells a form which editor a value needs. It is a `FieldKind`, or one of
+`connection`, `steps`, `catches` and `paths`.
 """
 
 from collections.abc import Mapping
@@ -11,8 +14,7 @@ from molecule.component.registry import Component, Registry
 from molecule.component.spec import Field, FieldKind, Spec
 from molecule.definition.process import options as process_options
 from molecule.definition.process import parser
-from molecule.definition.process.common_step_fields import COMMON_FIELDS
-from molecule.definition.process.model import OnError
+from molecule.definition.process.model import OnError, WhenEmpty
 from molecule.model.effect import Effect
 from molecule.model.naming.credential_references import REFERENCE_PATTERN
 
@@ -20,11 +22,16 @@ Schema = dict[str, Any]
 
 DRAFT: Final = "http://json-schema.org/draft-07/schema#"
 _TEXT: Final[Schema] = {"type": "string", "not": {"pattern": r"\$\{"}}
-_EXPRESSION: Final[Schema] = {"type": ["string", "number", "boolean"]}
-_DURATION: Final[Schema] = {"type": "string", "pattern": "^[0-9]{1,9}(ms|s|m|h|d)$"}
-_STEPS: Final[Schema] = {"$ref": "#/definitions/steps"}
+_EXPRESSION: Final[Schema] = {"type": ["string", "number", "boolean"], "x-kind": "expression"}
+_DURATION: Final[Schema] = {
+    "type": "string",
+    "pattern": "^[0-9]{1,9}(ms|s|m|h|d)$",
+    "x-kind": "duration",
+}
+_STEPS: Final[Schema] = {"$ref": "#/definitions/steps", "x-kind": "steps"}
 _SCALAR: Final[Schema] = {"type": ["string", "number", "boolean"]}
-_TEXTS: Final[Schema] = {"anyOf": [_TEXT, {"type": "array", "items": _TEXT}]}
+_TEXTS: Final[Schema] = {"anyOf": [_TEXT, {"type": "array", "items": _TEXT}], "x-kind": "texts"}
+_LABELS: Final[Schema] = {"type": "object", "additionalProperties": _SCALAR, "x-kind": "text_map"}
 _OPERATION_ONLY_FIELDS: Final = frozenset({"effect", "effect_key", "target_honours_key", "verify"})
 
 
@@ -55,6 +62,10 @@ _COMMON: Final[dict[str, Schema]] = {
         **_EXPRESSION,
         "description": ("A condition. If it is false, the document skips this step unchanged."),
     },
+    "when_empty": _enum_schema(
+        *(each.value for each in WhenEmpty),
+        doc="What happens if no document reaches this step. By default, the step does nothing.",
+    ),
     "output": {
         "description": (
             "What to do with the step's result: `replace` the document, `keep` the "
@@ -64,10 +75,10 @@ _COMMON: Final[dict[str, Schema]] = {
     },
     "retry": _object_schema(
         {
-            "max": {"type": "integer", "minimum": 0},
-            "first": _DURATION,
-            "cap": _DURATION,
-            "errors": _TEXTS,
+            "max": {"type": "integer", "minimum": 0, "description": "The number of retries."},
+            "first": {**_DURATION, "description": "The first delay.", "default": "1s"},
+            "cap": {**_DURATION, "description": "The longest delay.", "default": "1m"},
+            "errors": {**_TEXTS, "description": "The error classes or codes to retry."},
         },
         ("max",),
         doc=("The retry policy: how many retries, for which errors, and the delay between them."),
@@ -100,6 +111,10 @@ _COMMON: Final[dict[str, Schema]] = {
         ("steps", "done_if"),
         doc=("Steps that ask the target system whether an in-doubt effect happened."),
     ),
+    "undo": {
+        **_STEPS,
+        "description": "Steps that reverse this step's effect if the execution fails later.",
+    },
 }
 _OPTIONS: Final[dict[str, Schema]] = {
     "failover": _enum_schema(
@@ -109,7 +124,7 @@ _OPTIONS: Final[dict[str, Schema]] = {
         "fail",
         doc="What happens to an execution when its node is lost.",
     ),
-    "hold_for": _DURATION,
+    "hold_for": {**_DURATION, "description": "How long `failover: hold` waits for the lost node."},
     "isolation": _enum_schema(
         "shared",
         "process",
@@ -124,20 +139,40 @@ _OPTIONS: Final[dict[str, Schema]] = {
         ("by",),
         doc="Limits how many executions with the same key run at a time.",
     ),
-    "overlap": _enum_schema("allow", "queue", "skip", "replace"),
-    "priority": {"type": "integer", "minimum": 0, "maximum": 9},
-    "share": {"type": "integer", "minimum": 1, "maximum": 100},
+    "overlap": _enum_schema(
+        "allow",
+        "queue",
+        "skip",
+        "replace",
+        doc="What happens to a new execution while an earlier one is unfinished.",
+    ),
+    "priority": {
+        "type": "integer",
+        "minimum": 0,
+        "maximum": 9,
+        "description": "Executions with a higher priority run first.",
+    },
+    "share": {
+        "type": "integer",
+        "minimum": 1,
+        "maximum": 100,
+        "description": "The process's weight among processes of equal priority.",
+    },
     "placement": _object_schema(
         {
-            "require": {"type": "object", "additionalProperties": _SCALAR},
-            "prefer": {"type": "object", "additionalProperties": _SCALAR},
+            "require": {**_LABELS, "description": "Labels that the node must have."},
+            "prefer": {**_LABELS, "description": "Labels that the node should have."},
             "zone": _TEXT,
             "spread": _enum_schema("node", "zone"),
-        }
+        },
+        doc="Restricts the nodes on which executions run.",
     ),
     "timeout": {**_DURATION, "description": "The time limit for the whole execution."},
-    "expires": _DURATION,
-    "dedup_window": _DURATION,
+    "expires": {**_DURATION, "description": "Fail an execution that has not started by then."},
+    "dedup_window": {
+        **_DURATION,
+        "description": "How long an idempotency key is remembered after its execution finishes.",
+    },
     "retain": {**_DURATION, "description": "How long a finished execution is fully retained."},
     "deadline": _object_schema(
         {
@@ -152,8 +187,17 @@ _OPTIONS: Final[dict[str, Schema]] = {
             "Breaches are reported but do not stop the execution."
         ),
     ),
-    "crash_budget": {"type": "integer", "minimum": 1, "maximum": 100},
-    "on_dead_letter": _enum_schema("continue", "hold_key"),
+    "crash_budget": {
+        "type": "integer",
+        "minimum": 1,
+        "maximum": 100,
+        "description": "How many worker crashes an execution may cause before it is quarantined.",
+    },
+    "on_dead_letter": _enum_schema(
+        "continue",
+        "hold_key",
+        doc="Whether a dead letter blocks later executions with the same concurrency key.",
+    ),
     "max_failed": {
         "type": ["integer", "string"],
         "description": (
@@ -161,8 +205,17 @@ _OPTIONS: Final[dict[str, Schema]] = {
             "percentage such as 5%."
         ),
     },
-    "track": {"type": "object", "additionalProperties": _EXPRESSION},
-    "durability": _enum_schema("durable", "volatile"),
+    "track": {
+        "type": "object",
+        "additionalProperties": _EXPRESSION,
+        "x-kind": "mapping",
+        "description": "Business keys by which executions can be searched.",
+    },
+    "durability": _enum_schema(
+        "durable",
+        "volatile",
+        doc="A volatile execution is not stored, and does not survive the loss of its node.",
+    ),
 }
 
 
@@ -180,7 +233,7 @@ def process_schema(registry: Registry) -> Schema:
             "pattern": f"^{parser.PROCESS_NAME.pattern}$",
             "description": "The name of the process.",
         },
-        "description": _TEXT,
+        "description": {**_TEXT, "description": "What the process does."},
         "owner": {**_TEXT, "description": "The person or team to contact when the process fails."},
         "trigger": {"$ref": "#/definitions/trigger"},
         "options": _object_schema(
@@ -225,41 +278,58 @@ def _select_by_type(
     }
 
 
-def _component_schema(component: Component) -> Schema:
+def common_field_schemas() -> dict[str, Schema]:
+    """Return the schemas of the fields that steps share, in the order in which to show them."""
+    return dict(_COMMON)
+
+
+def common_field_names(component: Component) -> list[str]:
+    """Return the common fields that a component accepts."""
     spec = component.spec
-    if not isinstance(spec, Spec):
-        return {}
-    fields: dict[str, Schema] = {"type": {"const": component.type}}
+    if not isinstance(spec, Spec) or component.kind == "trigger":
+        return []
+    left_out = set() if component.kind == "operation" else set(_OPERATION_ONLY_FIELDS)
+    if component.kind != "operation" and not spec.has_timeout:
+        left_out.add("timeout")
+    return [name for name in _COMMON if name not in left_out]
+
+
+def own_fields_schema(component: Component) -> Schema:
+    """Return the schema of the fields that a component declares, without the common fields."""
+    spec = component.spec
+    fields: dict[str, Schema] = {}
     # A renamed field may be set under either name, so only the parser can tell that it is missing.
     required = [
         name
         for name, declared in spec.fields.items()
         if declared.required and not declared.former_name
     ]
-    if component.kind != "trigger":
-        left_out = frozenset() if component.kind == "operation" else _OPERATION_ONLY_FIELDS
-        fields |= {
-            name: _COMMON.get(name, {}) for name in sorted(COMMON_FIELDS - left_out - {"type"})
-        }
-        if component.kind != "operation" and not spec.has_timeout:
-            del fields["timeout"]
-        fields |= _path_schemas(spec)
-        required += [*spec.required_paths, *((spec.named_paths,) if spec.named_paths else ())]
-    if spec.connection:
+    if isinstance(spec, Spec) and spec.connection:
         fields["connection"] = {
             **_TEXT,
             "description": "The name of a connection defined in connections/.",
+            "x-kind": "connection",
         }
         required.append("connection")
     fields |= _field_schemas(spec.fields)
+    if isinstance(spec, Spec) and component.kind != "trigger":
+        fields |= _path_schemas(spec)
+        required += [*spec.required_paths, *((spec.named_paths,) if spec.named_paths else ())]
     return _object_schema(fields, tuple(required), doc=spec.summary)
+
+
+def _component_schema(component: Component) -> Schema:
+    schema = own_fields_schema(component)
+    common = {name: _COMMON[name] for name in common_field_names(component)}
+    fields = {"type": {"const": component.type}, **common, **schema["properties"]}
+    return {**schema, "properties": fields}
 
 
 def _path_schemas(spec: Spec) -> dict[str, Schema]:
     schemas = dict.fromkeys(spec.paths, _STEPS)
     if spec.catch_path:
         catch = _object_schema({"errors": _TEXTS, "steps": _STEPS}, ("steps",))
-        schemas[spec.catch_path] = {"type": "array", "items": catch}
+        schemas[spec.catch_path] = {"type": "array", "items": catch, "x-kind": "catches"}
     if spec.named_paths:
         path_fields = _field_schemas(spec.path_fields)
         path = (
@@ -269,6 +339,7 @@ def _path_schemas(spec: Spec) -> dict[str, Schema]:
             "type": "object",
             "minProperties": 1,
             "additionalProperties": path,
+            "x-kind": "paths",
         }
     return schemas
 
@@ -288,7 +359,7 @@ def _deprecated(schema: Schema, new_name: str) -> Schema:
 
 
 def _field_schema(declared: Field) -> Schema:
-    annotations: Schema = {"description": declared.doc}
+    annotations: Schema = {"description": declared.doc, "x-kind": declared.kind.value}
     if declared.default not in (None, (), {}):
         annotations["default"] = declared.default
     return {**_value_schema(declared), **annotations}

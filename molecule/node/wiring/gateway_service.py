@@ -63,6 +63,7 @@ from molecule.node.submission.submitter import Submitter
 from molecule.node.tenants.deployment_reviews import DeploymentReviews
 from molecule.node.tenants.promotion_gate import PromotionGate
 from molecule.node.wiring.audit import AuditComponents
+from molecule.node.wiring.design import build_design_handlers
 from molecule.node.wiring.identity import build_identity
 from molecule.node.wiring.roles import build_role_handlers
 from molecule.node.wiring.startup import LaunchParameters
@@ -152,6 +153,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
     )
     access_handlers = (
         *tenants.handlers,
+        *build_design_handlers(state=deps.state, ask_worker=deps.ask_worker),
         audit.queries,
         *identity.handlers,
         *build_role_handlers(deps.records, deps.rights, identity.directory),

@@ -1516,6 +1516,7 @@ class WorkerRequest(_message.Message):
     DESCRIBE_FIELD_NUMBER: _builtins.int
     DRY_RUN_FIELD_NUMBER: _builtins.int
     TEST_CONNECTION_FIELD_NUMBER: _builtins.int
+    DESIGN_FIELD_NUMBER: _builtins.int
     number: _builtins.int
     @_builtins.property
     def build(self) -> Global___BuildPackage: ...
@@ -1529,6 +1530,8 @@ class WorkerRequest(_message.Message):
     def dry_run(self) -> Global___DryRun: ...
     @_builtins.property
     def test_connection(self) -> Global___TestConnection: ...
+    @_builtins.property
+    def design(self) -> Global___DesignTask: ...
     def __init__(
         self,
         *,
@@ -1539,16 +1542,69 @@ class WorkerRequest(_message.Message):
         describe: Global___DescribeVersion | None = ...,
         dry_run: Global___DryRun | None = ...,
         test_connection: Global___TestConnection | None = ...,
+        design: Global___DesignTask | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["build", b"build", "describe", b"describe", "door", b"door", "dry_run", b"dry_run", "kind", b"kind", "test_connection", b"test_connection", "volatile", b"volatile"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["build", b"build", "describe", b"describe", "design", b"design", "door", b"door", "dry_run", b"dry_run", "kind", b"kind", "test_connection", b"test_connection", "volatile", b"volatile"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["build", b"build", "describe", b"describe", "door", b"door", "dry_run", b"dry_run", "kind", b"kind", "number", b"number", "test_connection", b"test_connection", "volatile", b"volatile"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["build", b"build", "describe", b"describe", "design", b"design", "door", b"door", "dry_run", b"dry_run", "kind", b"kind", "number", b"number", "test_connection", b"test_connection", "volatile", b"volatile"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["build", "door", "volatile", "describe", "dry_run", "test_connection"]  # noqa: Y015
+    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["build", "door", "volatile", "describe", "dry_run", "test_connection", "design"]  # noqa: Y015
     _WhichOneofArgType_kind: _TypeAlias = _typing.Literal["kind", b"kind"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_kind) -> _WhichOneofReturnType_kind | None: ...
 
 Global___WorkerRequest: _TypeAlias = WorkerRequest  # noqa: Y015
+
+@_typing.final
+class DesignTask(_message.Message):
+    """A task of the design API, such as linting. It changes nothing and opens no connection."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    @_typing.final
+    class FilesEntry(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        KEY_FIELD_NUMBER: _builtins.int
+        VALUE_FIELD_NUMBER: _builtins.int
+        key: _builtins.str
+        value: _builtins.bytes
+        def __init__(
+            self,
+            *,
+            key: _builtins.str = ...,
+            value: _builtins.bytes = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "value", b"value"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+    NAME_FIELD_NUMBER: _builtins.int
+    ARGUMENTS_FIELD_NUMBER: _builtins.int
+    FILES_FIELD_NUMBER: _builtins.int
+    name: _builtins.str
+    """A value of `Task` in molecule/model/design_tasks.py."""
+    arguments: _builtins.bytes
+    """JSON."""
+    @_builtins.property
+    def files(self) -> _containers.ScalarMap[_builtins.str, _builtins.bytes]:
+        """File contents by repository-relative path."""
+
+    def __init__(
+        self,
+        *,
+        name: _builtins.str = ...,
+        arguments: _builtins.bytes = ...,
+        files: _abc.Mapping[_builtins.str, _builtins.bytes] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["arguments", b"arguments", "files", b"files", "name", b"name"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___DesignTask: _TypeAlias = DesignTask  # noqa: Y015
 
 @_typing.final
 class StopRequest(_message.Message):
@@ -1968,6 +2024,7 @@ class WorkerReply(_message.Message):
     DESCRIPTION_FIELD_NUMBER: _builtins.int
     DRY_RUN_FIELD_NUMBER: _builtins.int
     TESTED_FIELD_NUMBER: _builtins.int
+    DESIGN_FIELD_NUMBER: _builtins.int
     number: _builtins.int
     code: _builtins.str
     """Error code; empty on success."""
@@ -1979,6 +2036,8 @@ class WorkerReply(_message.Message):
     """JSON; see molecule/definition/description.py."""
     dry_run: _builtins.bytes
     """The dry run's report as JSON; its outcome is in `volatile`."""
+    design: _builtins.bytes
+    """The result of a DesignTask, as JSON."""
     @_builtins.property
     def findings(self) -> _containers.RepeatedCompositeFieldContainer[Global___FoundFault]: ...
     @_builtins.property
@@ -2007,10 +2066,11 @@ class WorkerReply(_message.Message):
         description: _builtins.bytes = ...,
         dry_run: _builtins.bytes = ...,
         tested: Global___ConnectionTested | None = ...,
+        design: _builtins.bytes = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["tested", b"tested", "volatile", b"volatile"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["code", b"code", "description", b"description", "dry_run", b"dry_run", "environment_settings", b"environment_settings", "findings", b"findings", "goes_on", b"goes_on", "message", b"message", "number", b"number", "stamps", b"stamps", "tested", b"tested", "versions", b"versions", "volatile", b"volatile", "warnings", b"warnings"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["code", b"code", "description", b"description", "design", b"design", "dry_run", b"dry_run", "environment_settings", b"environment_settings", "findings", b"findings", "goes_on", b"goes_on", "message", b"message", "number", b"number", "stamps", b"stamps", "tested", b"tested", "versions", b"versions", "volatile", b"volatile", "warnings", b"warnings"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

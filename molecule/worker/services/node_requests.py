@@ -40,6 +40,7 @@ from molecule.worker.security.node_secrets import NodeSecrets
 from molecule.worker.services import connection_test
 
 DryRun = Callable[[w.DryRun], Awaitable[w.WorkerReply]]
+Design = Callable[[w.DesignTask, Registry, Limits], Awaitable[w.WorkerReply]]
 
 
 async def handle_request(
@@ -49,6 +50,7 @@ async def handle_request(
     limits: Limits,
     *,
     dry_run: DryRun | None = None,
+    design: Design | None = None,
 ) -> w.WorkerReply:
     """Handle a request and return a reply with the same number."""
     try:
@@ -66,6 +68,8 @@ async def handle_request(
                 reply = w.WorkerReply(tested=tested)
             case "dry_run" if dry_run is not None:
                 reply = await dry_run(request.dry_run)
+            case "design" if design is not None:
+                reply = await design(request.design, registry, limits)
             case _:
                 reply = w.WorkerReply(
                     code="unknown_request", message="this worker is too old to handle the request"

@@ -1,0 +1,119 @@
+"""Describe every component, so that the console can build its palette and forms from specs."""
+
+import inspect
+from typing import Any, Final
+
+from molecule.component.registry import Component, Registry
+from molecule.component.spec import ConnectorSpec, Spec
+from molecule.definition.authoring import process_schema
+from molecule.definition.authoring.process_schema import Schema
+from molecule.definition.process.model import Options
+from molecule.design import expression_reference
+from molecule.design.task_input import TaskInput
+from molecule.model.settings import node_software, optional_extras
+
+_PROCESS_FIELDS: Final = ("process", "description", "owner")
+_OPTIONS_WITH_DEFAULTS: Final = (
+    "failover",
+    "isolation",
+    "priority",
+    "share",
+    "crash_budget",
+    "on_dead_letter",
+    "durability",
+)
+
+
+def list_components(task: TaskInput) -> dict[str, Any]:
+    """Return the components, the fields that they share, and the names that expressions can use."""
+    registry = task.registry
+    root = process_schema.process_schema(Registry(expressions=registry.expressions))["properties"]
+    options, defaults = root["options"], Options()
+    for name in _OPTIONS_WITH_DEFAULTS:
+        options["properties"][name] = {
+            **options["properties"][name],
+            "default": getattr(defaults, name),
+        }
+    return {
+        "items": [_describe(component, registry) for component in registry.components()],
+        "common": _object(process_schema.common_field_schemas(), ["id"]),
+        "process": _object({name: root[name] for name in _PROCESS_FIELDS}, ["process"]),
+        "options": options,
+        "functions": expression_reference.functions(),
+        "variables": expression_reference.variables(),
+    }
+
+
+def _object(properties: dict[str, Schema], required: list[str]) -> Schema:
+    return {"type": "object", "properties": properties, "required": required}
+
+
+def _describe(component: Component, registry: Registry) -> dict[str, Any]:
+    spec = component.spec
+    is_extension = not component.build.__module__.startswith("molecule.")
+    requires = optional_extras.required_extras([component.type])
+    if is_extension:
+        requires.add(node_software.extension_of(component.build.__module__))
+    return {
+        "type": component.type,
+        "kind": component.kind,
+        "category": "extension" if is_extension else _category(component),
+        "summary": spec.summary,
+        "effect": spec.effect if isinstance(spec, Spec) and component.kind != "trigger" else None,
+        "connector": _connector(component, registry),
+        "requires": sorted(requires),
+        "fields": _fields(component),
+        "common_fields": process_schema.common_field_names(component),
+        "addresses": spec.addresses if isinstance(spec, ConnectorSpec) else (),
+        "example": inspect.cleandoc(spec.example.config) if spec.example else "",
+        **_flow(spec if isinstance(spec, Spec) else Spec(spec.summary)),
+    }
+
+
+def _category(component: Component) -> str:
+    """Return the sub-package of a step or trigger, or `connector` for a part of a connector."""
+    _, package, topic, *inner = component.build.__module__.split(".")
+    if package == "connectors":
+        return "connector"
+    return topic if inner else "brokers"  # The only trigger outside a sub-package reads Redis.
+
+
+def _connector(component: Component, registry: Registry) -> str | None:
+    spec = component.spec
+    if isinstance(spec, Spec) and not spec.connection:
+        return spec.may_name or None
+    return component.connector if component.connector in registry.connectors else None
+
+
+def _flow(spec: Spec) -> dict[str, Any]:
+    return {
+        "per": spec.per,
+        "paths": spec.paths,
+        "closed_paths": spec.closed_paths,
+        "catch_path": spec.catch_path,
+        "named_paths": spec.named_paths,
+        "calls": spec.calls,
+        "reads_outside": spec.reads_outside,
+    }
+
+
+def _fields(component: Component) -> Schema:
+    """Return the schema of a component's fields under their current names."""
+    spec = component.spec
+    schema = process_schema.own_fields_schema(component)
+    fields = schema["properties"]
+    for name, declared in spec.fields.items():
+        if declared.former_name:
+            del fields[declared.former_name]
+            fields[name]["x-former-name"] = declared.former_name
+            schema["required"] += [name] if declared.required else []
+        if declared.of_answer:
+            fields[name]["x-of-response"] = True
+    if isinstance(spec, Spec):
+        first = component.connector if spec.connection else spec.may_name
+        for name, connector in (("connection", first), ("to_connection", spec.second)):
+            if connector and name in fields:
+                fields[name] |= {"x-kind": "connection", "x-connector": connector}
+        if spec.calls in fields:
+            fields[spec.calls]["x-kind"] = "process"
+    return schema

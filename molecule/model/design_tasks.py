@@ -1,0 +1,9 @@
+"""The tasks that the design API hands to a worker, because they process users' text."""
+
+from enum import StrEnum
+
+
+class Task(StrEnum):
+    """The name of a task in a `DesignTask` message."""
+
+    LIST_COMPONENTS = "list_components"

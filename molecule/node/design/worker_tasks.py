@@ -1,0 +1,41 @@
+"""Hand design tasks to a worker of this node."""
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from molecule.model.design_tasks import Task
+from molecule.model.encoding import lossless_json
+from molecule.model.errors import InvalidInput, MoleculeError, Overloaded, Unavailable
+from molecule.node.submission.submitter import AskWorker
+from molecule.wire.v1 import worker_pb2 as w
+
+_PENDING_MAX: Final = 32
+
+
+class WorkerTasks:
+    """Sends tasks, and refuses more while too many are waiting."""
+
+    def __init__(self, ask_worker: AskWorker) -> None:
+        self._ask_worker = ask_worker
+        self._pending = 0
+
+    async def run(
+        self, task: Task, arguments: Mapping[str, Any], files: Mapping[str, bytes] | None = None
+    ) -> dict[str, Any]:
+        """Return a task's result. Raises `InvalidInput` if the worker refuses the input."""
+        if self._pending >= _PENDING_MAX:
+            raise Overloaded(f"this node is busy with {_PENDING_MAX} design requests: try again")
+        request = w.DesignTask(name=task, arguments=lossless_json.dumps(arguments), files=files)
+        self._pending += 1
+        try:
+            reply = await self._ask_worker(w.WorkerRequest(design=request))
+        finally:
+            self._pending -= 1
+        if reply.code == Unavailable.code:
+            raise Unavailable(reply.message)
+        if reply.code == MoleculeError.code:
+            raise MoleculeError(reply.message)
+        if reply.code:
+            raise InvalidInput(reply.message)
+        result: dict[str, Any] = lossless_json.loads_stored(reply.design)
+        return result
