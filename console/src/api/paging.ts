@@ -1,0 +1,46 @@
+/** Read lists that continue with a `next` cursor. */
+
+import { useInfiniteQuery } from "@tanstack/react-query";
+import type { UseInfiniteQueryResult } from "@tanstack/react-query";
+import { request } from "./client";
+import type { Result, Route, Target } from "./client";
+
+interface ListPage<Item> {
+  items: Item[];
+  next?: string | null;
+}
+type ItemOf<R extends string> = Result<"get", R> extends { items: (infer Item)[] } ? Item : never;
+export type Pages<Item> = UseInfiniteQueryResult<Item[]>;
+
+/** Read one page of a list. The empty cursor means the first page. */
+export function readPage<R extends Route<"get">>(
+  route: R,
+  { path, query }: Target<R>,
+  cursor: string,
+  signal?: AbortSignal,
+): Promise<ListPage<ItemOf<R>>> {
+  const read = request as (method: "get", route: string, options: object) => Promise<unknown>;
+  return read("get", route, { path, query: { ...query, cursor }, signal }) as Promise<never>;
+}
+
+function allItems({ pages }: { pages: ListPage<unknown>[] }): unknown[] {
+  return pages.flatMap((page) => page.items);
+}
+
+/** Read a list page by page. `data` holds the items of all pages that were loaded. */
+export function usePages<R extends Route<"get">>(
+  route: R,
+  target: Target<R> = {},
+  options: { enabled?: boolean } = {},
+): Pages<ItemOf<R>> {
+  // Checking the generic types against every route is too complex for TypeScript.
+  const read = readPage as unknown as (...values: unknown[]) => Promise<ListPage<unknown>>;
+  return useInfiniteQuery({
+    queryKey: [route, target, "pages"] as unknown[],
+    queryFn: ({ pageParam, signal }) => read(route, target, pageParam, signal),
+    initialPageParam: "",
+    getNextPageParam: (page: ListPage<unknown>) => page.next,
+    select: allItems,
+    ...options,
+  }) as Pages<never>;
+}
