@@ -1,0 +1,91 @@
+import { CircleAlert, TriangleAlert } from "lucide-react";
+import { memo } from "react";
+import type { Tone } from "@/ui/Badge";
+import { appearanceOf } from "./appearance";
+import styles from "./diagram.module.css";
+import { CARD_WIDTH } from "./layout";
+
+interface Props {
+  path: string;
+  title: string;
+  type: string;
+  detail: string;
+  x: number;
+  y: number;
+  height: number;
+  isSelected: boolean;
+  isTabStop: boolean;
+  isTrigger?: boolean;
+  isDraggable?: boolean;
+  /** The place in the process, for screen readers. */
+  position?: string;
+  isOnce?: boolean;
+  condition?: string;
+  tone?: Tone;
+  status?: string;
+  figures?: string;
+  isDimmed?: boolean;
+  problem?: string;
+  problemTone?: "danger" | "warning";
+}
+
+/** All props are primitives and events are delegated, so an edit renders only the cards it changes. */
+export const StepCard = memo(function StepCard(props: Props) {
+  const { title, type, detail, tone, status, figures, problem, problemTone, condition } = props;
+  const appearance = appearanceOf(type);
+  const ProblemIcon = problemTone === "danger" ? CircleAlert : TriangleAlert;
+  const subtitle = [type, detail].filter(Boolean).join(" · ");
+  return (
+    <button
+      type="button"
+      className={styles.card}
+      style={{
+        translate: `${props.x - CARD_WIDTH / 2}px ${props.y}px`,
+        width: CARD_WIDTH,
+        height: props.height,
+      }}
+      data-step={props.path}
+      data-tone={tone}
+      data-trigger={props.isTrigger || undefined}
+      data-dimmed={props.isDimmed || undefined}
+      aria-pressed={props.isSelected}
+      aria-description={props.position}
+      tabIndex={props.isTabStop ? 0 : -1}
+      draggable={props.isDraggable}
+      title={[title, subtitle, figures, problem].filter(Boolean).join("\n")}
+    >
+      <span className={styles.icon} data-tone={props.isTrigger ? "success" : appearance.tone}>
+        <appearance.icon size={16} aria-hidden />
+      </span>
+      <span className={styles.text}>
+        <strong className="truncate">{title}</strong> <small className="truncate">{subtitle}</small>{" "}
+        {(status || figures) && (
+          <small className="truncate" data-tone={tone}>
+            {[status, figures].filter(Boolean).join(" · ")}
+          </small>
+        )}
+      </span>
+      <span className={styles.markers}>
+        {condition && (
+          <span data-tone="neutral" title={`Runs when ${condition}`}>
+            when
+          </span>
+        )}{" "}
+        {props.isOnce && (
+          <span data-tone="accent" title="This step is never repeated, even after a failover.">
+            once
+          </span>
+        )}{" "}
+        {problem && (
+          <span data-tone={problemTone} title={problem}>
+            <ProblemIcon
+              size={12}
+              role="img"
+              aria-label={problemTone === "danger" ? "Error" : "Warning"}
+            />
+          </span>
+        )}
+      </span>
+    </button>
+  );
+});
