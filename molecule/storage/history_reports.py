@@ -1,0 +1,174 @@
+"""Sort, group and count finished executions.
+
+Each report includes the rows that are not yet written to SQLite. The stored rows are limited to the
+log index that was on disk when the buffer was read, so a concurrent flush counts nothing twice.
+"""
+
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+from typing import Any, Final, NamedTuple
+
+import orjson
+
+from molecule.model.runtime.storage_cipher import StorageCipher
+from molecule.storage import sql_queries
+from molecule.storage.read_pool import Rows
+from molecule.storage.row_types import HistoryQuery, HistoryRow
+
+_SORT_VALUES: Final[dict[str, tuple[str, Callable[[HistoryRow], int | str]]]] = {
+    "accepted": ("h.submitted_at_ms", lambda row: row.submitted_at_ms),
+    "ended": ("h.ended_at_ms", lambda row: row.ended_at_ms),
+    "duration": (
+        "h.ended_at_ms - h.submitted_at_ms",
+        lambda row: row.ended_at_ms - row.submitted_at_ms,
+    ),
+    "process": ("h.process", lambda row: row.process),
+    "environment": ("h.environment", lambda row: row.environment),
+    "state": ("h.state", lambda row: row.state),
+}
+"""The sort fields, each as an SQL expression and as the equivalent function."""
+
+SORT_FIELDS: Final = tuple(_SORT_VALUES)
+
+SortKey = tuple[Any, str]
+"""The value of the sort field and the execution id, which breaks ties."""
+
+
+@dataclass(frozen=True, slots=True)
+class Order:
+    """A sort order, and the key after which a page starts."""
+
+    field: str
+    descending: bool
+    after: SortKey | None = None
+
+    def key(self, row: HistoryRow) -> SortKey:
+        """Return the sort key of a finished execution."""
+        return _SORT_VALUES[self.field][1](row), row.execution
+
+    def includes(self, key: SortKey) -> bool:
+        """Return whether `key` comes after the previous page."""
+        return self.after is None or (key < self.after if self.descending else key > self.after)
+
+
+class FailureCount(NamedTuple):
+    """Failed executions with the same cause. `latest` is the id of the one that ended last."""
+
+    environment: str
+    process: str
+    step: str
+    error_code: str
+    executions: int
+    first_at_ms: int
+    last_at_ms: int
+    latest: str
+
+
+class OutcomeCount(NamedTuple):
+    """The executions of one process that ended in one state during one time bucket."""
+
+    start_ms: int
+    environment: str
+    process: str
+    state: str
+    executions: int
+
+
+class OutcomeCounts(NamedTuple):
+    """Counts of stored rows up to `last_row`, and of the rows that are still buffered."""
+
+    stored: list[OutcomeCount]
+    last_row: int
+    buffered: list[OutcomeCount]
+
+
+class HistoryReports:
+    """Runs the queries that may read all of the history, on the store's scan connections."""
+
+    def __init__(
+        self,
+        *,
+        scan: Callable[[str, Sequence[Any]], Awaitable[Rows]],
+        buffered: Callable[[], tuple[int, Sequence[HistoryRow]]],
+        verified_row: Callable[[tuple[Any, ...]], HistoryRow],
+        cipher: StorageCipher,
+    ) -> None:
+        """Create the reports; `buffered` returns the log index on disk and the rows after it."""
+        self._scan, self._buffered = scan, buffered
+        self._verified_row, self._cipher = verified_row, cipher
+
+    def _split(self, query: HistoryQuery) -> tuple[str, list[Any], list[HistoryRow]]:
+        """Return the SQL condition and values for the stored matches, and the buffered matches."""
+        flushed_index, rows = self._buffered()
+        conditions, values = sql_queries.history_conditions(query, self._cipher)
+        matches = [row for row in rows if sql_queries.matches_history_query(row, query, "")]
+        return " AND ".join([*conditions, "h.log_index <= ?"]), [*values, flushed_index], matches
+
+    async def sorted_rows(self, query: HistoryQuery, order: Order, limit: int) -> list[HistoryRow]:
+        """Return the first `limit` matches in `order`."""
+        where, values, buffered = self._split(query)
+        column = _SORT_VALUES[order.field][0]
+        comparison, direction = ("<", "DESC") if order.descending else (">", "ASC")
+        if order.after is not None:
+            where += f" AND ({column}, h.execution) {comparison} (?, ?)"
+            values += order.after
+        # Sort only the keys, so that the bodies of the other matches are never copied.
+        stored = await self._scan(
+            f"{sql_queries.HISTORY} WHERE h.rowid IN (SELECT h.rowid FROM history AS h "  # noqa: S608
+            f"WHERE {where} ORDER BY {column} {direction}, h.execution {direction} LIMIT ?)",
+            [*values, limit],
+        )
+        rows = [*map(self._verified_row, stored)]
+        rows += (row for row in buffered if order.includes(order.key(row)))
+        return sorted(rows, key=order.key, reverse=order.descending)[:limit]
+
+    async def failures(self, query: HistoryQuery) -> list[FailureCount]:
+        """Group the matches by process, step and error code, most recent first."""
+        where, values, buffered = self._split(query)
+        step, code = (sql_queries.body_field(name, self._cipher) for name in ("step", "error_code"))
+        # The padded time makes the greatest string belong to the latest execution.
+        stored = await self._scan(
+            f"SELECT h.environment, h.process, {step}, {code}, count(*), min(h.ended_at_ms), "  # noqa: S608
+            "max(h.ended_at_ms), substr(max(printf('%020d', h.ended_at_ms) || h.execution), 21) "
+            f"FROM history AS h WHERE {where} GROUP BY 1, 2, 3, 4",
+            values,
+        )
+        groups = {row[:4]: FailureCount(*row) for row in stored}
+        for row in buffered:
+            body = orjson.loads(row.body)
+            cause = (row.environment, row.process, body["step"], body["error_code"])
+            at_ms = row.ended_at_ms
+            known = groups.get(cause) or FailureCount(*cause, 0, at_ms, at_ms, row.execution)
+            last = max((known.last_at_ms, known.latest), (at_ms, row.execution))
+            first_ms = min(known.first_at_ms, at_ms)
+            groups[cause] = FailureCount(*cause, known.executions + 1, first_ms, *last)
+        return sorted(groups.values(), key=lambda group: group.last_at_ms, reverse=True)
+
+    async def outcomes(self, *, since_ms: int, bucket_ms: int, after_row: int) -> OutcomeCounts:
+        """Count the top-level executions that ended from `since_ms` on, by bucket and process.
+
+        To count only the rows that were stored since an earlier call, pass its `last_row` as
+        `after_row`.
+        """
+        where, values, buffered = self._split(HistoryQuery(ended_from_ms=since_ms))
+        # New rows are found by rowid, and the index by end time would read the whole window.
+        source = "history AS h NOT INDEXED" if after_row else "history AS h"
+        stored = await self._scan(
+            "SELECT h.ended_at_ms / ? * ?, h.environment, h.process, h.state, count(*), "  # noqa: S608
+            f"max(h.rowid) FROM {source} WHERE h.rowid > ? AND {where} GROUP BY 1, 2, 3, 4",
+            [bucket_ms, bucket_ms, after_row, *values],
+        )
+        return OutcomeCounts(
+            [OutcomeCount(*row[:5]) for row in stored],
+            max((row[5] for row in stored), default=after_row),
+            [
+                OutcomeCount(
+                    row.ended_at_ms // bucket_ms * bucket_ms,
+                    row.environment,
+                    row.process,
+                    row.state,
+                    1,
+                )
+                for row in buffered
+            ],
+        )
