@@ -72,6 +72,7 @@ from molecule.api.routes import (
     executions,
     health_and_metrics,
     membership,
+    monitoring,
     node_diagnostics,
     nodes,
     notification_routes,
@@ -128,6 +129,7 @@ def build(
     executions_router = executions.router(api)
     include(executions_router)
     work_modules = (
+        monitoring,
         signals,
         execution_payloads,
         approvals,

@@ -350,6 +350,18 @@ GET_INPUT = ReadOperation(
 GET_IN_DOUBT_REQUEST = ReadOperation(
     "in_doubt_request", permission="execution.read", scope=Scope.EXECUTION, redact=True
 )
+GET_STEPS = ReadOperation(
+    "steps", permission="execution.timeline", scope=Scope.EXECUTION, redact=True
+)
+GET_DOCUMENTS = ReadOperation(
+    "documents", permission="execution.read", scope=Scope.EXECUTION, redact=True
+)
+LIST_FAILURES = ReadOperation(
+    "failures", permission="execution.list", scope=Scope.FILTERED, redact=True
+)
+GET_ACTIVITY = ReadOperation(
+    "activity", permission="execution.list", scope=Scope.FILTERED, redact=False
+)
 EXPLAIN_EXECUTION = ReadOperation(
     "why", permission="execution.explain", scope=Scope.EXECUTION, redact=True
 )

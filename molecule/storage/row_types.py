@@ -4,6 +4,7 @@ The node converts the replicated state into these rows, and the store treats eac
 The log determines the key of every row, so writing a row twice is idempotent.
 """
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
@@ -138,6 +139,26 @@ class Batch:
 
 
 @dataclass(frozen=True, slots=True)
+class TextSearch:
+    """A substring of an execution's id, error code, error or business keys.
+
+    ASCII letters match in either case.
+    """
+
+    text: str
+    readable: frozenset[str] | None = None
+    """The only processes, as `ENVIRONMENT/PROCESS`, whose errors and business keys are searched."""
+
+    def matches(self, process: str, *, names: Iterable[str], payloads: Iterable[str]) -> bool:
+        """Return whether an execution of `process` (`ENVIRONMENT/PROCESS`) has the text."""
+        is_readable = self.readable is None or process in self.readable
+        wanted = self.text.encode().lower()
+        return any(
+            wanted in text.encode().lower() for text in (*names, *(payloads if is_readable else ()))
+        )
+
+
+@dataclass(frozen=True, slots=True)
 class HistoryQuery:
     """A filter for finished executions. None matches anything; `ended_to_ms` is exclusive."""
 
@@ -153,6 +174,9 @@ class HistoryQuery:
     """Match only child executions of this parent. None matches only top-level executions."""
     within: frozenset[str] | None = None
     """Match only these processes, each written as `ENVIRONMENT/PROCESS`."""
+    fields: tuple[tuple[str, str], ...] = ()
+    """Match only executions whose JSON body has these values, by field name."""
+    text: TextSearch | None = None
 
 
 @dataclass(frozen=True, slots=True)

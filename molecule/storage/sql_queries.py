@@ -6,6 +6,7 @@ skips nor repeats rows while new ones arrive.
 
 import base64
 import binascii
+import re
 from collections.abc import Iterable
 from typing import Any, Final
 
@@ -14,13 +15,19 @@ import orjson
 from molecule.model.errors import InvalidInput
 from molecule.model.naming import part_ids
 from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
-from molecule.storage.row_types import DeadLetterQuery, DeadLetterRow, HistoryQuery, HistoryRow
+from molecule.storage.row_types import (
+    DeadLetterQuery,
+    DeadLetterRow,
+    HistoryQuery,
+    HistoryRow,
+    TextSearch,
+)
 
 _INTEGER_MAX: Final = 2**63 - 1
 """The largest integer that SQLite can store."""
 
 _IN_JSON: Final = "IN (SELECT value FROM json_each(?))"
-_HISTORY: Final = """
+HISTORY: Final = """
 SELECT h.execution, h.process, h.environment, h.state, h.submitted_at_ms, h.ended_at_ms,
        h.log_index, h.body,
        (SELECT json_group_array(json_array(name, value)) FROM
@@ -40,7 +47,7 @@ GROUP BY process, error_class
 """
 
 DEAD_LETTER_ONE: Final = _DEAD_LETTERS + "WHERE log_index = ? AND position = ?"
-HISTORY_ONE: Final = _HISTORY + "WHERE h.execution = ?"
+HISTORY_ONE: Final = HISTORY + "WHERE h.execution = ?"
 _SELECT_PAYLOADS: Final = "SELECT p.execution, p.slot, p.inline, p.digest, p.size_bytes, p.sum"
 PAYLOAD: Final = _SELECT_PAYLOADS + " FROM payloads AS p WHERE p.execution = ? AND p.slot IN (?, ?)"
 TIMELINE: Final = (
@@ -66,6 +73,18 @@ def history(
     query: HistoryQuery, cursor: str, limit: int, cipher: StorageCipher = PLAINTEXT
 ) -> tuple[str, list[Any]]:
     """Return SQL and values for up to `limit` + 1 finished executions, newest first."""
+    conditions, values = history_conditions(query, cipher)
+    if cursor:
+        conditions.append("(h.ended_at_ms, h.execution) < (?, ?)")
+        values.extend(_decode_cursor(cursor, (int, str)))
+    return (
+        HISTORY + _where(conditions) + " ORDER BY h.ended_at_ms DESC, h.execution DESC LIMIT ?",
+        [*values, limit + 1],
+    )
+
+
+def history_conditions(query: HistoryQuery, cipher: StorageCipher) -> tuple[list[str], list[Any]]:
+    """Return the SQL conditions of a query on `history AS h`, and their values."""
     conditions: list[str] = []
     values: list[Any] = []
 
@@ -96,13 +115,44 @@ def history(
         add("instr(h.execution, ?) = 0", part_ids.SEPARATOR)
     else:
         add("h.execution BETWEEN ? AND ?", *part_ids.part_id_range(query.part_of))
-    if cursor:
-        add("(h.ended_at_ms, h.execution) < (?, ?)", *_decode_cursor(cursor, (int, str)))
-    values.append(limit + 1)
-    return (
-        _HISTORY + _where(conditions) + " ORDER BY h.ended_at_ms DESC, h.execution DESC LIMIT ?",
-        values,
+    for name, value in query.fields:
+        add(f"{body_field(name, cipher)} = ?", value)
+    if query.text is not None:
+        add(*_text_condition(query.text, cipher))
+    return conditions, values
+
+
+def body_field(name: str, cipher: StorageCipher) -> str:
+    """Return the SQL for a string field in the body of `h`. A corrupt body has only empty ones."""
+    body = f"CAST({'decrypt(h.body)' if cipher.is_active else 'h.body'} AS TEXT)"
+    return f"iif(json_valid({body}), coalesce(json_extract({body}, '$.{name}'), ''), '')"
+
+
+def _text_condition(search: TextSearch, cipher: StorageCipher) -> tuple[str, *tuple[Any, ...]]:
+    """Return the condition for a text search, followed by its values."""
+    pattern = "%" + re.sub(r"([%_!])", r"!\1", search.text) + "%"
+    like = "LIKE ? ESCAPE '!'"
+    readable, processes = "1", []
+    if search.readable is not None:
+        readable = f"h.environment || '/' || h.process {_IN_JSON}"
+        processes = [_as_json(search.readable)]
+    # Decrypting every business key would take seconds, so encrypted keys match only as a whole.
+    key_values: tuple[object, ...]
+    key, key_values = f"value {like}", (pattern,)
+    if cipher.is_active:
+        key, key_values = "value IN (?, ?)", cipher.stored_forms(search.text)
+    # Parsing a body is slow. Most executions have no error, and most errors lack the text.
+    may_match, prefilter = "h.state != 'COMPLETED'", []
+    if not cipher.is_active:
+        may_match += f" AND CAST(h.body AS TEXT) {like}"
+        prefilter = [pattern.replace("\\", "%").replace('"', "%")]
+    condition = (
+        f"(h.execution {like} OR {readable} AND "  # noqa: S608
+        f"h.execution IN (SELECT execution FROM history_track WHERE {key}) "
+        f"OR {may_match} AND ({body_field('error_code', cipher)} {like} "
+        f"OR {readable} AND {body_field('error', cipher)} {like}))"
     )
+    return condition, pattern, *processes, *key_values, *prefilter, pattern, *processes, pattern
 
 
 def matches_history_query(row: HistoryRow, query: HistoryQuery, cursor: str) -> bool:
@@ -125,7 +175,20 @@ def matches_history_query(row: HistoryRow, query: HistoryQuery, cursor: str) -> 
         return False
     if query.ended_to_ms is not None and row.ended_at_ms >= query.ended_to_ms:
         return False
+    if (query.fields or query.text) and not _matches_body(row, query):
+        return False
     return not cursor or history_sort_key(row) < tuple(_decode_cursor(cursor, (int, str)))
+
+
+def _matches_body(row: HistoryRow, query: HistoryQuery) -> bool:
+    body = orjson.loads(row.body)
+    if any(body.get(name, "") != value for name, value in query.fields):
+        return False
+    return query.text is None or query.text.matches(
+        f"{row.environment}/{row.process}",
+        names=(row.execution, body.get("error_code", "")),
+        payloads=(body.get("error", ""), *(value for _, value in row.track)),
+    )
 
 
 def history_sort_key(row: HistoryRow) -> tuple[int, str]:

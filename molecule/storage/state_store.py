@@ -29,6 +29,7 @@ from molecule.storage import (
     sql_queries,
 )
 from molecule.storage.directory_lock import DirectoryLock
+from molecule.storage.history_reports import HistoryReports
 from molecule.storage.read_pool import ReadPool
 from molecule.storage.retention_sql import Usage
 from molecule.storage.row_checksums import with_track
@@ -78,6 +79,12 @@ class StateStore:
         pool = ReadPool(path, self._readers, cipher)
         self._lookup, self._scan = pool.lookup, pool.scan
         self._buffer = WriteBuffer(mark)
+        self.reports = HistoryReports(
+            scan=pool.scan,
+            buffered=lambda: (self._mark.index, self._buffer.history_rows()),
+            verified_row=self._history,
+            cipher=cipher,
+        )
         self._flushing = asyncio.Lock()
         self._has_space = asyncio.Event()
         self._has_space.set()

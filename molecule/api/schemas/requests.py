@@ -246,7 +246,7 @@ class BulkBody(_Request):
     action: Literal["cancel", "retry", "resolve", "release", "fail", "redrive", "discard"]
     filter: dict[str, str] = Field(
         description=(
-            "Selects the items. Keys: process, environment, state, step, error, key, "
+            "Selects the items. Keys: process, environment, state, step, error, error_code, key, "
             "execution, since and until (Unix milliseconds)."
         )
     )

@@ -55,9 +55,9 @@ def decode_documents(payload: bytes) -> tuple[Document, ...]:
         raise InvalidInput("the payload is not a valid encoding of documents") from error
 
 
-def encode_value(value: Any) -> bytes:
-    """Encode any document value as bytes."""
-    return _encode(value, orjson.OPT_SORT_KEYS)
+def encode_value(value: Any, *, in_order: bool = False) -> bytes:
+    """Encode any document value as bytes. Keys are sorted unless `in_order` is set."""
+    return _encode(value, 0 if in_order else orjson.OPT_SORT_KEYS)
 
 
 def _encode(value: Any, option: int) -> bytes:

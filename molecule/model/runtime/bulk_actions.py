@@ -22,6 +22,9 @@ listed selects all its states in `EXECUTION_ACTIONS`.
 DEAD_LETTER_ACTIONS: Final = ("redrive", "discard")
 
 ACTIONS: Final = (*EXECUTION_ACTIONS, *DEAD_LETTER_ACTIONS)
+NONE: Final = "-"
+"""The value of a `step` or `error_code` filter that matches only items without one."""
+
 DONE: Final = "done"
 """The prefix of a successful item's outcome. Any other outcome is a rejection."""
 ITEMS_MAX: Final = 10_000

@@ -22,8 +22,8 @@ _SAMPLES: Final = 5
 _KINDS: Final = 20
 _RATE: Final = re.compile(r"([1-9][0-9]{0,5})/([smh])")
 _SPANS: Final = {"s": 1_000, "m": 60_000, "h": 3_600_000}
-_EXECUTION_FILTERS: Final = ("process", "environment", "key", "since", "until")
-_DEAD_LETTER_FILTERS: Final = (*_EXECUTION_FILTERS, "execution", "error_class", "error_code")
+_EXECUTION_FILTERS: Final = ("process", "environment", "key", "since", "until", "error_code")
+_DEAD_LETTER_FILTERS: Final = (*_EXECUTION_FILTERS, "execution", "error_class")
 _LOCAL_FILTERS: Final = ("state", "step", "error")
 
 
@@ -122,7 +122,10 @@ def _state_filter(action: str, requested: str) -> str:
 
 def _matches(view: View, filters: Mapping[str, str]) -> bool:
     step, error = filters.get("step", ""), filters.get("error", "").lower()
-    steps = [view.get("step", ""), *(item["step"] for item in view.get("doubts", ()))]
+    steps = [
+        view.get("step") or bulk_actions.NONE,
+        *(item["step"] for item in view.get("doubts", ())),
+    ]
     error_texts = (
         view.get(name) or "" for name in ("error", "error_code", "error_class", "reason")
     )

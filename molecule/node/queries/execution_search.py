@@ -15,8 +15,12 @@ from molecule.cluster.state.execution import Execution
 from molecule.model.errors import InvalidInput
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import IdempotencyKey
+from molecule.model.runtime.bulk_actions import NONE
 from molecule.model.runtime.execution_states import PARKED, TERMINAL, ExecutionState
-from molecule.storage.row_types import HistoryQuery
+from molecule.storage.row_types import HistoryQuery, TextSearch
+
+SCANNED_AT_ONCE: Final = 2_000
+"""How many executions a search scans before it yields to the event loop."""
 
 _ACTIVE: Final = "active:"
 _ENDED: Final = "ended:"
@@ -41,11 +45,14 @@ class Search:
     """
     within: frozenset[str] | None = None
     """The only processes that the caller may see, each written as `ENVIRONMENT/PROCESS`."""
+    cause: tuple[tuple[str, str], ...] = ()
+    """The `step` and `error_code` with which an execution must have ended."""
+    text: TextSearch | None = None
 
     @property
     def includes_active(self) -> bool:
         """Whether unfinished executions can match and the cursor has not moved past them."""
-        if self.cursor.startswith(_ENDED):
+        if self.cause or self.cursor.startswith(_ENDED):
             return False
         return not self.states or bool(self.states - TERMINAL)
 
@@ -72,6 +79,8 @@ class Search:
             ended_to_ms=self.until_ms or None,
             part_of=self.part_of or None,
             within=self.within,
+            fields=self.cause,
+            text=self.text,
         )
 
 
@@ -99,6 +108,11 @@ def parse_search(query: Mapping[str, str], *, page_size_max: int) -> Search:
         limit=page_size(query, default=100, maximum=page_size_max),
         cursor=cursor,
         part_of=query.get("part_of", ""),
+        cause=tuple(
+            (name, "" if query[name] == NONE else query[name])
+            for name in ("step", "error_code")
+            if query.get(name)
+        ),
     )
 
 
@@ -134,7 +148,7 @@ class Scan:
     def __init__(self, state: ClusterState, search: Search) -> None:
         self._state = state
         self._search = search
-        self._candidates = _candidates(state, search)
+        self._candidates = candidates(state, search)
         self._offset = 0
         self._results: list[Execution] = []
 
@@ -142,7 +156,7 @@ class Scan:
         """Scan up to `count` more executions, and return True once the page is complete."""
         executions, wanted = self._state.executions, self._search.limit + 1
         for execution in self._candidates[self._offset : self._offset + count]:
-            if execution.id in executions and _matches(execution, self._search):
+            if execution.id in executions and matches(execution, self._search):
                 self._results.append(execution)
                 if len(self._results) == wanted:
                     return True
@@ -168,7 +182,7 @@ def wrap_history_cursor(cursor: str) -> str:
     return f"{_ENDED}{cursor}" if cursor else ""
 
 
-def _candidates(state: ClusterState, search: Search) -> Sequence[Execution]:
+def candidates(state: ClusterState, search: Search) -> Sequence[Execution]:
     """Return the executions that could appear on the page, newest first."""
     if not search.includes_active:
         return []
@@ -178,20 +192,21 @@ def _candidates(state: ClusterState, search: Search) -> Sequence[Execution]:
         return [named] if named is not None else []
     if search.states and search.states <= PARKED:
         parked = [state.executions[execution_id] for execution_id in state.parked]
-        candidates = sorted(parked, key=_newest_first)
+        ordered = sorted(parked, key=_newest_first)
     else:
-        candidates = list(reversed(state.executions.values()))
+        ordered = list(reversed(state.executions.values()))
     if not search.cursor:
-        return candidates
+        return ordered
     below = int(search.cursor.removeprefix(_ACTIVE))
-    return candidates[bisect.bisect_right(candidates, -below, key=_newest_first) :]
+    return ordered[bisect.bisect_right(ordered, -below, key=_newest_first) :]
 
 
 def _newest_first(execution: Execution) -> int:
     return -execution.accepted_serial
 
 
-def _matches(execution: Execution, search: Search) -> bool:
+def matches(execution: Execution, search: Search) -> bool:
+    """Return whether an unfinished execution meets the criteria."""
     parent = part_ids.parent_of(execution.id) or ""
     is_hidden = parent != search.part_of and (bool(search.part_of) or execution.state not in PARKED)
     return not is_hidden and (
@@ -204,4 +219,12 @@ def _matches(execution: Execution, search: Search) -> bool:
         and all(pair in execution.track for pair in search.track)
         and (not search.since_ms or execution.accepted_at_ms >= search.since_ms)
         and (not search.until_ms or execution.accepted_at_ms < search.until_ms)
+        and (
+            search.text is None
+            or search.text.matches(
+                f"{execution.environment}/{execution.process}",
+                names=(execution.id,),
+                payloads=(value for _, value in execution.track),
+            )
+        )
     )

@@ -78,7 +78,7 @@ class StepQueries:
             return view | _missing("not_recorded", document_samples.HOW_TO_RECORD)
         content = b"[]" if row is None else await self._payloads.read_row(row)
         sample = content if step else document_samples.of_input(content)
-        return view | lossless_json.loads_stored(sample) | {"state": "available", "hint": ""}
+        return {**view, **lossless_json.loads_stored(sample), "state": "available", "hint": ""}
 
 
 def _missing(state: str, hint: str) -> dict[str, str]:

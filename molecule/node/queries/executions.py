@@ -17,13 +17,14 @@ from molecule.model.naming import execution_ids, part_ids
 from molecule.model.naming.ids import ExecutionId, IdempotencyKey
 from molecule.model.runtime.retention_classes import RetentionClass, document_class
 from molecule.node.access import visibility
+from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
+from molecule.node.access.request_guard import current_caller
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search, why_and_failover_reports
+from molecule.node.queries.sorted_search import sorted_page
 from molecule.node.submission import listener_requests
+from molecule.storage.row_types import TextSearch
 from molecule.storage.state_store import StateStore
-
-_SCANNED_AT_ONCE: Final = 2_000
-"""How many executions a search scans before it yields to the event loop."""
 
 _OVERFLOW_DIGITS: Final = 19
 """A cursor number with this many digits may overflow the store's integers."""
@@ -40,8 +41,15 @@ class ExecutionQueries:
 
     @handles_read(operations.LIST_EXECUTIONS)
     async def _executions(self, _name: str, query: Mapping[str, str]) -> View:
-        search = execution_search.parse_search(query, page_size_max=self._page_size_max)
-        search = replace(search, within=visibility.deployments(self._state()))
+        state, sort = self._state(), query.get("sort", "")
+        criteria = {**query, "cursor": ""} if sort else query
+        search = execution_search.parse_search(criteria, page_size_max=self._page_size_max)
+        search = replace(search, within=visibility.deployments(state))
+        if text := query.get("q", "").strip():
+            search = replace(search, text=TextSearch(text, _readable_processes(state)))
+        if sort and not search.key:
+            cursor = query.get("cursor", "")
+            return await sorted_page(state, self._store.reports, search, sort=sort, cursor=cursor)
         if not search.key:
             return await self._search(search)
         pages = [await self._search(replace(search, key=key)) for key in self._stored_keys(search)]
@@ -61,7 +69,7 @@ class ExecutionQueries:
     async def _search(self, search: execution_search.Search) -> View:
         scan = execution_search.Scan(self._state(), search)
         # This only yields; it does not poll.
-        while not scan.advance(_SCANNED_AT_ONCE):  # noqa: ASYNC110
+        while not scan.advance(execution_search.SCANNED_AT_ONCE):  # noqa: ASYNC110
             await asyncio.sleep(0)
         items, cursor = scan.page()
         if search.includes_history and len(items) < search.limit and not search.key:
@@ -120,7 +128,8 @@ class ExecutionQueries:
         return bool(ended_at_ms < before_ms)
 
     @handles_read(operations.GET_TIMELINE)
-    async def _timeline(self, name: str, query: Mapping[str, str]) -> View:
+    async def timeline(self, name: str, query: Mapping[str, str]) -> View:
+        """Return one page of an execution's timeline. Raises `NotFound` or `Purged`."""
         # Read one extra row to find out whether there is a next page.
         maximum = self._page_size_max - 1
         limit = execution_search.page_size(query, default=maximum, maximum=maximum)
@@ -149,3 +158,9 @@ class ExecutionQueries:
         return (
             volatile_execution_views.timeline(orjson.loads(ended.body)) if ended is not None else []
         )
+
+
+def _readable_processes(state: ClusterState) -> frozenset[str] | None:
+    """Return the processes whose payloads the caller may read, or None for all of them."""
+    with visibility.limited_to(current_caller(), READ_PAYLOADS):
+        return visibility.deployments(state)

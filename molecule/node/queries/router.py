@@ -10,6 +10,7 @@ from molecule.config import NodeConfig
 from molecule.model.errors import NotFound
 from molecule.model.operations import SIGNED_IN, Operation, ReadOperation
 from molecule.node.access.resource_locator import ResourceLocator
+from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.leader.trigger_health import TriggerHealthClient
 from molecule.node.operation_handlers import (
@@ -23,8 +24,10 @@ from molecule.node.queries.dead_letters import DeadLetterQueries
 from molecule.node.queries.deployments import DeploymentQueries
 from molecule.node.queries.environments import EnvironmentQueries
 from molecule.node.queries.execution_payloads import ExecutionPayloadQueries
+from molecule.node.queries.execution_steps import StepQueries
 from molecule.node.queries.executions import ExecutionQueries
 from molecule.node.queries.list_pages import page_of
+from molecule.node.queries.outcomes import OutcomeQueries
 from molecule.node.queries.queues import QueueQueries
 from molecule.node.queries.tables import TableQueries
 from molecule.node.queries.triggers_bulk_changes import OperatorControlQueries
@@ -82,6 +85,8 @@ class QueryRouter:
         )
         owners = (
             self.executions,
+            StepQueries(state=state, store=store, payloads=payloads, executions=self.executions),
+            OutcomeQueries(state=state, store=store, page_size_max=page_size_max, now_ms=wall_ms),
             self.dead_letters,
             self.approvals,
             deployments,

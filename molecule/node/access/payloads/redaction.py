@@ -16,7 +16,7 @@ _IDENTIFIERS: Final = """
     id execution executions environment process version replaced origin part_of node worker step
     stood_at begins_at slowest_step document connection queue table listener item approval
     effect effect_key request_digest redriven_as held_for postmortem traceparent signal signals
-    callback approvals waits_for trigger_node next subject group
+    callback approvals waits_for trigger_node next subject group nodes since until
 """
 _CODES: Final = """
     state reason kind type class action outcome error_code error_class code durability assume
@@ -29,7 +29,7 @@ _OPERATOR_INPUT: Final = """
 """
 _CONTAINERS: Final = """
     items facts answers doubts awaited last_death death not_chosen deployments former versions
-    held_keys deadline_breaches decision plan effects kinds samples
+    held_keys deadline_breaches decision plan effects kinds samples attempts selection
 """
 _SAFE_FIELDS: Final = frozenset(f"{_IDENTIFIERS}{_CODES}{_OPERATOR_INPUT}{_CONTAINERS}".split())
 CONTENT_FIELDS: Final = frozenset({"documents", "edited_documents", "value", "show", "sent"})
