@@ -39,3 +39,12 @@ export function formatBytes(bytes: number): string {
   const power = Math.min(4, Math.floor(Math.log10(Math.max(bytes, 1)) / 3));
   return `${Number((bytes / 1000 ** power).toFixed(1))} ${["B", "kB", "MB", "GB", "TB"][power]}`;
 }
+
+/** Join names into a phrase, such as "n1, n2 and n3". */
+export function formatList(names: readonly string[]): string {
+  return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
+}
+
+export function capitalize(text: string): string {
+  return text.replace(/^[a-z]+(?=[ ,]|$)/, (word) => word[0]!.toUpperCase() + word.slice(1));
+}
