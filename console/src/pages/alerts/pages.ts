@@ -1,0 +1,12 @@
+import { Bell } from "lucide-react";
+import { lazy } from "react";
+import type { PageDefinition } from "@/app/pages";
+
+export const pages: PageDefinition[] = [
+  {
+    path: "/alerts",
+    component: lazy(() => import("./AlertsPage")),
+    permission: "alert.list",
+    navigation: { section: "Monitor", label: "Alerts", icon: Bell, order: 80 },
+  },
+];

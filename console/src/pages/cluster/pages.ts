@@ -1,0 +1,17 @@
+import { Network } from "lucide-react";
+import { lazy } from "react";
+import type { PageDefinition } from "@/app/pages";
+
+export const pages: PageDefinition[] = [
+  {
+    path: "/cluster",
+    component: lazy(() => import("./ClusterPage")),
+    permission: "cluster.read",
+    navigation: { section: "Monitor", label: "Cluster", icon: Network, order: 20 },
+  },
+  {
+    path: "/cluster/reports/:id",
+    component: lazy(() => import("./ReportPage")),
+    permission: "postmortem.read",
+  },
+];

@@ -1,0 +1,12 @@
+import { Layers } from "lucide-react";
+import { lazy } from "react";
+import type { PageDefinition } from "@/app/pages";
+
+export const pages: PageDefinition[] = [
+  {
+    path: "/queues",
+    component: lazy(() => import("./QueuesPage")),
+    permission: "queue.list",
+    navigation: { section: "Monitor", label: "Queues", icon: Layers, order: 70 },
+  },
+];

@@ -1,0 +1,54 @@
+import { request } from "@/api/client";
+import { ActionButton } from "@/ui";
+import type { Trigger } from "./triggers";
+
+const ACTIONS = {
+  fire: {
+    label: "Fire now",
+    done: "will fire now",
+    effect: "One execution starts now. The regular schedule is not affected.",
+  },
+  pause: {
+    label: "Pause",
+    done: "is paused",
+    effect:
+      "The trigger starts no executions until you resume it, even after a failover or a deployment. Accepted executions continue.",
+  },
+  resume: {
+    label: "Resume",
+    done: "is resumed",
+    effect:
+      "The trigger continues from the last item that it consumed. A schedule treats the times during the pause as missed.",
+  },
+};
+
+export function TriggerAction({ trigger, verb }: { trigger: Trigger; verb: keyof typeof ACTIONS }) {
+  const { environment, process } = trigger;
+  const { label, done, effect } = ACTIONS[verb];
+  const path = { environment, name: process };
+  return (
+    <ActionButton
+      small
+      label={label}
+      title={`${label}: ${process} in ${environment}`}
+      need={{ permission: `trigger.${verb}`, environment, process }}
+      run={(reason) =>
+        request("post", `/triggers/{environment}/{name}/${verb}`, { path, body: { reason } })
+      }
+      done={`The trigger of ${process} ${done}.`}
+    >
+      <p>{effect}</p>
+    </ActionButton>
+  );
+}
+
+export function TriggerActions({ trigger }: { trigger: Trigger }) {
+  if (trigger.paused) return <TriggerAction trigger={trigger} verb="resume" />;
+  if (trigger.state === "off") return null;
+  return (
+    <>
+      {trigger.schedule && <TriggerAction trigger={trigger} verb="fire" />}
+      <TriggerAction trigger={trigger} verb="pause" />
+    </>
+  );
+}

@@ -1,0 +1,145 @@
+import { CalendarClock, Zap } from "lucide-react";
+import { usePages } from "@/api/paging";
+import { Badge, Card, DataTable, EmptyState, Page, Tabs, Time, useUrlState } from "@/ui";
+import { EnvironmentFilter } from "@/ui/EnvironmentFilter";
+import { formatCount, plural } from "@/ui/format";
+import { Paged } from "@/ui/Paged";
+import { ProcessLink } from "@/ui/ProcessLink";
+import { TriggerAction, TriggerActions } from "./TriggerActions";
+import { describeSchedule, TRIGGER_STATES, upcoming } from "./triggers";
+import type { Trigger } from "./triggers";
+
+const TABS = [
+  { id: "status", label: "Status", Table: StatusTable },
+  { id: "schedules", label: "Upcoming schedules", Table: ScheduleTable },
+];
+
+export default function TriggersPage() {
+  const [environment] = useUrlState("environment");
+  const [tab, setTab] = useUrlState("tab", "status");
+  const query = usePages("/triggers", { query: { environment, limit: 500 } });
+  const tabs = TABS.map(({ id, label, Table }) => ({
+    id,
+    label,
+    content: (
+      <Card flush>
+        <Paged query={query}>{(triggers) => <Table triggers={triggers} />}</Paged>
+      </Card>
+    ),
+  }));
+  return (
+    <Page
+      title="Triggers"
+      description="The schedules, listeners and watchers that start executions."
+      actions={<EnvironmentFilter />}
+    >
+      <Tabs label="Triggers" tabs={tabs} value={tab} onChange={setTab} />
+    </Page>
+  );
+}
+
+function rowKey({ environment, process }: Trigger): string {
+  return `${environment}/${process}`;
+}
+
+function StatusTable({ triggers }: { triggers: Trigger[] }) {
+  const rank = ({ state }: Trigger) => (state === "failing" ? 0 : state === "off" ? 2 : 1);
+  return (
+    <DataTable
+      label="Trigger status"
+      rows={triggers.toSorted((a, b) => rank(a) - rank(b))}
+      rowKey={rowKey}
+      columns={[
+        { header: "Process", cell: (row) => <ProcessLink {...row} /> },
+        {
+          header: "State",
+          cell: ({ state }) => (
+            <Badge tone={TRIGGER_STATES[state]?.tone}>
+              {TRIGGER_STATES[state]?.label ?? state}
+            </Badge>
+          ),
+        },
+        { header: "Details", cell: (row) => <Details trigger={row} /> },
+        { header: "Node", cell: (row) => row.node || (row.state === "listening" ? "All" : "–") },
+        { header: "Last success", cell: (row) => <Time ms={row.last_success_at_ms} /> },
+        {
+          header: "Lag",
+          kind: "number",
+          cell: ({ lag }) => (lag == null ? "–" : formatCount(lag)),
+        },
+        { header: "Actions", kind: "actions", cell: (row) => <TriggerActions trigger={row} /> },
+      ]}
+      empty={
+        <EmptyState icon={Zap} title="No process has a trigger">
+          Give a process a trigger to start it on a schedule, from an HTTP request, or when a file,
+          row or message arrives.
+        </EmptyState>
+      }
+    />
+  );
+}
+
+function Details({ trigger }: { trigger: Trigger }) {
+  const { state, listener, schedule, last_error: error, last_warning: warning } = trigger;
+  if (state === "off") return <small>The environment's settings turn this trigger off.</small>;
+  return (
+    <>
+      <div>{listener ? <code>{listener}</code> : describeSchedule(schedule)}</div>
+      {trigger.paused && (
+        <div>
+          <small>
+            Paused by {trigger.paused_by} <Time ms={trigger.paused_at_ms} />
+            {trigger.pause_reason && `: ${trigger.pause_reason}`}
+          </small>
+        </div>
+      )}
+      {error && (
+        <div>
+          <small data-tone={state === "failing" ? "danger" : undefined}>
+            {trigger.failures ? `${plural(trigger.failures, "failure")}, last` : "Last error"}{" "}
+            <Time ms={trigger.last_error_at_ms} />: {error}
+          </small>
+        </div>
+      )}
+      {warning && (
+        <small data-tone="warning">
+          Warning <Time ms={trigger.last_warning_at_ms} />: {warning}
+        </small>
+      )}
+    </>
+  );
+}
+
+function ScheduleTable({ triggers }: { triggers: Trigger[] }) {
+  return (
+    <DataTable
+      label="Upcoming schedules"
+      rows={upcoming(triggers)}
+      rowKey={rowKey}
+      columns={[
+        {
+          header: "Next run",
+          cell: (row) => (
+            <strong>
+              <Time ms={row.next_at_ms} />
+            </strong>
+          ),
+        },
+        { header: "Your local time", cell: (row) => <Time exact ms={row.next_at_ms} /> },
+        { header: "Process", cell: (row) => <ProcessLink {...row} /> },
+        { header: "Schedule", cell: (row) => describeSchedule(row.schedule) },
+        {
+          header: "Actions",
+          kind: "actions",
+          cell: (row) => <TriggerAction trigger={row} verb="fire" />,
+        },
+      ]}
+      empty={
+        <EmptyState icon={CalendarClock} title="Nothing is scheduled">
+          Give a process a <code>schedule</code> trigger and turn it on in an environment. Each
+          scheduled time fires once, even if a node dies.
+        </EmptyState>
+      }
+    />
+  );
+}

@@ -1,0 +1,12 @@
+import { Zap } from "lucide-react";
+import { lazy } from "react";
+import type { PageDefinition } from "@/app/pages";
+
+export const pages: PageDefinition[] = [
+  {
+    path: "/triggers",
+    component: lazy(() => import("./TriggersPage")),
+    permission: "trigger.list",
+    navigation: { section: "Monitor", label: "Triggers", icon: Zap, order: 60 },
+  },
+];
