@@ -4,6 +4,7 @@ import { useInfiniteQuery } from "@tanstack/react-query";
 import type { UseInfiniteQueryResult } from "@tanstack/react-query";
 import { request } from "./client";
 import type { Result, Route, Target } from "./client";
+import type { READ_ONCE } from "./queries";
 
 interface ListPage<Item> {
   items: Item[];
@@ -31,7 +32,7 @@ function allItems({ pages }: { pages: ListPage<unknown>[] }): unknown[] {
 export function usePages<R extends Route<"get">>(
   route: R,
   target: Target<R> = {},
-  options: { enabled?: boolean } = {},
+  options: { enabled?: boolean } | typeof READ_ONCE = {},
 ): Pages<ItemOf<R>> {
   // Checking the generic types against every route is too complex for TypeScript.
   const read = readPage as unknown as (...values: unknown[]) => Promise<ListPage<unknown>>;
