@@ -7,7 +7,7 @@ file order.
 """
 
 import hashlib
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import PurePosixPath
 from typing import Any, Final
@@ -55,14 +55,31 @@ _FORMAT: Final = 1
 _LIMITS: Final = Limits()
 
 
+@dataclass(frozen=True, slots=True)
+class Deployed:
+    """An environment's stored settings, and deployed files that other files may refer to."""
+
+    environment: str
+    settings: bytes
+    """Empty if the environment does not exist yet."""
+    files: Mapping[str, bytes]
+
+
 def build(
-    files: Mapping[str, bytes], environment: str, registry: Registry, limits: Limits = _LIMITS
+    files: Mapping[str, bytes],
+    environment: str,
+    registry: Registry,
+    limits: Limits = _LIMITS,
+    deployed: Deployed | None = None,
 ) -> BuildResult:
     """Build every process in `processes/` for an environment, reporting all errors at once.
 
     `files` maps `/`-separated paths, relative to the repository root, to their contents.
+
+    With `deployed`, the files are laid over an environment. Only their own processes are built, and
+    their environment file, which is then optional, adds to the stored settings.
     """
-    builder = _Builder(files, environment, registry, limits)
+    builder = _Builder(files, environment, registry, limits, deployed=deployed)
     settings = builder.environment()
     builder.load_shared_files()
     versions = builder.versions(settings)
@@ -79,13 +96,16 @@ def build(
 
 
 def read(
-    files: Mapping[str, bytes], registry: Registry, limits: Limits = _LIMITS
+    files: Mapping[str, bytes],
+    registry: Registry,
+    limits: Limits = _LIMITS,
+    deployed: Deployed | None = None,
 ) -> ParsedRepository:
     """Parse every process in `processes/` without an environment.
 
-    `files` has the same form as for `build`.
+    `files` and `deployed` are the same as for `build`.
     """
-    builder = _Builder(files, "", registry, limits)
+    builder = _Builder(files, "", registry, limits, deployed=deployed)
     builder.load_shared_files()
     definitions = builder.definitions()
     return ParsedRepository(
@@ -95,6 +115,13 @@ def read(
         tuple(builder.findings[: limits.findings_max]),
         tuple(builder.warnings[: limits.findings_max]),
     )
+
+
+def read_settings(
+    files: Mapping[str, bytes], deployed: Deployed, registry: Registry, limits: Limits
+) -> Environment:
+    """Return the settings that `build` would use, ignoring errors in the environment file."""
+    return _Builder(files, deployed.environment, registry, limits, deployed=deployed).environment()
 
 
 def open_package(
@@ -150,6 +177,9 @@ class _Builder:
     """True when opening an already built version. Its user-defined functions may then have names
     that a later release gave to built-in functions.
     """
+    deployed: Deployed | None = None
+    process_files: list[str] = field(init=False)
+    """The processes to parse. Deployed ones are parsed only as part of a caller."""
     findings: list[Finding] = field(default_factory=list)
     warnings: list[Finding] = field(default_factory=list)
     connection_files: dict[str, ConnectionFile] = field(default_factory=dict)
@@ -168,6 +198,9 @@ class _Builder:
     """
 
     def __post_init__(self) -> None:
+        self.process_files = self._files_under("processes", ".yaml")
+        if self.deployed is not None:
+            self.files = {**self.deployed.files, **self.files}
         self.process_index = ProcessIndex(self.files, self.limits)
 
     def environment(self) -> Environment:
@@ -182,8 +215,10 @@ class _Builder:
                 registry=self.registry,
                 limits=self.limits,
             )
-        else:
+        elif self.deployed is None:
             collected.add((1, 1), "", "the environment file does not exist", f"create {file}")
+        if self.deployed is not None and self.deployed.settings:
+            environment = _merge(settings_of.decode(self.deployed.settings), environment)
         self.findings.extend(collected.in_order())
         self.warnings += [*collected.warnings_in_order(), *ignored_files.warnings(self.files)]
         return environment
@@ -230,7 +265,7 @@ class _Builder:
         checked = set(self._route_connections(environment))
         self.connect(checked, environment)
         triggers: list[TriggerNode] = []
-        for file in self._files_under("processes", ".yaml"):
+        for file in self.process_files:
             definition = self.process(file)
             if definition is None:
                 continue
@@ -253,6 +288,18 @@ class _Builder:
             # A called process is part of its callers and has no version of its own.
             if definition.trigger.type != CALLED_TRIGGER:
                 versions[definition.name] = self._build_version(file, definition, environment)
+        if self.deployed is None:
+            self._check_repository(environment, names, triggers, versions)
+        return tuple(versions[name] for name in sorted(versions))
+
+    def _check_repository(
+        self,
+        environment: Environment,
+        names: Collection[str],
+        triggers: Iterable[TriggerNode],
+        versions: Mapping[str, BuiltVersion],
+    ) -> None:
+        """Report the errors that can be seen only if the files are a whole repository."""
         if not versions and not self.findings:
             what = "there are only called processes" if names else "there are no process files"
             self.findings.append(
@@ -264,7 +311,6 @@ class _Builder:
                 what = f"unknown process {name}"
                 file = f"environments/{self.environment_name}.yaml"
                 self.findings.append(Finding(file, 1, 1, f"triggers.{name}", what))
-        return tuple(versions[name] for name in sorted(versions))
 
     def _check_subscriptions(
         self, triggers: Iterable[TriggerNode], versions: Mapping[str, BuiltVersion]
@@ -281,7 +327,7 @@ class _Builder:
 
     def definitions(self) -> list[ProcessDefinition]:
         """Return all valid processes, including called ones."""
-        parsed = [self.process(file) for file in self._files_under("processes", ".yaml")]
+        parsed = [self.process(file) for file in self.process_files]
         return [definition for definition in parsed if definition is not None]
 
     def process(self, file: str) -> ProcessDefinition | None:
@@ -410,6 +456,17 @@ class _Builder:
 
     def _new_findings(self, file: str) -> Findings:
         return Findings(file, limit=self.limits.findings_max)
+
+
+def _merge(stored: Environment, added: Environment) -> Environment:
+    """Return the stored settings with each entry of `added` set or replaced."""
+    return Environment(
+        stored.name,
+        {**stored.values, **added.values},
+        {**stored.connections, **added.connections},
+        {**stored.triggers, **added.triggers},
+        {**stored.routes, **added.routes},
+    )
 
 
 def contents(package: bytes) -> dict[str, Any]:

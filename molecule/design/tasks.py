@@ -1,7 +1,7 @@
-"""Run design tasks on one thread of a worker.
+"""Run design tasks on two threads of a worker.
 
-Invariant: however many people are editing, design tasks occupy at most one thread of a worker, and
-never its event loop.
+Invariant: however many people are editing, design tasks never run on the worker's event loop, and a
+slow task never delays those that an editor waits for as the user types.
 """
 
 import asyncio
@@ -13,26 +13,36 @@ import orjson
 
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.design import catalog
+from molecule.design import catalog, evaluation, file_preview, linting
 from molecule.design.task_input import TaskInput
 from molecule.model.design_tasks import Task
 from molecule.model.encoding import lossless_json
 from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.services.node_requests import deployed_of
 
-_HANDLERS: Final[Mapping[str, Callable[[TaskInput], Mapping[str, Any]]]] = {
+_Handlers = Mapping[str, Callable[[TaskInput], Mapping[str, Any]]]
+
+_QUICK: Final[_Handlers] = {
     Task.LIST_COMPONENTS: catalog.list_components,
+    Task.LINT: linting.lint,
+    Task.EVALUATE: evaluation.evaluate,
 }
-_THREAD: Final = ThreadPoolExecutor(1, thread_name_prefix="design")
+_SLOW: Final[_Handlers] = {
+    Task.PREVIEW_FILE: file_preview.preview,
+}
+_QUICK_THREAD: Final = ThreadPoolExecutor(1, thread_name_prefix="design-quick")
+_SLOW_THREAD: Final = ThreadPoolExecutor(1, thread_name_prefix="design-slow")
 
 
 async def run(task: w.DesignTask, registry: Registry, limits: Limits) -> w.WorkerReply:
     """Run a task. Cancelling the call drops a task that has not started."""
+    thread = _QUICK_THREAD if task.name in _QUICK else _SLOW_THREAD
     loop = asyncio.get_running_loop()
-    return await loop.run_in_executor(_THREAD, perform, task, registry, limits)
+    return await loop.run_in_executor(thread, _perform, task, registry, limits)
 
 
-def perform(task: w.DesignTask, registry: Registry, limits: Limits) -> w.WorkerReply:
-    """Run a task on the calling thread."""
+def _perform(task: w.DesignTask, registry: Registry, limits: Limits) -> w.WorkerReply:
+    handle = _QUICK.get(task.name) or _SLOW[task.name]
     arguments = lossless_json.loads_stored(task.arguments)
-    result = _HANDLERS[task.name](TaskInput(arguments, dict(task.files), registry, limits))
+    result = handle(TaskInput(arguments, dict(task.files), deployed_of(task), registry, limits))
     return w.WorkerReply(design=lossless_json.dumps(result, option=orjson.OPT_NON_STR_KEYS))

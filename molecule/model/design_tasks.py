@@ -7,3 +7,6 @@ class Task(StrEnum):
     """The name of a task in a `DesignTask` message."""
 
     LIST_COMPONENTS = "list_components"
+    LINT = "lint"
+    EVALUATE = "evaluate"
+    PREVIEW_FILE = "preview_file"

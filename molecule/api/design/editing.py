@@ -1,21 +1,87 @@
 """Serve what an editor needs as the user types. These routes change nothing."""
 
+import base64
+from typing import Final, TypeVar
+
 from fastapi import APIRouter, Request
+from pydantic import BaseModel
 from starlette.responses import Response
 
 from molecule.api.design.component_models import ComponentCatalog
+from molecule.api.design.editing_models import (
+    EvaluateBody,
+    Evaluations,
+    FilePreview,
+    FilesBody,
+    LintResult,
+    PreviewBody,
+)
+from molecule.api.http import bodies, query_parameters
 from molecule.api.http.api_context import ApiContext
-from molecule.api.http.openapi import response_docs
+from molecule.api.http.disconnect import cancel_on_disconnect
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.routes import repository_files
 from molecule.model.access_operations import design
+from molecule.model.access_operations.design import TaskArguments
+from molecule.model.errors import InvalidInput
+from molecule.model.operations import ActionOperation
+
+_BODY_LIMIT: Final = "submission_body_bytes_max"
+
+_BodyT = TypeVar("_BodyT", bound=BaseModel)
+
+
+async def read_body(api: ApiContext, request: Request, model: type[_BodyT]) -> _BodyT:
+    """Read a body that may contain files and sample data."""
+    query_parameters.validate(request, (), limits=api.limits)
+    return await bodies.read(request, model, limits=api.limits, limit=_BODY_LIMIT)
 
 
 def router(api: ApiContext) -> APIRouter:
     """Build the router for components, lint, expressions and file previews."""
     routes = APIRouter(tags=["design"])
 
+    async def run_task(
+        request: Request, operation: ActionOperation[TaskArguments], body: FilesBody
+    ) -> Response:
+        files = repository_files.decode(body.files, limits=api.limits)
+        options = body.model_dump(exclude={"files", "environment"})
+        arguments = TaskArguments(environment=body.environment or "", options=options)
+        # An editor abandons a request when the user types on.
+        pending = api.act(request, operation, "", arguments, files=files)
+        return await cancel_on_disconnect(request, pending)
+
     @routes.get("/components", **response_docs(ComponentCatalog))
     async def list_components(request: Request) -> Response:
         """List the steps, operations, triggers and connectors, with the schemas of their fields."""
         return await api.read(request, design.LIST_COMPONENTS)
+
+    @routes.post("/lint", **response_docs(LintResult), openapi_extra=request_body_docs(FilesBody))
+    async def lint(request: Request) -> Response:
+        """Report the errors and likely mistakes in files that are not deployed."""
+        return await run_task(request, design.LINT, await read_body(api, request, FilesBody))
+
+    @routes.post(
+        "/expressions/evaluate",
+        **response_docs(Evaluations),
+        openapi_extra=request_body_docs(EvaluateBody),
+    )
+    async def evaluate(request: Request) -> Response:
+        """Evaluate expressions, templates or a `map` step against a sample document."""
+        return await run_task(request, design.EVALUATE, await read_body(api, request, EvaluateBody))
+
+    @routes.post(
+        "/files/preview", **response_docs(FilePreview), openapi_extra=request_body_docs(PreviewBody)
+    )
+    async def preview_file(request: Request) -> Response:
+        """Read the first records of a file as a process would. The file is not stored."""
+        body = await read_body(api, request, PreviewBody)
+        try:
+            content = base64.b64decode(body.base64, validate=True)
+        except ValueError:
+            raise InvalidInput("base64: must be the file in Base64", field="base64") from None
+        options = body.model_dump(exclude={"base64"}, exclude_none=True)
+        arguments = TaskArguments(environment="", options=options)
+        return await api.act(request, design.PREVIEW_FILE, "", arguments, files={"file": content})
 
     return routes

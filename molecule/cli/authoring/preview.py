@@ -1,12 +1,10 @@
 """The `molecule preview` command, which reads a file as a process would and needs no cluster."""
 
-import base64
 import json
 import shutil
 import sys
 import tempfile
-from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import IO, Annotated, Any, Final
 
@@ -15,42 +13,19 @@ from cyclopts import Parameter
 
 from molecule.cli.client import output
 from molecule.cli.client.failures import ExitCode, Failure
-from molecule.component.formats.decompression import decompress
-from molecule.component.formats.format_detection import detect_compression, detect_format
-from molecule.component.formats.layouts import read_layout
-from molecule.component.formats.reading import read, read_all
+from molecule.component.formats.preview import Preview, Settings, Source, read_values
 from molecule.component.formats.records import (
     CHARSETS,
     COMPRESSIONS,
     FORMATS,
-    SINGLE_RECORD_FORMATS,
-    BadRecord,
-    ReadOptions,
     UnreadableInput,
 )
-from molecule.component.formats.xml_reading import detect_record
-from molecule.component.formats.zip_archives import zip_members
 from molecule.model.errors import InvalidConfig, StepError
 
 _CHUNK_BYTES: Final = 256 * 1024
-_RECORD_BYTES_MAX: Final = 1024 * 1024
-_FILE_BYTES_MAX: Final = 64 * 1024 * 1024
 _ROWS_SHOWN: Final = 10
 _COLUMNS_SHOWN: Final = 12
 _CELL_LENGTH_MAX: Final = 60
-
-
-@dataclass(slots=True)
-class Preview:
-    """The result of reading a file. The last four fields are the settings for a process."""
-
-    records: list[Any] = field(default_factory=list)
-    rejected: list[dict[str, Any]] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
-    format: str = ""
-    charset: str = ""
-    compression: str = ""
-    layout: dict[str, Any] = field(default_factory=dict)
 
 
 def preview(
@@ -89,16 +64,13 @@ def preview(
     with tempfile.TemporaryFile("w+", encoding="utf-8") as spool:
         records = _RecordSpool(spool if form == "json" else None)
         try:
-            result = read_file(
-                file,
-                format_,
-                _parse_layout(layout),
-                charset,
-                compression,
-                record_bytes_max=record_bytes_max,
-                members=members,
-                on_record=None if form == "yaml" else records.add,
+            source = Source(file.name, lambda: _chunks_of(file))
+            settings = Settings(
+                format_, _parse_layout(layout), charset, compression, members, record_bytes_max
             )
+            result = Preview()
+            for value in read_values(source, settings, result, keeps_all=form == "yaml"):
+                (result.records.append if form == "yaml" else records.add)(value)
         except InvalidConfig as error:
             raise Failure(
                 "invalid --layout", why=error.message, code=ExitCode.WRONG_USAGE
@@ -149,75 +121,6 @@ def _print_json(fields: Mapping[str, Any], records: IO[str]) -> None:
     print("\n}")
 
 
-def read_file(
-    path: Path,
-    format_: str | None = None,
-    layout: dict[str, Any] | None = None,
-    charset: str = "utf-8",
-    compression: str | None = None,
-    *,
-    record_bytes_max: int | None = None,
-    members: str = "",
-    on_record: Callable[[Any], None] | None = None,
-) -> Preview:
-    """Read all records of a file. Raises `UnreadableInput`, `InvalidConfig` or `OSError`.
-
-    If `on_record` is set, it receives the valid records, and the result does not hold them.
-    """
-    with path.open("rb") as file:
-        beginning = file.read(_CHUNK_BYTES)
-
-        def chunks() -> Iterator[bytes]:
-            yield beginning
-            yield from iter(lambda: file.read(_CHUNK_BYTES), b"")
-
-        is_raw = format_ == "bytes"
-        compression = compression or (
-            "none" if is_raw else detect_compression(path.name, beginning)
-        )
-        if format_ is None:
-            format_ = detect_format(*_first_content(path, compression, members))
-        if format_ == "xml" and layout is None:
-            layout = {"record": detect_record(_first_content(path, compression, members)[1])}
-        is_single = format_ in SINGLE_RECORD_FORMATS
-        options = ReadOptions(
-            format_,
-            charset,
-            compression,
-            record_bytes_max or (_FILE_BYTES_MAX if is_single else _RECORD_BYTES_MAX),
-            read_layout(format_, layout),
-            members=members,
-        )
-        result = Preview(format=format_, compression=compression)
-        add = on_record or result.records.append
-        for record in (read if on_record else read_all)(chunks(), options):
-            if isinstance(record, BadRecord):
-                result.rejected.append(_rejection(record))
-            elif isinstance(record.value, bytes):
-                add(base64.b64encode(record.value).decode())
-            elif format_ == "json" and isinstance(record.value, list):
-                for item in record.value:
-                    add(item)
-            else:
-                add(record.value)
-    if is_single and result.rejected and compression != "zip":
-        raise UnreadableInput(f"line {result.rejected[0]['line']}: {result.rejected[0]['reason']}")
-    report = options.report
-    result.charset = report.detected.get("charset", charset)
-    result.layout = {**report.layout, **(layout or {})}
-    result.warnings = report.warnings
-    return result
-
-
-def _first_content(path: Path, compression: str, members: str) -> tuple[str, bytes]:
-    """Return the name and first decompressed bytes of a file, or of an archive's first member."""
-    if compression == "zip":
-        name, content = next(zip_members(_chunks_of(path), members))
-    else:
-        name, content = path.name, iter(decompress(_chunks_of(path), compression))
-    return name, next(content, b"")
-
-
 def _chunks_of(path: Path) -> Iterator[bytes]:
     with path.open("rb") as file:
         yield from iter(lambda: file.read(_CHUNK_BYTES), b"")
@@ -237,16 +140,6 @@ def _parse_layout(text: str | None) -> Any:
         return None if text is None else json.loads(text)
     except ValueError as error:
         raise InvalidConfig(f"layout: not valid JSON: {error}") from None
-
-
-def _rejection(record: BadRecord) -> dict[str, Any]:
-    return {
-        "number": record.number,
-        "line": record.line,
-        "position": record.place,
-        "reason": record.reason,
-        "content": record.content.decode(errors="replace"),
-    }
 
 
 def _print_table(result: Preview, records: _RecordSpool, file: Path, members: str) -> None:

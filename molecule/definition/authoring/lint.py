@@ -14,6 +14,7 @@ from molecule.config import Limits
 from molecule.definition import package
 from molecule.definition.authoring import hardcoded_secrets, large_files, overwritten_files
 from molecule.definition.authoring.likely_mistakes import KnownFields, MistakeChecker
+from molecule.definition.resources.build_results import ParsedRepository
 from molecule.definition.syntax import ignored_files
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, load
@@ -32,13 +33,27 @@ class LintResult:
 
 def lint(files: Mapping[str, bytes], registry: Registry, limits: Limits) -> LintResult:
     """Return the errors and warnings for `files`, keyed by path from the repository root."""
-    read = package.read(files, registry, limits)
+    return lint_parsed(files, package.read(files, registry, limits), registry, limits)
+
+
+def lint_parsed(
+    files: Mapping[str, bytes],
+    read: ParsedRepository,
+    registry: Registry,
+    limits: Limits,
+    deployed: package.Deployed | None = None,
+) -> LintResult:
+    """Like `lint`, for files that have been read. With `deployed`, check only its environment."""
     errors, warnings = list(read.findings), list(read.warnings)
-    for file in map(PurePosixPath, sorted(files)):
-        if file.parts[0] == "environments" and file.suffix == ".yaml":
-            built = package.build(files, file.stem, registry, limits)
-            errors += built.findings
-            warnings += built.warnings
+    environments = [
+        file.stem
+        for file in map(PurePosixPath, sorted(files))
+        if file.parts[0] == "environments" and file.suffix == ".yaml"
+    ]
+    for environment in [deployed.environment] if deployed else environments:
+        built = package.build(files, environment, registry, limits, deployed)
+        errors += built.findings
+        warnings += built.warnings
     roots = {path: root for path in sorted(files) if (root := _load_root(files, path, limits))}
     input_fields = _input_fields_by_process(roots)
     for path, root in roots.items():

@@ -20,12 +20,18 @@ class WorkerTasks:
         self._pending = 0
 
     async def run(
-        self, task: Task, arguments: Mapping[str, Any], files: Mapping[str, bytes] | None = None
+        self,
+        task: Task,
+        arguments: Mapping[str, Any],
+        files: Mapping[str, bytes] | None = None,
+        deployed: w.Deployed | None = None,
     ) -> dict[str, Any]:
         """Return a task's result. Raises `InvalidInput` if the worker refuses the input."""
         if self._pending >= _PENDING_MAX:
             raise Overloaded(f"this node is busy with {_PENDING_MAX} design requests: try again")
-        request = w.DesignTask(name=task, arguments=lossless_json.dumps(arguments), files=files)
+        request = w.DesignTask(
+            name=task, arguments=lossless_json.dumps(arguments), files=files, deployed=deployed
+        )
         self._pending += 1
         try:
             reply = await self._ask_worker(w.WorkerRequest(design=request))

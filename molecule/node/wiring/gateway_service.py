@@ -48,6 +48,7 @@ from molecule.node.leader.trigger_health import TriggerHealthClient
 from molecule.node.membership.manager import MembershipManager
 from molecule.node.notifications.notifier import Notifier
 from molecule.node.notifications.routes import NotificationRoutes
+from molecule.node.queries.deployed_files import DeployedFiles
 from molecule.node.queries.node_status import LocalNodeQueries
 from molecule.node.queries.router import QueryRouter
 from molecule.node.queries.source_files import SourceQueries
@@ -143,6 +144,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         on_broken=deps.metrics.audit_chain_breaks.inc,
     )
     sources = _build_sources(deps)
+    deployed = DeployedFiles(deps.state, sources)
     tenants = build_tenants(
         state=deps.state,
         records=deps.records,
@@ -153,7 +155,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
     )
     access_handlers = (
         *tenants.handlers,
-        *build_design_handlers(state=deps.state, ask_worker=deps.ask_worker),
+        *build_design_handlers(state=deps.state, ask_worker=deps.ask_worker, deployed=deployed),
         audit.queries,
         *identity.handlers,
         *build_role_handlers(deps.records, deps.rights, identity.directory),

@@ -88,8 +88,16 @@ async def handle_request(
 
 
 def _build(request: w.BuildPackage, registry: Registry, limits: Limits) -> w.WorkerReply:
-    built = packages.build(dict(request.files), request.environment, registry, limits)
-    return _build_reply(built)
+    files, deployed = dict(request.files), deployed_of(request)
+    return _build_reply(packages.build(files, request.environment, registry, limits, deployed))
+
+
+def deployed_of(request: w.BuildPackage | w.DesignTask) -> packages.Deployed | None:
+    """Return the part of an environment over which the request's files are laid, if any."""
+    if not request.HasField("deployed"):
+        return None
+    deployed = request.deployed
+    return packages.Deployed(deployed.environment, deployed.settings, dict(deployed.files))
 
 
 def _describe(

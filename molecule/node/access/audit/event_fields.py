@@ -10,7 +10,7 @@ import orjson
 
 from molecule.access.policy import Actor, ActorKind
 from molecule.model import operations
-from molecule.model.access_operations import promotions, roles
+from molecule.model.access_operations import design, promotions, roles
 from molecule.node.access.api_call import ApiCall
 from molecule.wire.v1 import commands_pb2 as c
 
@@ -35,6 +35,9 @@ _READ_ONLY_ACTIONS: Final = frozenset(
         operations.LIST_HELD_PROCESSES,
         operations.GET_UPGRADE_STATUS,
         operations.CHECK_UPGRADE,
+        design.LINT,
+        design.EVALUATE,
+        design.PREVIEW_FILE,
     )
 )
 _ACTIONS_WITH_PLAN: Final = (

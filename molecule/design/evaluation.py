@@ -1,0 +1,124 @@
+"""Evaluate expressions, templates and mappings against a sample, with the runtime's own engine."""
+
+import time
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any, Final
+
+from molecule.component.contract import StepContext
+from molecule.definition.resources.connection_files import as_node
+from molecule.definition.resources.user_functions import read_functions
+from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.value_reader import ValueReader
+from molecule.design.samples import Budget
+from molecule.design.task_input import TaskInput
+from molecule.expression.engine import Engine, ExpressionError
+from molecule.expression.expression import NOTHING, compile_one
+from molecule.expression.names import Names
+from molecule.expression.template import compile_text
+from molecule.model.document import Document
+from molecule.model.encoding import payload
+from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.naming.ids import DocumentId
+
+_TIME_S_MAX: Final = 3
+_RESULT_BYTES_MAX: Final = 2 * 1024 * 1024
+
+
+def evaluate(task: TaskInput) -> dict[str, Any]:
+    """Return a value or an error for each expression, and for the `map` step if there is one."""
+    evaluator, mapping = _Evaluator(task), task.arguments["map"]
+    return {
+        "map": None if mapping is None else evaluator.result(partial(evaluator.map, mapping)),
+        "results": [
+            evaluator.result(partial(evaluator.expression, item["kind"], item["source"]))
+            for item in task.arguments["expressions"]
+        ],
+    }
+
+
+class _Evaluator:
+    """Evaluates everything in one request, within one time limit and one size limit."""
+
+    def __init__(self, task: TaskInput) -> None:
+        self._task, self._engine = task, _engine(task)
+        self._deadline_s = time.monotonic() + _TIME_S_MAX
+        self._budget = Budget(_RESULT_BYTES_MAX)
+        given = task.arguments["variables"].items()
+        variables = {name: value for name, value in given if value is not None}
+        properties = variables.pop("properties", {})
+        sample = Document(DocumentId("0"), task.arguments["document"], properties=properties)
+        # Encode and decode as a cluster does, which sorts fields by name.
+        (self._document,) = payload.decode_documents(payload.encode_documents([sample]))
+        environment = task.environment()
+        defaults = {
+            "environment": {"name": environment.name, "values": environment.values},
+            "execution": {"id": "sample", "process": "sample", "version": "draft"},
+        }
+        self._names = Names(**(defaults | variables), now_ms=time.time_ns() // 1_000_000)
+
+    def result(self, compute: Callable[[], Any]) -> dict[str, Any]:
+        """Return the outcome of `compute` in the form of the API."""
+        if time.monotonic() > self._deadline_s:
+            return _error(f"not evaluated: the expressions before it took over {_TIME_S_MAX} s")
+        try:
+            value = compute()
+        except ExpressionError as error:
+            return _error(error.message, fix=error.hint, position=error.position)
+        except (StepError, InvalidConfig) as error:
+            facts = error.facts
+            return _error(
+                error.message.removeprefix(": "),
+                fix=facts.get("fix", ""),
+                position=facts.get("position"),
+                field=facts.get("field", ""),
+            )
+        if value is NOTHING:
+            return {"outcome": "nothing", "value": None, "error": None}
+        if not self._budget.take(value):
+            message = f"the results exceed {_RESULT_BYTES_MAX} bytes"
+            return _error(message, fix="use a smaller sample")
+        return {"outcome": "value", "value": value, "error": None}
+
+    def expression(self, kind: str, source: str) -> Any:
+        """Evaluate an `expression`, a `condition` or a `template`."""
+        if kind == "template":
+            return compile_text(source, self._engine).value(self._document, self._names)
+        compiled = compile_one(source, self._engine)
+        run = compiled.is_true if kind == "condition" else compiled.value
+        return run(self._document, self._names)
+
+    def map(self, fields: Mapping[str, Any]) -> Any:
+        """Run a `map` step with these fields."""
+        component, limits = self._task.registry.step("map"), self._task.limits
+        findings = Findings("", limit=1)
+        reader = ValueReader(findings, self._engine, limits)
+        config = reader.config(as_node(fields), component.spec.fields, "")
+        for finding in findings.in_order():
+            raise InvalidConfig(finding.what, field=finding.where, fix=finding.hint)
+        step = component.make(config)
+        return step.process(self._document, StepContext("map", self._names)).document.value
+
+
+def _engine(task: TaskInput) -> Engine:
+    """Return an engine with the request's and the environment's functions."""
+    files = {**(task.deployed.files if task.deployed else {}), **task.files}
+    paths = {
+        path.rpartition("/")[2].removesuffix(".jsonata"): path
+        for path in files
+        if path.startswith("functions/") and path.endswith(".jsonata")
+    }
+    functions, _ = read_functions(
+        {name: files[path] for name, path in paths.items()},
+        task.registry.expressions,
+        {name: Findings(path, limit=1) for name, path in paths.items()},
+        keep_names=False,
+    )
+    return task.registry.expressions.with_functions(functions.values())
+
+
+def _error(
+    message: str, *, fix: object = "", position: object = None, field: object = ""
+) -> dict[str, Any]:
+    error = {"message": message, "fix": fix, "position": position, "field": field}
+    return {"outcome": "error", "value": None, "error": error}

@@ -1,0 +1,65 @@
+"""Read the first records of an uploaded file."""
+
+import contextlib
+import itertools
+import time
+from collections.abc import Iterator
+from typing import Any, Final
+
+from molecule.component.formats.preview import Preview, Settings, Source, read_values
+from molecule.component.formats.records import UnreadableInput
+from molecule.design.samples import Budget, Sample
+from molecule.design.task_input import TaskInput
+from molecule.model.errors import InvalidInput, StepError
+
+_CHUNK_BYTES: Final = 256 * 1024
+_READ_MAX: Final = 5_000
+"""How many records are read, to count them and to find problems after the first ones."""
+_REJECTED_MAX: Final = 100
+_SAMPLE_BYTES_MAX: Final = 2 * 1024 * 1024
+_TIME_S_MAX: Final = 10
+
+
+def preview(task: TaskInput) -> dict[str, Any]:
+    """Return the first records, the invalid ones and the settings. Raises `InvalidInput`."""
+    arguments, (content,) = dict(task.arguments), task.files.values()
+    name, sample = arguments.pop("name"), Sample(Budget(_SAMPLE_BYTES_MAX), arguments.pop("limit"))
+    deadline_s = time.monotonic() + _TIME_S_MAX
+
+    def chunks() -> Iterator[bytes]:
+        for start in range(0, len(content), _CHUNK_BYTES):
+            if time.monotonic() > deadline_s:
+                raise UnreadableInput(f"it took over {_TIME_S_MAX} s; upload a smaller part of it")
+            yield content[start : start + _CHUNK_BYTES]
+
+    settings = Settings(
+        **arguments,
+        file_bytes_max=task.limits.submission_body_bytes_max,
+        rejected_max=_REJECTED_MAX,
+    )
+    result, is_late = Preview(), False
+    try:
+        with contextlib.closing(read_values(Source(name, chunks), settings, result)) as values:
+            for value in itertools.islice(values, _READ_MAX):
+                sample.add(value)
+                if is_late := time.monotonic() > deadline_s:
+                    break
+    except (UnreadableInput, StepError) as error:  # A `StepError` names an extra to install.
+        raise InvalidInput(f"cannot read {name}: {error}") from None
+    if sample.total and not sample.values:
+        raise InvalidInput(
+            f"the first record of {name} exceeds {_SAMPLE_BYTES_MAX} bytes: upload a smaller sample"
+        )
+    return {
+        "records": sample.values,
+        "count": sample.total,
+        "complete": not is_late
+        and sample.total < _READ_MAX
+        and len(result.rejected) < _REJECTED_MAX,
+        "rejected": result.rejected,
+        "warnings": result.warnings,
+        "format": result.format,
+        "charset": result.charset,
+        "compression": result.compression,
+        "layout": result.layout,
+    }

@@ -1,0 +1,38 @@
+"""Lint a request's files, including their test cases."""
+
+from collections.abc import Iterable
+from typing import Any
+
+from molecule.definition.authoring.lint import lint_parsed
+from molecule.design.task_input import TaskInput
+from molecule.model.errors import Finding
+from molecule.rehearsal import case_files
+
+
+def lint(task: TaskInput) -> dict[str, Any]:
+    """Return the errors and warnings, sorted by position."""
+    repository = task.repository()
+    result = lint_parsed(task.files, repository, task.registry, task.limits, task.deployed)
+    errors = list(result.faults)
+    if not repository.findings:  # Otherwise every test would report that its process is missing.
+        errors += case_files.read_cases(task.files, repository, task.registry, task.limits)[1]
+    warnings = [warning for warning in result.warnings if warning.file in task.files]
+    findings = [*views(errors), *views(warnings, "warning")]
+    findings.sort(key=lambda finding: (finding["file"], finding["line"], finding["column"]))
+    return {"findings": findings}
+
+
+def views(findings: Iterable[Finding], severity: str = "error") -> list[dict[str, Any]]:
+    """Return findings in the form of the API."""
+    return [
+        {
+            "severity": severity,
+            "file": finding.file,
+            "line": finding.line,
+            "column": finding.column,
+            "path": finding.where,
+            "message": finding.what,
+            "fix": finding.hint,
+        }
+        for finding in findings
+    ]

@@ -1,0 +1,122 @@
+"""Collect the deployed files that a draft's files may refer to.
+
+Invariant: a caller gets only files of versions that it may read, and connections that it may use.
+"""
+
+import asyncio
+import re
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from pathlib import PurePosixPath
+from typing import Final
+
+import orjson
+
+from molecule.access import policy
+from molecule.access.grants import Resource
+from molecule.access.policy import Actor
+from molecule.cluster.state.cluster_state import ClusterState, Version
+from molecule.model import operations
+from molecule.node.queries.source_files import SourceQueries
+from molecule.wire.v1 import worker_pb2 as w
+
+_PROCESS_NAME: Final = re.compile(rb"""^process:[ \t]*["']?([a-z0-9-]+)""", re.MULTILINE)
+_ALWAYS_INCLUDED: Final = ("connections", "functions")
+
+
+@dataclass(frozen=True, slots=True)
+class _File:
+    path: str
+    content: bytes
+    folder: str
+    name: str
+    """The name by which other files refer to this one."""
+
+    @property
+    def key(self) -> tuple[str, str]:
+        return self.folder, self.name
+
+
+class DeployedFiles:
+    """Reads the packages of active versions, and caches their files, which never change."""
+
+    def __init__(self, state: Callable[[], ClusterState], sources: SourceQueries) -> None:
+        self._state, self._sources = state, sources
+        self._by_version: dict[str, tuple[_File, ...]] = {}
+
+    async def under(self, actor: Actor, environment: str, files: Mapping[str, bytes]) -> w.Deployed:
+        """Return an environment's settings, and the deployed files that `files` do not replace.
+
+        If versions differ in a file, the copy of the process in `files` wins, or else the newest.
+        """
+        own = await asyncio.to_thread(_describe, files)
+        edited = {file.name for file in own if file.folder == "processes"}
+        settings = await self._sources.settings(environment)
+        route_files = orjson.loads(settings or b"{}").get("route_files", {})
+        available = {file.key: file for file in _describe(_encode(route_files))}
+        state = self._state()
+        for deployment in sorted(
+            state.deployed_in(environment),
+            key=lambda each: (each.process in edited, each.activated_at_ms),
+        ):
+            target = Resource(environment, deployment.process)
+            may_read = policy.allows(actor, operations.GET_VERSION.permission, target)
+            for file in await self._files(state.versions[deployment.process, deployment.version]):
+                if may_read or _may_use(actor, environment, file):
+                    available[file.key] = file
+        self._forget_inactive()
+        selected = await asyncio.to_thread(_select, own, available)
+        return w.Deployed(environment=environment, settings=settings, files=selected)
+
+    async def _files(self, version: Version) -> tuple[_File, ...]:
+        if version.id not in self._by_version:
+            package = await self._sources.package(version)
+            known = [file for files in self._by_version.values() for file in files]
+            self._by_version[version.id] = await asyncio.to_thread(_unpack, package, known)
+        return self._by_version[version.id]
+
+    def _forget_inactive(self) -> None:
+        active = {deployment.version for deployment in self._state().deployments.values()}
+        for version in self._by_version.keys() - active:
+            del self._by_version[version]
+
+
+def _may_use(actor: Actor, environment: str, file: _File) -> bool:
+    return file.folder == "connections" and policy.allows(
+        actor, operations.USE_CONNECTION, Resource(environment, file.name)
+    )
+
+
+def _unpack(package: bytes, known: Iterable[_File]) -> tuple[_File, ...]:
+    """Return a package's files. Those in `known` are reused, because versions share tables."""
+    shared = {file: file for file in known}
+    files = _describe(_encode(orjson.loads(package)["files"]))
+    return tuple(shared.get(file, file) for file in files)
+
+
+def _encode(files: Mapping[str, str]) -> dict[str, bytes]:
+    return {path: text.encode() for path, text in files.items()}
+
+
+def _describe(files: Mapping[str, bytes]) -> list[_File]:
+    described = []
+    for path, content in files.items():
+        folder = path.partition("/")[0]
+        declared = _PROCESS_NAME.search(content) if folder == "processes" else None
+        name = declared[1].decode() if declared else PurePosixPath(path).stem
+        described.append(_File(path, content, folder, name))
+    return described
+
+
+def _select(own: list[_File], available: Mapping[tuple[str, str], _File]) -> dict[str, bytes]:
+    """Leave out the tables and processes that nothing mentions, so that they are not parsed."""
+    replaced = {file.key for file in own}
+    rest = {key: file for key, file in available.items() if key not in replaced}
+    selected = [rest.pop(key) for key in list(rest) if key[0] in _ALWAYS_INCLUDED]
+    unread = [file for file in own if file.folder == "processes"]
+    while unread:
+        text = unread.pop().content
+        mentioned = [rest.pop(key) for key in list(rest) if key[1].encode() in text]
+        selected += mentioned
+        unread += (file for file in mentioned if file.folder == "processes")
+    return {file.path: file.content for file in selected}
