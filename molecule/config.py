@@ -171,6 +171,7 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
     gateway_retry_ms: int = 100
     probe_ms_max: int = 2_000
     http_requests_max: int = 12_000
+    event_streams_max: int = 500
     http_header_bytes_max: int = 32 * 1024
     http_header_ms_max: int = 10_000
     http_body_ms_max: int = 30_000

@@ -68,6 +68,7 @@ from molecule.api.routes import (
     dead_letters,
     deployments,
     dry_runs,
+    events,
     execution_payloads,
     executions,
     health_and_metrics,
@@ -130,6 +131,7 @@ def build(
     include(executions_router)
     work_modules = (
         monitoring,
+        events,
         signals,
         execution_payloads,
         approvals,

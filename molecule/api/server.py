@@ -17,6 +17,7 @@ import uvicorn
 from starlette.types import ASGIApp
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
+from molecule.api.http import event_streams
 from molecule.api.ingress import client_certificate
 from molecule.config import Limits, TlsFiles
 from molecule.model.errors import InvalidConfig
@@ -167,6 +168,12 @@ class _LimitedHttpProtocol(HttpToolsProtocol):
         self._cancel_read_timer()
         self._cancel_write_timer()
         super().connection_lost(exc)
+
+    def shutdown(self) -> None:
+        super().shutdown()
+        # An event stream never finishes by itself, and would use up the whole grace period.
+        if self.cycle and (stop := self.cycle.scope["state"].get(event_streams.STOP_KEY)):
+            stop()
 
     def on_message_begin(self) -> None:
         super().on_message_begin()

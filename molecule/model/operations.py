@@ -96,6 +96,7 @@ class ListenerRequestArguments(TypedDict):
 GET_HEALTH = ReadOperation("health", internal=True, permission=PUBLIC, redact=False)
 GET_METRICS = ReadOperation("metrics", internal=True, permission="metrics.read", redact=False)
 LIST_LISTENERS = ReadOperation("listeners", internal=True, permission=PUBLIC, redact=False)
+GET_CHANGE_FEED = ReadOperation("change_feed", internal=True, permission=PUBLIC, redact=False)
 AUTHENTICATE_LISTENER_REQUEST = ActionOperation(
     "admit",
     ListenerRequestArguments,
@@ -825,6 +826,7 @@ class ReleaseProcessArguments(ProcessArguments):
 
 
 GET_CLUSTER = ReadOperation("cluster", permission="cluster.read", scope=Scope.FILTERED, redact=True)
+LIST_TOPICS = ReadOperation("topics", permission=SIGNED_IN, redact=False)
 LIST_CHANGES = ReadOperation("changes", permission="change.list", scope=Scope.FILTERED, redact=True)
 LIST_POSTMORTEMS = ReadOperation(
     "postmortems", permission="postmortem.list", scope=Scope.FILTERED, redact=False

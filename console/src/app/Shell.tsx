@@ -4,6 +4,7 @@ import type { ReactNode } from "react";
 import { Link, useLocation } from "wouter";
 import { request } from "@/api/client";
 import { IconButton, toast } from "@/ui";
+import { LiveIndicator } from "./LiveIndicator";
 import { PAGES, SECTIONS } from "./pages";
 import { useCaller, useCan } from "./session";
 import styles from "./Shell.module.css";
@@ -36,6 +37,7 @@ export function Shell({ children }: { children: ReactNode }) {
           Molecule
         </Link>
         <Navigation location={location} />
+        <LiveIndicator />
         <Account />
       </header>
       <main id="main" ref={main} tabIndex={-1} className={styles.main}>

@@ -12,7 +12,7 @@ from typing import Final
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from molecule.api.http import tracing
+from molecule.api.http import event_streams, tracing
 from molecule.telemetry import exposition, logs
 from molecule.telemetry.exposition import MetricsFormat
 from molecule.telemetry.os_metrics import RESTARTS, OsMetrics, RestartCollector
@@ -109,7 +109,8 @@ class MetricsMiddleware:
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Handle one ASGI request."""
-        if scope["type"] != "http":
+        # The duration of an event stream would distort the latencies.
+        if scope["type"] != "http" or scope["path"] == event_streams.PATH:
             await self._app(scope, receive, send)
             return
         code = 500

@@ -7,6 +7,7 @@ from typing import Final
 from starlette.requests import Request
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
+from molecule.api.http import event_streams
 from molecule.api.http.problems import IDEMPOTENCY_KEYS, handle_unexpected_error, problem_from_error
 from molecule.model.errors import OutcomeUnknown, Overloaded
 
@@ -48,7 +49,10 @@ class RequestIdAndHeadersMiddleware:
 
 
 class ConcurrencyLimitMiddleware:
-    """ASGI middleware that rejects requests beyond `http_requests_max`, except for `/livez`."""
+    """ASGI middleware that rejects requests beyond `http_requests_max`.
+
+    `/livez` is exempt, and an event stream gives up its slot once its response has started.
+    """
 
     def __init__(self, app: ASGIApp, requests_max: int) -> None:
         self._app = app
@@ -70,10 +74,19 @@ class ConcurrencyLimitMiddleware:
             await refusal(scope, receive, send)
             return
         self._in_flight += 1
+        has_slot = True
+
+        async def release_on_start(message: Message) -> None:
+            nonlocal has_slot
+            self._in_flight -= has_slot
+            has_slot = False
+            await send(message)
+
         try:
-            await self._app(scope, receive, send)
+            is_stream = scope["path"] == event_streams.PATH
+            await self._app(scope, receive, release_on_start if is_stream else send)
         finally:
-            self._in_flight -= 1
+            self._in_flight -= has_slot
 
 
 class HeadAsGetMiddleware:
@@ -92,6 +105,7 @@ class HeadAsGetMiddleware:
         if is_head and not scope["path"].startswith(self._exclude_prefix):
             # Copy the scope, because the server uses the original method to omit the body.
             scope = {**scope, "method": "GET"}
+            scope.setdefault("state", {})["is_head"] = True
         await self._app(scope, receive, send)
 
 

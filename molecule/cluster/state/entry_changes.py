@@ -119,16 +119,19 @@ class DirtyMarks:
     exception, that command may be partially applied.
     """
 
-    __slots__ = ("count", "marks")
+    __slots__ = ("count", "marks", "tables")
 
     def __init__(self) -> None:
         self.marks: dict[tuple[str, str], None] = {}
         self.count = 0
+        self.tables: dict[str, int] = {}
+        """The value of `count` at each table's latest change. A flush does not reset it."""
 
     def mark(self, table: str, key: str) -> None:
         """Mark a row as changed."""
         self.count += 1
         self.marks[table, key] = None
+        self.tables[table] = self.count
 
 
 @dataclass(slots=True)

@@ -19,6 +19,7 @@ from molecule.node.operation_handlers import (
 )
 from molecule.node.queries.alerts import AlertQueries
 from molecule.node.queries.approvals import ApprovalQueries
+from molecule.node.queries.change_feed import TopicQueries
 from molecule.node.queries.cluster_status import ClusterQueries
 from molecule.node.queries.dead_letters import DeadLetterQueries
 from molecule.node.queries.deployments import DeploymentQueries
@@ -101,6 +102,7 @@ class QueryRouter:
                 page_size_max=page_size_max,
             ),
             AlertQueries(state),
+            TopicQueries(),
             ExecutionPayloadQueries(store=store, payloads=payloads, execution=self.executions.get),
             EnvironmentQueries(state),
             *extra_owners,

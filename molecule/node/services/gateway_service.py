@@ -36,6 +36,7 @@ from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.monitoring.scrape_cache import ScrapeCache
 from molecule.node.notifications.notifier import Notifier
 from molecule.node.operation_handlers import View
+from molecule.node.queries.change_feed import ChangeFeed
 from molecule.node.queries.completion_waiter import CompletionWaiter, omit_documents
 from molecule.node.queries.router import QueryRouter
 from molecule.node.replication.replica import Replica
@@ -104,6 +105,8 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         self._results_bytes_max = limits.document_bytes_max
         self.notifier, self._until_applied = notifier, until_applied
         self._bulk_runner = bulk_runner
+        self._change_feed = ChangeFeed()
+        replica.add_listener(self._change_feed.observe)
 
     async def run(self) -> None:
         """Write the audit log and, on the leader, process bulk actions and notifications."""
@@ -297,6 +300,10 @@ class GatewayService(door_pb2_grpc.DoorServicer):
                         await self._guard.authorizer.authorize(audited.actor, call)
                 text = await self._scrapes.text(MetricsFormat(request.query["form"] or "text"))
                 return d.ReadReply(json=orjson.dumps({"text": text.decode()}))
+            case operations.GET_CHANGE_FEED.name:
+                leader = self._health().get("leader", "")
+                feed = self._change_feed.view(index=self._replica.state.index, leader=leader)
+                return d.ReadReply(json=orjson.dumps(feed))
             case operations.LIST_LISTENERS.name:
                 # Unauthenticated: the gateway needs the listeners to decide how to authenticate a
                 # caller.

@@ -44,6 +44,9 @@ class Parts:
         self.state = ClusterState()
         self.is_behind = False
 
+    def add_listener(self, _listener: object) -> None:
+        return
+
     async def authenticate(self, _credentials: d.Credentials) -> Actor:
         return ADMIN
 

@@ -1,0 +1,91 @@
+/** Keep the reads on the page current by following the event stream. The server paces the events. */
+
+import type { Query } from "@tanstack/react-query";
+import { apiUrl } from "./client";
+import type { Schema } from "./client";
+import { CALLER_KEY, queryClient } from "./queries";
+import { isAffected, isPeriodic } from "./topics";
+
+export type LiveStatus = "connecting" | "live" | "reconnecting";
+
+/** The server sends a heartbeat every five seconds, so a longer silence means a frozen node. */
+const SILENCE_MS = 12_000;
+const RETRY_MIN_MS = 250;
+const RETRY_MAX_MS = 4_000;
+/** Refreshes what no event announces, such as ages, and everything while the stream is down. */
+const FALLBACK_MS = 60_000;
+
+const awaitingRefresh = new WeakSet<Query>();
+
+/** Refresh reads. One that is in flight may predate the change, so it is repeated when it ends. */
+function refresh(isStale: (route: unknown) => boolean): void {
+  for (const query of queryClient.getQueryCache().getAll()) {
+    if (!isStale(query.queryKey[0]) || awaitingRefresh.has(query)) continue;
+    const invalidate = () => {
+      awaitingRefresh.delete(query);
+      const filter = { queryKey: query.queryKey, exact: true };
+      void queryClient.invalidateQueries(filter, { cancelRefetch: false });
+    };
+    if (query.state.fetchStatus === "fetching" && query.promise) {
+      awaitingRefresh.add(query);
+      const later = () => setTimeout(invalidate);
+      query.promise.then(later, later);
+    } else invalidate();
+  }
+}
+
+/** Follow the stream while the tab is visible. Returns the function that stops following it. */
+export function followChanges(onStatus: (status: LiveStatus) => void): () => void {
+  let source: EventSource | undefined;
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  let lastId = "";
+  let failures = 0;
+
+  function disconnect() {
+    clearTimeout(timer);
+    source?.close();
+  }
+
+  // EventSource gives up after any error status, such as 503, so reconnecting is done here.
+  function reconnectLater() {
+    disconnect();
+    onStatus("reconnecting");
+    // The stream also ends when the session does, which only a normal request can tell.
+    if (failures % 4 === 0) refresh((route) => route === CALLER_KEY[0]);
+    timer = setTimeout(connect, Math.min(RETRY_MIN_MS * 2 ** failures++, RETRY_MAX_MS));
+  }
+
+  function expectEvent() {
+    clearTimeout(timer);
+    timer = setTimeout(reconnectLater, SILENCE_MS);
+  }
+
+  function receive(event: MessageEvent<string>) {
+    const { topics } = JSON.parse(event.data) as Schema<"ChangeEvent">;
+    // Reads may have failed during an outage, and the leader may differ without a logged change.
+    refresh((route) => (failures > 0 && isPeriodic(route)) || isAffected(route, topics));
+    lastId = event.lastEventId;
+    failures = 0;
+    onStatus("live");
+    expectEvent();
+  }
+
+  function connect() {
+    disconnect();
+    if (document.hidden) return;
+    source = new EventSource(apiUrl("/events", { query: { after: lastId } }));
+    source.addEventListener("change", receive);
+    source.addEventListener("heartbeat", receive);
+    source.addEventListener("error", reconnectLater);
+    expectEvent();
+  }
+
+  const fallback = setInterval(() => document.hidden || refresh(isPeriodic), FALLBACK_MS);
+  document.addEventListener("visibilitychange", connect);
+  connect();
+  return () => {
+    disconnect();
+    clearInterval(fallback);
+    document.removeEventListener("visibilitychange", connect);
+  };
+}

@@ -1,0 +1,40 @@
+/** Map the topics of the event stream to the reads that they make stale. */
+
+import { CALLER_KEY } from "./queries";
+
+/** Route prefixes by topic. A prefix that ends in `$` matches only that route. */
+const ROUTES: Record<string, string[]> = {
+  cluster: ["/cluster", "/nodes", "/upgrade", "/triggers", "/executions"],
+  executions: ["/executions", "/activity", "/cluster$", "/nodes"],
+  failures: ["/failures", "/deadletters"],
+  approvals: ["/approvals"],
+  bulk_actions: ["/bulk-actions"],
+  processes: ["/processes", "/environments", "/deployments", "/cluster/held"],
+  triggers: ["/triggers"],
+  queues: ["/queues"],
+  tables: ["/tables"],
+  connections: ["/connections", "/credentials"],
+  alerts: ["/alerts", "/routes", "/cluster$"],
+  changes: ["/cluster/changes", "/cluster/backup", "/cluster$"],
+  audit: ["/audit$"],
+  access: [
+    ...CALLER_KEY,
+    ...["/users", "/roles", "/grants", "/tokens", "/sessions"],
+    ...["/environments", "/promotions", "/deployments", "/drafts$"],
+  ],
+};
+
+/** Reads that are too costly to repeat on a timer. */
+const NOT_PERIODIC = ["/audit/", "/components", "/retention", "/environments/{environment}/files"];
+
+function matches(route: unknown, prefixes: string[]): boolean {
+  return typeof route === "string" && prefixes.some((prefix) => `${route}$`.startsWith(prefix));
+}
+
+export function isAffected(route: unknown, topics: string[]): boolean {
+  return topics.some((topic) => matches(route, ROUTES[topic] ?? []));
+}
+
+export function isPeriodic(route: unknown): boolean {
+  return typeof route === "string" && route.startsWith("/") && !matches(route, NOT_PERIODIC);
+}
