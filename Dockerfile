@@ -2,6 +2,13 @@
 # Build arguments: PYTHON (3.11 to 3.13) and EXTRAS (comma-separated extras from pyproject.toml).
 ARG PYTHON=3.13
 
+FROM node:24-slim AS console
+WORKDIR /build/console
+COPY console/package.json console/package-lock.json console/.npmrc ./
+RUN npm ci
+COPY console ./
+RUN npm run build
+
 FROM python:${PYTHON}-slim AS build
 ARG EXTRAS=all
 ENV PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_NO_CACHE_DIR=1 PIP_ROOT_USER_ACTION=ignore
@@ -13,7 +20,9 @@ RUN python dev requirements --build > tools.txt \
     && python -m venv tools \
     && tools/bin/pip install --require-hashes --no-deps -r tools.txt \
     && tools/bin/pip wheel --require-hashes --no-deps --no-build-isolation -w wheels -r wanted.txt
+COPY hatch_build.py ./
 COPY molecule ./molecule
+COPY --from=console /build/molecule/api/console/dist ./molecule/api/console/dist
 RUN tools/bin/pip wheel --no-deps --no-build-isolation -w wheels . \
     && python -m venv /opt/molecule \
     && /opt/molecule/bin/pip install --no-deps --no-index wheels/*.whl \

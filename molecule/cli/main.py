@@ -82,6 +82,16 @@ _COMMANDS: Final = (
         _LOCAL,
     ),
     (
+        "console",
+        "molecule.cli.console.command:console",
+        (
+            "Open the console in a browser, already signed in.\n\n"
+            "Serves the console on a loopback port until you press Ctrl-C. The proxy verifies "
+            "the cluster's certificates, and switches to another node when one fails."
+        ),
+        _CLUSTER,
+    ),
+    (
         "apply",
         "molecule.cli.authoring.apply:apply",
         (

@@ -63,7 +63,12 @@ class LiveView:
         return self
 
     def __exit__(self, *_error: object) -> None:
+        self.stop()
+
+    def stop(self) -> None:
+        """Stop redrawing. Later messages are printed as plain lines."""
         if self._is_live:
+            self._is_live = False
             with contextlib.suppress(OSError):
                 self._live.stop()
 

@@ -9,7 +9,7 @@ timeout.
 
 import asyncio
 import os
-from collections.abc import Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -39,6 +39,10 @@ class WorkFinished:
     """Indicates that all executions finished before the next fault became due."""
 
 
+Outcome = tuple[Report, list[str], float]
+"""The report, any failure reasons, and the duration in seconds."""
+
+
 class Demo:
     """A single run of the demo. Instances are not reusable."""
 
@@ -50,8 +54,17 @@ class Demo:
         self._work = len(external_systems.flights())
         self._started_at = 0.0
 
-    async def run(self) -> tuple[Report, list[str], float]:
-        """Run the demo and return the report, any failure reasons, and the duration in seconds."""
+    async def run(
+        self,
+        *,
+        on_started: Callable[[Path], Awaitable[None]] | None = None,
+        on_finished: Callable[[Outcome], Awaitable[None]] | None = None,
+    ) -> Outcome:
+        """Run the demo and return its outcome.
+
+        `on_started` receives the context file before any work starts. `on_finished` receives the
+        outcome while the cluster still runs.
+        """
         cluster_folder = self._folder / "cluster"
         await self._stop_earlier_run(cluster_folder)
         external_systems.clear(self._folder)
@@ -60,15 +73,22 @@ class Demo:
         try:
             await self._wait_for_airline_service()
             cluster = await up(cluster_folder, nodes=NODES, report=self._view.add_message)
+            if on_started is not None:
+                await on_started(cluster_folder / "context.json")
             async with Observer(cluster) as observer:
                 ended = await self._run_workload(cluster, observer)
             seconds = asyncio.get_running_loop().time() - self._started_at
+            if on_finished is not None:
+                await on_finished(self._outcome(ended, seconds))
         finally:
             try:
                 if (cluster_folder / "context.json").exists():
                     await down(cluster_folder, report=self._view.add_message)
             finally:
                 await process_sessions.stop(airline_service, grace_s=10.0)
+        return self._outcome(ended, seconds)
+
+    def _outcome(self, ended: ExecutionTotals, seconds: float) -> Outcome:
         counted = self._external.count()
         result = report.build(flights=self._work, ended=ended, counts=counted, faults=self._records)
         failures = report.failure_reasons(result, flights=self._work, unexpected=counted.unexpected)

@@ -96,6 +96,9 @@ def up(
     except OSError as error:
         why = f"{error.filename or folder}: {error.strerror or error}"
         raise _failure("the cluster did not start", why) from None
+    context = shlex.quote(str(folder / "context.json"))
+    option = "" if folder == FOLDER else f" --context {context}"
+    output.print_status(f"open the console with: molecule console{option}")
 
 
 def down(
