@@ -1,6 +1,6 @@
 """Serve `/auth` and `/sessions`: sign in and out, identify the caller, and revoke sessions."""
 
-from typing import Final
+from typing import Final, Literal
 
 import orjson
 from fastapi import APIRouter, Request
@@ -14,8 +14,8 @@ from molecule.api.http.api_context import ApiContext, json_response, request_cal
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import PAGE, Parameter
 from molecule.api.middleware.session_cookie import csrf_token, set_session_cookie
-from molecule.model.access_operations import identity
-from molecule.model.errors import Forbidden, InvalidInput
+from molecule.model.access_operations import identity, oidc
+from molecule.model.errors import Forbidden, InvalidInput, Unauthenticated
 from molecule.model.naming.bearer_secrets import SESSION_PREFIX, secret_digest, session_id
 
 _LIST: Final = (Parameter("user", "Name of the user."), *PAGE)
@@ -75,6 +75,15 @@ class CallerShape(BaseModel):
     csrf_token: str | None = None
 
 
+class SignInMethodsShape(BaseModel):
+    """The ways to sign in, and whether the request already has a valid credential."""
+
+    signed_in: bool
+    methods: list[Literal["password", "oidc", "link"]] = Field(
+        description="Only the proxy of `molecule console` returns `link`."
+    )
+
+
 class SignInBody(BaseModel):
     """A request to sign in as a local user."""
 
@@ -109,6 +118,18 @@ def router(api: ApiContext) -> APIRouter:
         lifetime_ms = session["expires_at_ms"] - session["created_at_ms"]
         set_session_cookie(response, secret, lifetime_ms=lifetime_ms)
         return response
+
+    @routes.get("/auth/methods", **response_docs(SignInMethodsShape), openapi_extra={})
+    async def list_sign_in_methods(request: Request) -> Response:
+        """List the ways to sign in. Needs no credentials, and accepts an ended session."""
+        signed_in = bool(request_caller(request).bearer)
+        try:
+            response = await api.read(request, oidc.LIST_SIGN_IN_METHODS)
+        except Unauthenticated:
+            signed_in = False
+            anonymous = Request({**request.scope, "headers": []})
+            response = await api.read(anonymous, oidc.LIST_SIGN_IN_METHODS)
+        return json_response({"signed_in": signed_in, **orjson.loads(response.body)}, headers={})
 
     @routes.post("/auth/logout", **response_docs(SessionShape), openapi_extra={})
     async def sign_out(request: Request) -> Response:

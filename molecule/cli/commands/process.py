@@ -36,6 +36,15 @@ for _place, _name, _help in (
         ),
     ),
     (
+        "molecule.cli.authoring.graph:graph",
+        "graph",
+        (
+            "Print a process as a Mermaid flowchart.\n\n"
+            "Reads the files in a repository folder, which needs no cluster. With "
+            "--environment, draws the version that is deployed there."
+        ),
+    ),
+    (
         "molecule.cli.authoring.run_tests:rehearse",
         "test",
         ("Run a repository's test cases without a cluster.\n\nExits with 1 if any case fails."),

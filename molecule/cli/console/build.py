@@ -32,9 +32,7 @@ def needs_build(root: Path = ROOT) -> bool:
     if not _page(root).is_file():
         return True
     # A folder's time changes when a file in it is deleted.
-    inputs = [
-        path for name in _INPUTS for path in (sources / name, *(sources / name).rglob("*"))
-    ]
+    inputs = [path for name in _INPUTS for path in (sources / name, *(sources / name).rglob("*"))]
     built_at = _page(root).stat().st_mtime_ns
     return any(path.exists() and path.stat().st_mtime_ns > built_at for path in inputs)
 

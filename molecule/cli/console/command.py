@@ -12,9 +12,8 @@ from typing import Annotated
 
 from cyclopts import Parameter, validators
 
-from molecule.cli.access.login import WHO_AM_I
 from molecule.cli.client import context_file, output
-from molecule.cli.client.api_client import ClusterClient
+from molecule.cli.client.api_client import ApiRequest, ClusterClient
 from molecule.cli.client.context_file import Context
 from molecule.cli.client.failures import Failure
 from molecule.cli.console import build, proxy
@@ -48,7 +47,8 @@ def console(
         return context_file.find(context, start=Path.cwd())
 
     with ClusterClient(load_context()) as cluster:
-        name = cluster.request(WHO_AM_I).value["name"]
+        request = ApiRequest("open the console", "GET", "/api/v1/auth/whoami")
+        name = cluster.request(request).value["name"]
     build_if_needed()
     try:
         with contextlib.suppress(KeyboardInterrupt):

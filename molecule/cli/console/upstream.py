@@ -56,6 +56,7 @@ class Upstream:
                 ),
                 cookie_jar=aiohttp.DummyCookieJar(),
                 auto_decompress=False,
+                middlewares=(_without_retry,) if force_close else (),
                 skip_auto_headers=("accept-encoding", "content-type"),
             )
 
@@ -120,25 +121,39 @@ class Upstream:
 
     async def _while_alive(self, node: str, pending: Awaitable[Result]) -> Result:
         """Await a result while probing the node, because a frozen node closes no connection."""
-        task = asyncio.ensure_future(pending)
-        timeout = aiohttp.ClientTimeout(total=_PROBE_TIMEOUT_S)
         try:
-            while not (await asyncio.wait([task], timeout=_PROBE_AFTER_S))[0]:
-                try:
-                    async with self._reads.get(f"{node}/livez", timeout=timeout) as probe:
-                        await probe.read()
-                except NODE_ERRORS:
-                    if not task.done():
-                        raise
-            return task.result()
-        finally:
-            task.cancel()
+            async with asyncio.TaskGroup() as group:
+                probing = group.create_task(self._probe_until_failure(node))
+                result = await pending
+                probing.cancel()
+        except ExceptionGroup as errors:
+            raise errors.exceptions[0] from None
+        return result
+
+    async def _probe_until_failure(self, node: str) -> None:
+        timeout = aiohttp.ClientTimeout(total=_PROBE_TIMEOUT_S)
+        while True:
+            await asyncio.sleep(_PROBE_AFTER_S)
+            async with self._reads.get(f"{node}/livez", timeout=timeout) as probe:
+                await probe.read()
 
     def _demote(self, node: str) -> None:
         """Try this node last from now on, and pick up nodes that were added to the context."""
         with contextlib.suppress(Failure):
             self._nodes += [url for url in self._load_context().urls if url not in self._nodes]
         self._nodes.sort(key=lambda url: url == node)
+
+
+async def _without_retry(
+    request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
+) -> aiohttp.ClientResponse:
+    """Hide the errors after which aiohttp would send a PUT or DELETE a second time."""
+    try:
+        return await send(request)
+    except _NEVER_SENT:
+        raise
+    except (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError) as error:
+        raise aiohttp.ClientConnectionError(str(error)) from error
 
 
 def _another_node_may_serve(reply: NodeResponse, *, is_safe: bool) -> bool:

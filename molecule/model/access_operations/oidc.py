@@ -2,7 +2,7 @@
 
 from typing import TypedDict
 
-from molecule.model.operations import PUBLIC, ActionOperation, NoArguments
+from molecule.model.operations import PUBLIC, ActionOperation, NoArguments, ReadOperation
 
 
 class AuthorizationArguments(TypedDict):
@@ -25,6 +25,7 @@ class DeviceArguments(TypedDict):
     address: str
 
 
+LIST_SIGN_IN_METHODS = ReadOperation("sign_in_methods", permission=PUBLIC, redact=False)
 START_OIDC_SIGN_IN = ActionOperation(
     "oidc_authorize", AuthorizationArguments, idempotent=True, permission=PUBLIC, redact=False
 )

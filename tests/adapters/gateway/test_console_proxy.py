@@ -46,7 +46,7 @@ class Node:
 @pytest.fixture
 async def nodes(authority: Authority) -> AsyncIterator[list[Node]]:
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    tls.load_cert_chain(authority.certificate, authority.key)
+    tls.load_cert_chain(authority.files.certificate, authority.files.key)
     started = [Node(), Node()]
     for node in started:
         node.runner = web.ServerRunner(web.Server(node.handle), shutdown_timeout=0.1)
@@ -78,7 +78,9 @@ def links() -> list[str]:
 async def browser(
     nodes: list[Node], authority: Authority, links: list[str]
 ) -> AsyncIterator[httpx2.AsyncClient]:
-    context = Context("test", tuple(node.url for node in nodes), authority.ca, None, bearer=TOKEN)
+    context = Context(
+        "test", tuple(node.url for node in nodes), authority.folder / "ca.pem", None, bearer=TOKEN
+    )
     async with signed_in(context, links) as client:
         yield client
 
@@ -138,7 +140,6 @@ async def test_a_request_that_is_safe_to_repeat_moves_on(
     await browser.request(method, "/api/v1/cluster")
     nodes[0].failure = failure
     if failure == "stopped":
-        await nodes[0].runner.shutdown()
         await next(iter(nodes[0].runner.sites)).stop()
     if failure == "frozen":
         monkeypatch.setattr(upstream, "_PROBE_AFTER_S", 0.05)
@@ -163,7 +164,7 @@ async def test_events_are_streamed_until_the_node_dies(browser, nodes) -> None:
 
 
 async def test_a_node_of_another_ca_gets_nothing(nodes, tmp_path) -> None:
-    (tmp_path / "ca.pem").write_bytes(OTHER_CA)
+    (tmp_path / "ca.pem").write_bytes(certificates.create_authority("other").certificate_pem)
     context = Context("test", (nodes[0].url,), tmp_path / "ca.pem", None, bearer=TOKEN)
     async with signed_in(context, []) as browser:
         problem = (await browser.get("/api/v1/cluster")).json()

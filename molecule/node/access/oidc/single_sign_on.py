@@ -3,7 +3,7 @@
 Invariant: a user of the provider never acts under the name of a local user.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
 from molecule.access import grants
@@ -19,7 +19,7 @@ from molecule.node.access.identity.records import USERS
 from molecule.node.access.identity.session_store import SessionStore
 from molecule.node.access.oidc.claims import OidcIdentity
 from molecule.node.access.record_store import RecordStore
-from molecule.node.operation_handlers import ActionCall, View, handles_action
+from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
 from molecule.wire.v1 import door_pb2 as d
 
 if TYPE_CHECKING:
@@ -59,6 +59,12 @@ class SingleSignOn:
         identity = await self._client.identify_bearer(credentials.bearer)
         await self._directory.require_recent_replica()
         return self._admit(identity)
+
+    @handles_read(oidc.LIST_SIGN_IN_METHODS)
+    async def list_methods(self, _name: str, _query: Mapping[str, str]) -> View:
+        """List the ways in which a user can sign in."""
+        methods = {"password": bool(self._records.all(USERS)), "oidc": self._client is not None}
+        return {"methods": [name for name, is_available in methods.items() if is_available]}
 
     @handles_action(oidc.START_OIDC_SIGN_IN)
     async def start(self, call: ActionCall[oidc.AuthorizationArguments]) -> View:

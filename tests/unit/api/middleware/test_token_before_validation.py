@@ -9,6 +9,7 @@ PUBLIC = {
     "/api/v1/cluster/join",
     "/api/v1/cluster/authority",
     "/api/v1/auth/login",
+    "/api/v1/auth/methods",
     "/api/v1/auth/oidc/login",
     "/api/v1/auth/oidc/device/token",
 }
