@@ -11,7 +11,12 @@ import type { OpenApi, Operation, Schemas } from "./openapi";
 import { OperationDetails } from "./OperationDetails";
 
 const DOCUMENT_URL = "/api/openapi.json";
-const TONES: Record<string, Tone> = { GET: "info", POST: "success", PUT: "warning", DELETE: "danger" };
+const TONES: Record<string, Tone> = {
+  GET: "info",
+  POST: "success",
+  PUT: "warning",
+  DELETE: "danger",
+};
 
 async function loadDocument(): Promise<OpenApi> {
   const response = await fetch(DOCUMENT_URL);
@@ -45,7 +50,9 @@ function Reference({ document }: { document: OpenApi }) {
   const [group, setGroup] = useUrlState("group");
   const operations = listOperations(document);
   const groups = [...new Set(operations.map((each) => each.group))];
-  const found = operations.filter((each) => (!group || each.group === group) && matches(each, search));
+  const found = operations.filter(
+    (each) => (!group || each.group === group) && matches(each, search),
+  );
   return (
     <>
       <div className="filters">
@@ -78,7 +85,11 @@ function Reference({ document }: { document: OpenApi }) {
           members.length > 0 && (
             <Card key={name} title={name} flush>
               {members.map((each) => (
-                <OperationRow key={each.id} operation={each} schemas={document.components.schemas} />
+                <OperationRow
+                  key={each.id}
+                  operation={each}
+                  schemas={document.components.schemas}
+                />
               ))}
             </Card>
           )

@@ -5,7 +5,13 @@ import { Disclosure, Field, Fields, Prose } from "./Fields";
 import { curlExample } from "./openapi";
 import type { Content, Operation, Schemas } from "./openapi";
 
-export function OperationDetails({ operation, schemas }: { operation: Operation; schemas: Schemas }) {
+export function OperationDetails({
+  operation,
+  schemas,
+}: {
+  operation: Operation;
+  schemas: Schemas;
+}) {
   const { details, parameters = [], requestBody, responses } = operation;
   const command = curlExample(operation, schemas);
   const copy = () =>

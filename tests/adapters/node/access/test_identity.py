@@ -26,6 +26,7 @@ from molecule.node.access.identity.session_store import SESSION_LIFETIME_MS, Ses
 from molecule.node.access.identity.sessions import SessionApi
 from molecule.node.access.identity.tokens import TokenApi
 from molecule.node.access.identity.users import UserApi
+from molecule.node.access.oidc.single_sign_on import SingleSignOn
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.request_guard import RequestGuard
 from molecule.node.access.rights_directory import GRANTS, RightsDirectory, grant_name
@@ -72,6 +73,9 @@ class Node:
         )
         owners = users, TokenApi(records, rights, now_ms), SessionApi(records, self.sessions, check)
         owners += build_role_handlers(records, rights, directory)
+        owners += (
+            SingleSignOn(None, directory=directory, sessions=self.sessions, records=records),
+        )
         self._authenticator = Authenticator(hashlib.sha256(ADMIN.encode()).hexdigest(), directory)
         self._guard = RequestGuard(self._authenticator, Authorizer())
         self._actions = ActionRouter(owners, barrier=barrier, read=None)
@@ -394,3 +398,12 @@ async def test_an_external_session_has_the_rights_of_its_groups_until_it_expires
     await node.user("anna")
     with pytest.raises(Forbidden, match="name of a local user"):
         await node.sessions.create("anna", provider="oidc", within_s=1)
+
+
+async def test_sign_in_methods_are_public_and_never_refused(node):
+    assert await node.send("GET /auth/methods", "") == {"signed_in": False, "methods": []}
+    anna = await node.user("anna", role="viewer")
+    assert (await node.send("GET /auth/methods", anna))["signed_in"]
+    await node.send("POST /auth/logout", anna)
+    expected = {"signed_in": False, "methods": ["password"]}
+    assert await node.send("GET /auth/methods", anna) == expected
