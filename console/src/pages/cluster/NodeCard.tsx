@@ -3,11 +3,12 @@ import type { ReactNode } from "react";
 import { Link } from "wouter";
 import type { Schema } from "@/api/client";
 import { Badge, Time } from "@/ui";
-import { formatCount, plural } from "@/ui/format";
+import { formatCount } from "@/ui/format";
 import { DrainButton } from "./DrainButton";
 import type { Report } from "./failover";
 import { nodeHealth, nodeRole } from "./health";
 import type { Cluster, Node } from "./health";
+import { Load } from "./Load";
 import styles from "./NodeCard.module.css";
 
 const TILES_MAX = 48;
@@ -91,21 +92,6 @@ export function NodeCard({ node, cluster, running, report }: Props) {
         </>
       )}
     </NodeFrame>
-  );
-}
-
-export function Load({ node }: { node: Node }) {
-  const share = Math.min(1, node.held / Math.max(1, node.slots));
-  return (
-    <div className={styles.load}>
-      <small>
-        {formatCount(node.held)} of {plural(node.slots, "slot")}
-        {node.triggers > 0 && ` · ${plural(node.triggers, "trigger")}`}
-      </small>
-      <div aria-hidden>
-        <div style={{ width: `${share * 100}%` }} />
-      </div>
-    </div>
   );
 }
 

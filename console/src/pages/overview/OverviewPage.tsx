@@ -1,32 +1,27 @@
-import { Inbox } from "lucide-react";
 import { useRead } from "@/api/queries";
-import { Card, DataTable, EmptyState, Loaded, Page, StateBadge, Time } from "@/ui";
+import { useCan } from "@/app/session";
+import { ErrorNotice, Loading, Page, useNow } from "@/ui";
+import { Activity } from "./Activity";
+import { AttentionList } from "./AttentionList";
+import { FirstSteps } from "./FirstSteps";
+import { Nodes } from "./Nodes";
+import { useSources } from "./useSources";
 
 export default function OverviewPage() {
-  const executions = useRead("/executions", { query: { limit: 10 } });
+  const can = useCan();
+  const { sources, isLoading, failed } = useSources(useNow());
+  const enabled = can({ permission: "process.list", anywhere: true });
+  const processes = useRead("/processes", { query: { limit: 1 } }, { enabled });
+  const isEmpty = processes.data?.items.length === 0;
   return (
     <Page title="Overview">
-      <Card title="Recent executions" flush>
-        <Loaded query={executions}>
-          {({ items }) => (
-            <DataTable
-              label="Recent executions"
-              rows={items}
-              rowKey={(row) => row.id}
-              columns={[
-                { header: "Process", cell: (row) => row.process },
-                { header: "State", cell: (row) => <StateBadge state={row.state} /> },
-                { header: "Accepted", cell: (row) => <Time ms={row.accepted_at_ms} /> },
-              ]}
-              empty={
-                <EmptyState icon={Inbox} title="Nothing has run yet">
-                  Deploy a process and run it.
-                </EmptyState>
-              }
-            />
-          )}
-        </Loaded>
-      </Card>
+      <ErrorNotice error={failed?.error ?? null} retry={failed?.refetch} />
+      {isLoading ? <Loading /> : <AttentionList sources={sources} isComplete={!failed} />}
+      {isEmpty && <FirstSteps />}
+      {!isEmpty && can({ permission: "execution.list", anywhere: true }) && (
+        <Activity cluster={sources.cluster} />
+      )}
+      {sources.cluster && <Nodes cluster={sources.cluster} />}
     </Page>
   );
 }

@@ -1,0 +1,33 @@
+import { expect, test } from "vitest";
+import { concerns, verdict } from "./attention";
+import type { Sources } from "./attention";
+
+const orders = { process: "orders", environment: "prod" };
+const page = (items: object[], next: string | null = null) => ({ items, next });
+const list = (sources: object) => concerns(sources as Sources);
+
+test("urgent problems come before other problems and decisions", () => {
+  const found = list({
+    approvals: page([orders, orders], "more"),
+    deadLetters: page([orders]),
+    triggers: page([{ ...orders, state: "failing" }, { state: "running" }]),
+    parked: page([{ ...orders, state: "IN_DOUBT" }]),
+    connections: page([{ connection: "crm", breaker_state: "closed" }]),
+  });
+  expect(found.map(({ title }) => title)).toEqual([
+    "1 execution with a step in doubt",
+    "1 trigger not starting work",
+    "1 dead letter to redrive or discard",
+    "2+ approvals waiting",
+  ]);
+  expect(verdict(found, true).title).toBe("4 things need attention, 2 of them urgently");
+});
+
+test("the watchdog and silenced alerts need no attention", () => {
+  const alerts = page([{ name: "Watchdog" }, { name: "BreakerOpen", silent_until_ms: 5 }]);
+  expect(verdict(list({ alerts }), true)).toEqual({ tone: "success", title: "All is well" });
+});
+
+test("all is not declared well if a check failed", () => {
+  expect(verdict([], false).tone).toBe("warning");
+});

@@ -1,0 +1,207 @@
+/** Decide what needs a person, and in which order. */
+
+import type { Result } from "@/api/client";
+import { formatCount, formatList, plural } from "@/ui/format";
+import { alertStatus } from "../alerts/alerts";
+import { describeTolerance, maintenanceOf } from "../cluster/health";
+import type { Cluster } from "../cluster/health";
+
+/** A source is missing if the user may not read it. */
+export interface Sources {
+  cluster?: Cluster;
+  parked?: Result<"get", "/executions">;
+  failures?: Result<"get", "/failures">;
+  deadLetters?: Result<"get", "/deadletters">;
+  approvals?: Result<"get", "/approvals">;
+  promotions?: Result<"get", "/promotions">;
+  alerts?: Result<"get", "/alerts">;
+  triggers?: Result<"get", "/triggers">;
+  connections?: Result<"get", "/connections">;
+}
+
+const PRIORITY = ["danger", "warning", "accent"] as const;
+const NAMES_MAX = 3;
+
+export interface Concern {
+  kind:
+    | "cluster"
+    | "doubt"
+    | "parked"
+    | "failure"
+    | "deadLetter"
+    | "approval"
+    | "promotion"
+    | "alert"
+    | "trigger"
+    | "connection";
+  /** `danger` is urgent, `warning` is a problem that can wait, and `accent` is a routine decision. */
+  tone: (typeof PRIORITY)[number];
+  title: string;
+  text: string;
+  action: string;
+  href: string;
+}
+
+type Scoped = { environment?: string | null; process?: string | null };
+
+function some(names: string[]): string {
+  const unique = [...new Set(names)];
+  const rest = unique.length - NAMES_MAX;
+  return formatList(rest > 0 ? [...unique.slice(0, NAMES_MAX), `${rest} more`] : unique);
+}
+
+function processes(items: Scoped[]): string {
+  return some(items.map(({ process, environment }) => `${process} (${environment})`));
+}
+
+/** Count a page's items. Only a lower bound is known if another page follows. */
+function counted({ items, next }: { items: unknown[]; next: string | null }, noun: string) {
+  return next ? `${formatCount(items.length)}+ ${noun}s` : plural(items.length, noun);
+}
+
+function* platform(cluster: Cluster): Generator<Concern> {
+  const link = { kind: "cluster", action: "Open cluster", href: "/cluster" } as const;
+  if (!cluster.leader) {
+    const text = "No work starts until a majority of the voters is connected.";
+    yield { ...link, tone: "danger", title: "The cluster has no leader", text };
+  }
+  const down = cluster.nodes.filter(({ up }) => !up).map(({ id }) => id);
+  if (down.length) {
+    const title = `${plural(down.length, "node")} down: ${some(down)}`;
+    yield { ...link, tone: "danger", title, text: describeTolerance(cluster) };
+  }
+  if (maintenanceOf(cluster).mode !== "off") {
+    const text = "No execution starts until it ends.";
+    yield { ...link, tone: "warning", title: "Maintenance mode is on", text };
+  }
+}
+
+const PARKED = [
+  ["IN_DOUBT", "with a step in doubt", "Check whether the request reached its target"],
+  ["COMPENSATION_FAILED", "not fully undone", "A compensation failed"],
+  ["QUARANTINED", "quarantined", "Workers crashed repeatedly"],
+  ["HELD", "held", "Waiting for a lost node or a release"],
+] as const;
+export const PARKED_STATES = PARKED.map(([state]) => state).join(",");
+
+function* work({ cluster, parked, failures, deadLetters }: Sources): Generator<Concern> {
+  for (const [state, label, advice] of PARKED) {
+    const items = parked?.items.filter((item) => item.state === state) ?? [];
+    const count = cluster?.counts[state] ?? items.length;
+    if (!count) continue;
+    const isDoubt = state === "IN_DOUBT";
+    yield {
+      kind: isDoubt ? "doubt" : "parked",
+      tone: state === "HELD" ? "warning" : "danger",
+      title: `${plural(count, "execution")} ${label}`,
+      text: items.length ? `${advice}: ${processes(items)}` : advice,
+      action: isDoubt ? "Resolve" : "Inspect",
+      href: isDoubt ? "/failures?tab=in-doubt" : `/executions?state=${state}`,
+    };
+  }
+  if (failures?.failed) {
+    yield {
+      kind: "failure",
+      tone: "warning",
+      title: `${plural(failures.failed, "execution")} failed in the last 24 hours`,
+      text: `${plural(failures.causes, "cause")} in ${processes(failures.items)}`,
+      action: "Investigate",
+      href: "/failures",
+    };
+  }
+  if (deadLetters?.items.length) {
+    yield {
+      kind: "deadLetter",
+      tone: "warning",
+      title: `${counted(deadLetters, "dead letter")} to redrive or discard`,
+      text: `From ${processes(deadLetters.items)}`,
+      action: "Repair",
+      href: "/failures?tab=dead-letters",
+    };
+  }
+}
+
+function* integrations({ alerts, triggers, connections }: Sources): Generator<Concern> {
+  const firing = alerts?.items.filter((each) => alertStatus(each) === "firing") ?? [];
+  if (firing.length) {
+    const isUrgent = firing.some((each) => each.severity === "page" && !each.acknowledged);
+    yield {
+      kind: "alert",
+      tone: isUrgent ? "danger" : "warning",
+      title: `${plural(firing.length, "alert")} firing`,
+      text: firing.length === 1 ? firing[0]!.text : some(firing.map(({ name }) => name)),
+      action: "Open alerts",
+      href: "/alerts",
+    };
+  }
+  const failing = triggers?.items.filter(({ state }) => ["failing", "held"].includes(state)) ?? [];
+  if (failing.length) {
+    yield {
+      kind: "trigger",
+      tone: "danger",
+      title: `${plural(failing.length, "trigger")} not starting work`,
+      text: processes(failing),
+      action: "Open triggers",
+      href: "/triggers",
+    };
+  }
+  const open = connections?.items.filter((each) => each.breaker_state.endsWith("open")) ?? [];
+  if (open.length) {
+    yield {
+      kind: "connection",
+      tone: "warning",
+      title: `${plural(open.length, "circuit breaker")} open`,
+      text: `Requests wait for ${some(open.map((each) => `${each.connection} (${each.environment})`))}`,
+      action: "Open connections",
+      href: "/connections",
+    };
+  }
+}
+
+function* decisions({ approvals, promotions }: Sources): Generator<Concern> {
+  if (approvals?.items.length) {
+    yield {
+      kind: "approval",
+      tone: "accent",
+      title: `${counted(approvals, "approval")} waiting`,
+      text: `For ${processes(approvals.items)}`,
+      action: "Decide",
+      href: "/approvals",
+    };
+  }
+  const pending = promotions?.items.filter(({ status }) => status === "pending") ?? [];
+  if (pending.length) {
+    yield {
+      kind: "promotion",
+      tone: "accent",
+      title: `${plural(pending.length, "promotion request")} waiting`,
+      text: `To ${some(pending.map(({ environment }) => environment))}`,
+      action: "Review",
+      href: "/environments?tab=requests",
+    };
+  }
+}
+
+export function concerns(sources: Sources): Concern[] {
+  return [
+    ...(sources.cluster ? platform(sources.cluster) : []),
+    ...work(sources),
+    ...integrations(sources),
+    ...decisions(sources),
+  ].sort((a, b) => PRIORITY.indexOf(a.tone) - PRIORITY.indexOf(b.tone));
+}
+
+/** Summarize the concerns. `isComplete` is false if a source could not be read. */
+export function verdict(list: Concern[], isComplete: boolean) {
+  const urgent = list.filter(({ tone }) => tone === "danger").length;
+  const things = `${plural(list.length, "thing")} ${list.length === 1 ? "needs" : "need"} attention`;
+  if (urgent) {
+    const title = `${things}, ${list.length > urgent ? `${urgent} of them ` : ""}urgently`;
+    return { tone: "danger", title: list.length === 1 ? `${things} now` : title } as const;
+  }
+  if (!isComplete) return { tone: "warning", title: "Some checks could not be made" } as const;
+  if (list.some(({ tone }) => tone === "warning"))
+    return { tone: "warning", title: things } as const;
+  const title = list.length ? "All is well, and decisions are waiting" : "All is well";
+  return { tone: "success", title } as const;
+}

@@ -1,0 +1,37 @@
+import { keepPreviousData } from "@tanstack/react-query";
+import { useRead } from "@/api/queries";
+import { useCan } from "@/app/session";
+import { PARKED_STATES } from "./attention";
+import type { Sources } from "./attention";
+
+const DAY_MS = 86_400_000;
+const WINDOW_STEP_MS = 300_000;
+
+/** Read everything that the overview judges, as far as the user may. */
+export function useSources(nowMs: number) {
+  const can = useCan();
+  const given = (permission: string) => ({ enabled: can({ permission, anywhere: true }) });
+  const since = nowMs - (nowMs % WINDOW_STEP_MS) - DAY_MS;
+  const all = { query: { limit: 1000 } };
+  const reads = {
+    cluster: useRead("/cluster", {}, given("cluster.read")),
+    parked: useRead("/executions", { query: { state: PARKED_STATES } }, given("execution.list")),
+    failures: useRead(
+      "/failures",
+      { query: { since } },
+      { ...given("execution.list"), placeholderData: keepPreviousData },
+    ),
+    deadLetters: useRead("/deadletters", { query: { state: "open" } }, given("deadletter.list")),
+    approvals: useRead("/approvals", { query: { show: false } }, given("approval.list")),
+    promotions: useRead("/promotions", {}, given("promotion.list")),
+    alerts: useRead("/alerts", {}, given("alert.list")),
+    triggers: useRead("/triggers", all, given("trigger.list")),
+    connections: useRead("/connections", all, given("connection.list")),
+  };
+  const entries = Object.entries(reads);
+  return {
+    sources: Object.fromEntries(entries.map(([name, read]) => [name, read.data])) as Sources,
+    isLoading: entries.some(([, read]) => read.isLoading && !read.isFetched),
+    failed: entries.find(([, read]) => read.error)?.[1],
+  };
+}
