@@ -1,7 +1,7 @@
 /** Read lists that continue with a `next` cursor. */
 
-import { useInfiniteQuery } from "@tanstack/react-query";
-import type { UseInfiniteQueryResult } from "@tanstack/react-query";
+import { useInfiniteQuery, useQuery } from "@tanstack/react-query";
+import type { UseInfiniteQueryResult, UseQueryResult } from "@tanstack/react-query";
 import { request } from "./client";
 import type { Result, Route, Target } from "./client";
 import type { READ_ONCE } from "./queries";
@@ -44,4 +44,24 @@ export function usePages<R extends Route<"get">>(
     select: allItems,
     ...options,
   }) as Pages<never>;
+}
+
+/** Read every page of a list that configuration keeps short, such as users or processes. */
+export function useAll<R extends Route<"get">>(
+  route: R,
+  target: Target<R> = {},
+  options: { enabled?: boolean } = {},
+): UseQueryResult<ItemOf<R>[]> {
+  const read = readPage as unknown as (...values: unknown[]) => Promise<ListPage<unknown>>;
+  return useQuery({
+    queryKey: [route, target, "all"] as unknown[],
+    queryFn: async ({ signal }) => {
+      const pages = [await read(route, target, "", signal)];
+      for (let next; (next = pages.at(-1)?.next); ) {
+        pages.push(await read(route, target, next, signal));
+      }
+      return allItems({ pages });
+    },
+    ...options,
+  }) as UseQueryResult<never>;
 }
