@@ -1,0 +1,61 @@
+import type { Schema } from "@/api/client";
+import { useAll } from "@/api/paging";
+import { useCaller, useCan } from "@/app/session";
+import { Select, TextField } from "@/ui";
+
+export type ScopedRole = Schema<"RoleScopeShape">;
+
+export const VIEWER_EVERYWHERE: ScopedRole = { role: "viewer", environment: "*", process: "*" };
+
+export function describeScope({ environment, process }: ScopedRole): string {
+  if (process === "*") return environment === "*" ? "Whole cluster" : environment;
+  return `${process} in ${environment === "*" ? "all environments" : environment}`;
+}
+
+export function describeRole(grant: ScopedRole): string {
+  const isEverywhere = grant.environment === "*" && grant.process === "*";
+  return isEverywhere ? grant.role : `${grant.role} (${describeScope(grant)})`;
+}
+
+interface Props {
+  value: ScopedRole;
+  onChange: (value: ScopedRole) => void;
+  allowsNone?: boolean;
+}
+
+/** Choose a role, and the environments and processes for which it applies. */
+export function RoleFields({ value, onChange, allowsNone }: Props) {
+  const enabled = useCan()({ permission: "role.list", anywhere: true });
+  const roles = useAll("/roles", {}, { enabled }).data ?? [];
+  const own = useCaller().roles.map(({ role }) => role);
+  const names = new Set([...roles.map(({ name }) => name), ...own, "viewer"]);
+  return (
+    <>
+      <Select
+        label="Role"
+        hint={roles.find(({ name }) => name === value.role)?.description}
+        value={value.role}
+        onChange={(role) => onChange({ ...value, role })}
+        options={[...(allowsNone ? [{ value: "", label: "No role" }] : []), ...names]}
+      />
+      {value.role && (
+        <>
+          <TextField
+            label="Environments"
+            hint="A name such as prod, or * for all."
+            required
+            value={value.environment}
+            onChange={(environment) => onChange({ ...value, environment })}
+          />
+          <TextField
+            label="Processes"
+            hint="A name, a pattern such as orders-*, or * for all."
+            required
+            value={value.process}
+            onChange={(process) => onChange({ ...value, process })}
+          />
+        </>
+      )}
+    </>
+  );
+}

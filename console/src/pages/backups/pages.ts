@@ -1,0 +1,12 @@
+import { DatabaseBackup } from "lucide-react";
+import { lazy } from "react";
+import type { PageDefinition } from "@/app/pages";
+
+export const pages: PageDefinition[] = [
+  {
+    path: "/backups",
+    component: lazy(() => import("./BackupsPage")),
+    permission: "backup.read",
+    navigation: { section: "Govern", label: "Backups", icon: DatabaseBackup, order: 270 },
+  },
+];

@@ -1,0 +1,74 @@
+import { Plug } from "lucide-react";
+import { Link } from "wouter";
+import { useAll } from "@/api/paging";
+import { Card, DataTable, EmptyState, EnvironmentSelect, ErrorNotice } from "@/ui";
+import { Loaded, Page, useUrlState } from "@/ui";
+import { formatCount } from "@/ui/format";
+import { ProcessLinks, useDependencies } from "./dependencies";
+import { ConnectionState, describeRate } from "./status";
+import { TestButton } from "./TestButton";
+
+const NONE = <span className="muted">–</span>;
+
+export default function ConnectionsPage() {
+  const [environment, setEnvironment] = useUrlState("environment");
+  const query = useAll("/connections", { query: { environment } });
+  const { uses, error } = useDependencies(environment);
+  return (
+    <Page title="Connections" description="The systems that your deployed processes talk to.">
+      <div className="filters">
+        <EnvironmentSelect allowsAll value={environment} onChange={setEnvironment} />
+      </div>
+      <ErrorNotice error={error} />
+      <Card flush>
+        <Loaded query={query}>
+          {(items) => (
+            <DataTable
+              label="Connections"
+              rows={items.map((item) => ({
+                ...item,
+                uses: uses.filter(
+                  (use) =>
+                    use.environment === item.environment && use.connection === item.connection,
+                ),
+              }))}
+              rowKey={(row) => `${row.environment}/${row.connection}`}
+              columns={[
+                {
+                  header: "Connection",
+                  cell: (row) => (
+                    <Link href={`/connections/${row.environment}/${row.connection}`}>
+                      {row.connection}
+                    </Link>
+                  ),
+                },
+                { header: "Environment", cell: (row) => row.environment },
+                { header: "Type", cell: (row) => row.uses[0]?.connector },
+                { header: "State", cell: (row) => <ConnectionState connection={row} /> },
+                {
+                  header: "Circuit breaker",
+                  cell: ({ breaker }) =>
+                    breaker ? `${breaker.failures_now} of ${breaker.failures} failures` : NONE,
+                },
+                { header: "Rate limit", cell: (row) => describeRate(row) || NONE },
+                { header: "Used by", cell: (row) => <ProcessLinks uses={row.uses} /> },
+                { header: "Waiting", kind: "number", cell: (row) => formatCount(row.waiting) },
+                {
+                  header: "Actions",
+                  kind: "actions",
+                  cell: (row) => <TestButton small connection={row} />,
+                },
+              ]}
+              empty={
+                <EmptyState icon={Plug} title="No connections are in use">
+                  A connection, such as an HTTP API or a database, appears here once a deployed
+                  process uses it.
+                </EmptyState>
+              }
+            />
+          )}
+        </Loaded>
+      </Card>
+    </Page>
+  );
+}

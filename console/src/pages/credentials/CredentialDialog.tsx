@@ -1,0 +1,76 @@
+import { useState } from "react";
+import { request } from "@/api/client";
+import { ActionDialog, Checkbox, EnvironmentSelect, TextArea, TextField } from "@/ui";
+
+interface Props {
+  environment: string;
+  /** Without a name, the dialog asks for the name and the environment. */
+  credential?: string;
+  replaces?: boolean;
+  onClose: () => void;
+}
+
+export function CredentialDialog({ replaces, onClose, ...given }: Props) {
+  const [environment, setEnvironment] = useState(given.environment);
+  const [credential, setCredential] = useState(given.credential ?? "");
+  const [value, setValue] = useState("");
+  const [isMultiline, setMultiline] = useState(false);
+  const field = {
+    label: replaces ? "New value" : "Value",
+    hint: replaces
+      ? "Running executions keep the old value, so the target must accept both for a while."
+      : "The value is encrypted, and never shown again.",
+    required: true,
+    value,
+    onChange: setValue,
+  };
+  return (
+    <ActionDialog
+      title={
+        given.credential
+          ? `${replaces ? "Replace" : "Set"} ${credential} in ${environment}`
+          : "Add a credential"
+      }
+      label="Save"
+      done={`Saved ${credential} in ${environment}.`}
+      onClose={onClose}
+      run={(reason) =>
+        request("put", "/credentials/{environment}/{credential}", {
+          path: { environment, credential },
+          body: { value, if: replaces ? "present" : "absent" },
+          reason,
+        })
+      }
+    >
+      {!given.credential && (
+        <>
+          <EnvironmentSelect value={environment} onChange={setEnvironment} />
+          <TextField
+            label="Name"
+            placeholder="crm-token"
+            required
+            pattern="[^\/]*"
+            title="A name cannot contain a slash."
+            autoComplete="off"
+            value={credential}
+            onChange={setCredential}
+          />
+        </>
+      )}
+      {isMultiline ? (
+        <TextArea {...field} className="mono" rows={6} spellCheck={false} autoComplete="off" />
+      ) : (
+        <TextField {...field} type="password" autoComplete="new-password" />
+      )}
+      <Checkbox
+        label="The value has several lines, such as a private key"
+        checked={isMultiline}
+        onChange={(checked) => {
+          // A password field drops line breaks, so a value that was pasted into it is unusable.
+          setValue("");
+          setMultiline(checked);
+        }}
+      />
+    </ActionDialog>
+  );
+}

@@ -1,0 +1,55 @@
+import { useState } from "react";
+import { useRead } from "@/api/queries";
+import { Dialog, Loaded, Select } from "@/ui";
+import { DiffView } from "@/ui/DiffView";
+import { formatInstant } from "@/ui/format";
+import { shortVersion } from "./stages";
+import type { Deployment } from "./stages";
+
+export function VersionDiff({ process, from, to }: { process: string; from?: string; to: string }) {
+  const query = useRead(
+    "/processes/{process}/diff",
+    { path: { process }, query: { from, to } },
+    { staleTime: "static", refetchInterval: false },
+  );
+  return (
+    <Loaded query={query}>
+      {({ diff }) => <DiffView diff={diff} empty="Both sides are the same version." />}
+    </Loaded>
+  );
+}
+
+interface Props {
+  process: string;
+  /** The process's deployments, from development to production. */
+  active: Deployment[];
+  onClose: () => void;
+}
+
+export function CompareDialog({ process, active, onClose }: Props) {
+  const [to, setTo] = useState(active[0]?.version ?? "");
+  const [from, setFrom] = useState(
+    active.findLast(({ version }) => version !== to)?.version ?? (active[0]?.replaced || to),
+  );
+  const query = useRead("/processes/{process}", { path: { process } });
+  const options = (query.data?.versions ?? [])
+    .toSorted((a, b) => b.put_at_ms - a.put_at_ms)
+    .map(({ version, put_at_ms }) => {
+      const names = active.flatMap((each) => (each.version === version ? each.environment : []));
+      const note = names.length ? `active in ${names.join(", ")}` : formatInstant(put_at_ms);
+      return { value: version, label: `${shortVersion(version)} · ${note}` };
+    });
+  return (
+    <Dialog title={`Compare versions of ${process}`} size="wide" onClose={onClose}>
+      <Loaded query={query}>
+        {() => (
+          <div className="columns">
+            <Select label="From" value={from} onChange={setFrom} options={options} />
+            <Select label="To" value={to} onChange={setTo} options={options} />
+          </div>
+        )}
+      </Loaded>
+      <VersionDiff {...{ process, from, to }} />
+    </Dialog>
+  );
+}

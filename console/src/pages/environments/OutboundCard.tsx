@@ -1,0 +1,117 @@
+import { useState } from "react";
+import { request } from "@/api/client";
+import type { Schema } from "@/api/client";
+import { useRead } from "@/api/queries";
+import { ActionButton, ActionDialog, Card, Facts, Loaded, TextArea } from "@/ui";
+import { DialogButton } from "@/ui/DialogButton";
+
+type AllowList = Schema<"OutboundShape">;
+
+const ROUTE = "/environments/{environment}/outbound";
+const NEED = { permission: "environment.outbound" };
+const KINDS = [
+  { key: "hosts", label: "Hosts", hint: "Such as crm.example.com, *.example.com or 10.1.0.0/16." },
+  { key: "ports", label: "Ports", hint: "Such as 443 or 8000-8999. Empty allows all ports." },
+  { key: "file_roots", label: "Folders", hint: "Absolute paths on the nodes." },
+  { key: "secrets", label: "Node secrets", hint: "References such as env:SHOP_*." },
+  { key: "connectors", label: "Extension connectors", hint: "Their destinations are not checked." },
+] as const;
+
+export function OutboundCard({ environment }: { environment: string }) {
+  const query = useRead(ROUTE, { path: { environment } });
+  const list = query.data;
+  const actions = list && (
+    <>
+      {list.restricted && (
+        <ActionButton
+          small
+          isDestructive
+          need={NEED}
+          label="Remove list"
+          title={`Remove the allow list of ${environment}?`}
+          done="The allow list is removed."
+          run={(reason) => request("delete", ROUTE, { path: { environment }, reason })}
+        >
+          <p>Its connections can then use any host, port and file.</p>
+        </ActionButton>
+      )}
+      <DialogButton
+        small
+        need={NEED}
+        dialog={(onClose) => <OutboundDialog list={list} onClose={onClose} />}
+      >
+        {list.restricted ? "Edit list" : "Add a list"}
+      </DialogButton>
+    </>
+  );
+  return (
+    <Card title="Outbound allow list" actions={actions}>
+      <Loaded query={query}>
+        {(list) =>
+          list.restricted ? (
+            <Facts
+              items={Object.fromEntries(
+                KINDS.map(({ key, label }) => [
+                  label,
+                  list[key]?.length ? (
+                    <code key={key}>{list[key].join(", ")}</code>
+                  ) : key === "ports" ? (
+                    "All"
+                  ) : (
+                    "None"
+                  ),
+                ]),
+              )}
+            />
+          ) : (
+            <p>
+              There is no list, so this environment's connections may use any host, port and file.
+            </p>
+          )
+        }
+      </Loaded>
+    </Card>
+  );
+}
+
+function OutboundDialog({ list, onClose }: { list: AllowList; onClose: () => void }) {
+  const { environment } = list;
+  const [edits, setEdits] = useState<Record<string, string>>({});
+  const text = (key: (typeof KINDS)[number]["key"]) => edits[key] ?? list[key]?.join("\n") ?? "";
+  const body = Object.fromEntries(
+    KINDS.map(({ key }) => [
+      key,
+      text(key)
+        .split("\n")
+        .map((line) => line.trim())
+        .filter(Boolean),
+    ]),
+  );
+  return (
+    <ActionDialog
+      title={`Outbound allow list of ${environment}`}
+      size="wide"
+      label="Save"
+      done="The allow list is saved."
+      onClose={onClose}
+      run={(reason) => request("put", ROUTE, { path: { environment }, body, reason })}
+    >
+      <p>
+        Write one entry per line. Anything that is not listed is refused at once, also for deployed
+        processes, and the environment's triggers restart.
+      </p>
+      <div className="columns">
+        {KINDS.map(({ key, label, hint }) => (
+          <TextArea
+            key={key}
+            {...{ label, hint }}
+            className="mono"
+            rows={3}
+            value={text(key)}
+            onChange={(value) => setEdits({ ...edits, [key]: value })}
+          />
+        ))}
+      </div>
+    </ActionDialog>
+  );
+}

@@ -1,0 +1,86 @@
+import { useState } from "react";
+import { request } from "@/api/client";
+import { ActionDialog, Card, TextField } from "@/ui";
+import { DialogButton } from "@/ui/DialogButton";
+import { formatBytes, formatCount, formatDuration } from "@/ui/format";
+import { Gauge } from "@/ui/Gauge";
+import type { Environment } from "./stages";
+
+function quotasOf({ rate_per_ms }: Environment) {
+  const count = { format: formatCount, unit: 1, suffix: "" };
+  const period = formatDuration(rate_per_ms || 1000);
+  return [
+    { ...count, key: "running", label: "Running executions", hint: "Further executions wait." },
+    { ...count, key: "backlog", label: "Unfinished executions", hint: "" },
+    { ...count, key: "rate", label: `Submissions per ${period}`, hint: "" },
+    {
+      key: "storage_bytes",
+      label: "Stored data",
+      hint: "",
+      format: formatBytes,
+      unit: 1e6,
+      suffix: " (MB)",
+    },
+  ] as const;
+}
+
+export function QuotaCard(environment: Environment) {
+  const edit = (
+    <DialogButton
+      small
+      need={{ permission: "environment.set_quota" }}
+      dialog={(onClose) => <QuotaDialog {...environment} onClose={onClose} />}
+    >
+      Edit quotas
+    </DialogButton>
+  );
+  return (
+    <Card title="Usage and quotas" actions={edit}>
+      {quotasOf(environment).map(({ key, label, format }) => {
+        const [used, limit] = [environment.usage[key], environment.quota[key]];
+        // The server counts submissions only under a rate quota.
+        const unlimited = key === "rate" ? "No quota" : `${format(used)}, no quota`;
+        const text = limit ? `${format(used)} of ${format(limit)}` : unlimited;
+        return <Gauge key={key} {...{ label, text }} share={limit ? used / limit : undefined} />;
+      })}
+    </Card>
+  );
+}
+
+function QuotaDialog({ onClose, ...environment }: Environment & { onClose: () => void }) {
+  const [edits, setEdits] = useState<Record<string, string>>({});
+  const quotas = quotasOf(environment);
+  const save = (reason: string) => {
+    const changes = quotas
+      .filter(({ key }) => key in edits)
+      .map(({ key, unit }) => [key, Math.ceil(Number(edits[key]) * unit)] as const);
+    const period = "rate" in edits ? { rate_per_ms: environment.rate_per_ms || 1000 } : {};
+    return request("post", "/environments/{environment}/quota", {
+      path: { environment: environment.environment },
+      body: { ...Object.fromEntries(changes), ...period, reason },
+    });
+  };
+  return (
+    <ActionDialog
+      title={`Quotas of ${environment.environment}`}
+      label="Save"
+      done="The quotas are saved."
+      run={save}
+      onClose={onClose}
+    >
+      <p>Leave a field empty for no quota. Accepted work is never dropped.</p>
+      {quotas.map(({ key, label, hint, unit, suffix }) => (
+        <TextField
+          key={key}
+          label={label + suffix}
+          hint={`At the limit: ${hint.toLowerCase() || "submissions are refused."}`}
+          type="number"
+          min={0}
+          step={unit > 1 ? "any" : 1}
+          value={edits[key] ?? String(environment.quota[key] / unit || "")}
+          onChange={(value) => setEdits({ ...edits, [key]: value })}
+        />
+      ))}
+    </ActionDialog>
+  );
+}

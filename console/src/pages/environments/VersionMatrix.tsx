@@ -1,0 +1,184 @@
+import { ArrowRight, GitCompareArrows, Undo2, Workflow } from "lucide-react";
+import { useState } from "react";
+import { Link } from "wouter";
+import type { Schema } from "@/api/client";
+import { useAll } from "@/api/paging";
+import { Badge, Button, Card, Checkbox, DataTable, EmptyState, IconButton } from "@/ui";
+import { Loaded, TextField, Time, useUrlState } from "@/ui";
+import type { Column, Tone } from "@/ui";
+import { PromoteDialog, RollbackDialog } from "./ActivationDialogs";
+import { CompareDialog } from "./CompareDialog";
+import styles from "./environments.module.css";
+import { shortVersion } from "./stages";
+import type { Deployment, Environment } from "./stages";
+
+const TONES: Tone[] = ["accent", "warning", "success", "info", "danger"];
+
+interface Row {
+  process: string;
+  /** One entry for each environment, in the order of the columns. */
+  cells: (Deployment | undefined)[];
+  versions: string[];
+}
+
+/** A dialog keeps the row as it was when it opened, so that it deploys the version that it shows. */
+type Opened = { row: Row; kind: "promote" | "rollback" | "compare"; column: number };
+
+interface Props {
+  environments: Environment[];
+  requests: Schema<"ChangeSetShape">[];
+}
+
+function toRows(deployments: Deployment[], environments: Environment[]): Row[] {
+  const byName = new Map(deployments.map((each) => [`${each.environment}/${each.process}`, each]));
+  return [...new Set(deployments.map(({ process }) => process))].sort().map((process) => {
+    const cells = environments.map(({ environment }) => byName.get(`${environment}/${process}`));
+    return { process, cells, versions: [...new Set(cells.flatMap((cell) => cell?.version ?? []))] };
+  });
+}
+
+const differs = ({ versions, cells }: Row) => versions.length > 1 || cells.includes(undefined);
+
+export function VersionMatrix({ environments, requests }: Props) {
+  const deployments = useAll("/processes");
+  const [search, setSearch] = useUrlState("q");
+  const [only, setOnly] = useUrlState("only");
+  const [opened, setOpened] = useState<Opened>();
+  const columns: Column<Row>[] = [
+    { header: "Process", cell: (row) => <strong>{row.process}</strong> },
+    ...environments.map((_, column) => ({
+      header: `In ${environments[column]?.environment}`,
+      cell: (row: Row) => (
+        <Cell
+          {...{ row, column, environments, requests }}
+          open={(kind) => setOpened({ row, kind, column })}
+        />
+      ),
+    })),
+    {
+      header: "Comparison",
+      kind: "actions",
+      cell: (row) => (
+        <div className={`${styles.cell} row end`}>
+          <small data-tone={row.versions.length > 1 ? "warning" : undefined}>
+            {row.versions.length > 1
+              ? `${row.versions.length} versions`
+              : !differs(row) && "Same everywhere"}
+          </small>
+          <IconButton
+            small
+            icon={GitCompareArrows}
+            label={`Compare versions of ${row.process}`}
+            need={{ permission: "version.read", process: row.process, anywhere: true }}
+            onClick={() => setOpened({ row, kind: "compare", column: 0 })}
+          />
+        </div>
+      ),
+    },
+  ];
+  const close = () => setOpened(undefined);
+  const chosen = opened?.row.cells[opened.column];
+  const active = opened?.row.cells.filter((cell) => cell !== undefined) ?? [];
+  return (
+    <>
+      <div className="filters">
+        <TextField
+          label="Search processes"
+          hideLabel
+          type="search"
+          placeholder="Search processes"
+          value={search}
+          onChange={setSearch}
+        />
+        <Checkbox
+          label="Only differences"
+          checked={Boolean(only)}
+          onChange={(checked) => setOnly(checked ? "differences" : "")}
+        />
+      </div>
+      <Card flush>
+        <Loaded query={deployments}>
+          {(items) => (
+            <DataTable
+              label="Versions by environment"
+              rows={toRows(items, environments).filter(
+                (row) => row.process.includes(search.toLowerCase()) && (!only || differs(row)),
+              )}
+              rowKey={(row) => row.process}
+              columns={columns}
+              empty={
+                <EmptyState icon={Workflow} title="No processes to show">
+                  Each deployed process appears here with its version in every environment, unless a
+                  filter hides it.
+                </EmptyState>
+              }
+            />
+          )}
+        </Loaded>
+      </Card>
+      {opened?.kind === "compare" && (
+        <CompareDialog process={opened.row.process} active={active} onClose={close} />
+      )}
+      {opened?.kind === "promote" && chosen && (
+        <PromoteDialog source={chosen} {...{ active, environments }} onClose={close} />
+      )}
+      {opened?.kind === "rollback" && chosen && (
+        <RollbackDialog deployment={chosen} environments={environments} onClose={close} />
+      )}
+    </>
+  );
+}
+
+function Cell(props: Props & { row: Row; column: number; open: (kind: Opened["kind"]) => void }) {
+  const { row, column, environments, requests, open } = props;
+  const { process, cells, versions } = row;
+  const deployment = cells[column];
+  const environment = environments[column]?.environment;
+  const pending = requests.find(
+    (each) =>
+      each.environment === environment &&
+      each.status === "pending" &&
+      each.processes.some((change) => change.process === process),
+  );
+  const request = pending && (
+    <Link href={`/environments/changes/${pending.id}`}>
+      <Badge tone="warning">Awaits approval</Badge>
+    </Link>
+  );
+  if (!deployment) return request ?? <span className="muted">Not deployed</span>;
+  const { version } = deployment;
+  const next = environments.find((_, index) => index > column && cells[index]?.version !== version);
+  return (
+    <div className={styles.cell}>
+      <Link href={`/processes/${environment}/${process}`}>
+        <Badge tone={versions.length > 1 ? TONES[versions.indexOf(version) % 5] : "neutral"}>
+          <span className="mono">{shortVersion(version)}</span>
+        </Badge>
+      </Link>
+      <small>
+        <Time ms={deployment.activated_at_ms} />
+      </small>
+      {next && (
+        <Button
+          small
+          icon={ArrowRight}
+          aria-label={`Promote ${process} from ${environment}`}
+          need={{ permission: "process.promote", process, anywhere: true }}
+          onClick={() => open("promote")}
+        >
+          Promote
+        </Button>
+      )}
+      {deployment.former.length > 0 && (
+        <IconButton
+          small
+          icon={Undo2}
+          label={`Roll back ${process} in ${environment}`}
+          need={{ permission: "process.rollback", environment, process }}
+          onClick={() => open("rollback")}
+        />
+      )}
+      {request}
+    </div>
+  );
+}

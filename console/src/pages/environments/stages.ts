@@ -1,0 +1,27 @@
+import type { Schema } from "@/api/client";
+
+export type Environment = Schema<"EnvironmentShape">;
+export type Deployment = Schema<"DeploymentShape">;
+
+const STAGES = [/^(dev|local|sandbox)/, /^(test|qa|int)/, /^(stag|uat|pre)/, /^(prod|live)/];
+
+/** Order environments as versions usually move through them. Unknown names precede production. */
+export function byStage(environments: readonly Environment[]): Environment[] {
+  const stage = ({ environment }: Environment) => {
+    const index = STAGES.findIndex((pattern) => pattern.test(environment));
+    return index < 0 ? 2 : index;
+  };
+  return [...environments].sort((a, b) => stage(a) - stage(b));
+}
+
+export function shortVersion(version: string): string {
+  return version.slice(0, 8);
+}
+
+/** The conditions of a promotion rule. */
+export const CONDITIONS: Record<string, { label: string; meaning: string }> = {
+  approval: { label: "Approval", meaning: "A second user approves each deployment" },
+  tests: { label: "Tests", meaning: "Each new version has test cases, and they pass" },
+  lint: { label: "Lint", meaning: "Each new version has no lint warnings" },
+  owner: { label: "Owner", meaning: "Each new version names an owner" },
+};
