@@ -66,7 +66,7 @@ _OPERATOR: Final = _permissions(
 _AUTHOR: Final = _permissions(
     connection="use test", process="apply plan export delete plan_delete", promotion="withdraw"
 )
-_DESIGNER: Final = _permissions(process="design dry_run log_level")
+_DESIGNER: Final = _permissions(draft="list read create save delete", process="design dry_run log_level")
 _DEPLOYER: Final = _permissions(
     credential="set delete",
     process="promote rollback",
@@ -99,7 +99,7 @@ BUILT_IN_ROLES: Final[Mapping[str, Role]] = {
         _role(
             "designer",
             _VIEWER | _LAUNCHER | _AUTHOR | _DESIGNER,
-            "Apply, delete, dry-run and run processes.",
+            "Draft, apply, delete, dry-run and run processes.",
         ),
         _role(
             "deployer",

@@ -13,7 +13,7 @@ import orjson
 
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.design import catalog, evaluation, file_preview, linting
+from molecule.design import catalog, draft_runs, evaluation, execution_cases, file_preview, linting
 from molecule.design.task_input import TaskInput
 from molecule.model.design_tasks import Task
 from molecule.model.encoding import lossless_json
@@ -29,6 +29,9 @@ _QUICK: Final[_Handlers] = {
 }
 _SLOW: Final[_Handlers] = {
     Task.PREVIEW_FILE: file_preview.preview,
+    Task.RUN_DRAFT: draft_runs.run,
+    Task.TEST_DRAFT: draft_runs.run_tests,
+    Task.BUILD_TEST_CASE: execution_cases.build,
 }
 _QUICK_THREAD: Final = ThreadPoolExecutor(1, thread_name_prefix="design-quick")
 _SLOW_THREAD: Final = ThreadPoolExecutor(1, thread_name_prefix="design-slow")

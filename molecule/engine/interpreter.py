@@ -49,7 +49,7 @@ from molecule.engine.state.frames import (
     Try,
     walk,
 )
-from molecule.engine.state.run_state import ExecutionFacts, Run
+from molecule.engine.state.run_state import ExecutionFacts, Run, StepObserver
 from molecule.engine.state.stream_frame import Streamed
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import invariant
@@ -68,8 +68,9 @@ class Interpreter:
     It is mutable, and returns no more instructions after `Finish`.
     """
 
-    def __init__(self, process: RunnableProcess, facts: ExecutionFacts, limits: Limits) -> None:
+    def __init__(self, process: RunnableProcess, facts: ExecutionFacts, limits: Limits, observer: StepObserver | None = None) -> None:
         self._run = Run(process, facts, limits)
+        self._run.observer = observer
         self._committer = Committer()
 
     @property

@@ -10,3 +10,6 @@ class Task(StrEnum):
     LINT = "lint"
     EVALUATE = "evaluate"
     PREVIEW_FILE = "preview_file"
+    RUN_DRAFT = "run_draft"
+    TEST_DRAFT = "test_draft"
+    BUILD_TEST_CASE = "build_test_case"

@@ -350,15 +350,14 @@ def _values(step: StepNode, answer: Any) -> tuple[Any, ...]:
 
 def missing_answer_message(item: PerformRequest, problem: str) -> str:
     """Return an error message that states the problem and shows the answers to add."""
-    step = item.step
-    over_http = _over_http(step)
-    if step.config.in_verify and over_http:
-        shown = "{done: {status: 200}, not_done: {status: 404}}"
-    elif step.config.in_verify:
-        shown = "{done: [{count: 1}], not_done: [{count: 0}]}"
-    elif over_http:
-        shown = "[{status: 200, body: {name: value}}]"
-    else:
-        shown = "[[{name: value}]]"
-    snippet = f"  answers:\n    {step.id}: {shown}"
+    snippet = f"  answers:\n    {item.step.id}: {example_answers(item.step)}"
     return f"{problem}, and the test case has no answer for it; add\n{snippet}"
+
+
+def example_answers(step: StepNode) -> str:
+    """Return an example of a step's entry in `answers`, in YAML."""
+    if step.config.in_verify and _over_http(step):
+        return "{done: {status: 200}, not_done: {status: 404}}"
+    if step.config.in_verify:
+        return "{done: [{count: 1}], not_done: [{count: 0}]}"
+    return "[{status: 200, body: {name: value}}]" if _over_http(step) else "[[{name: value}]]"

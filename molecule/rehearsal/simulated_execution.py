@@ -9,7 +9,7 @@ Invariant: a new attempt knows only what was committed.
 import asyncio
 import heapq
 from collections import deque
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Final, assert_never
 
 from molecule.component.contract import CallContext
@@ -44,7 +44,7 @@ from molecule.engine.protocol.instructions import (
     StartTimer,
     StepNote,
 )
-from molecule.engine.state.run_state import ExecutionFacts
+from molecule.engine.state.run_state import ExecutionFacts, StepObserver
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding import payload
@@ -120,7 +120,9 @@ class SimulatedExecution:
         *,
         world: Surroundings,
         crash: Crash | None = None,
+        observer: StepObserver | None = None,
     ) -> None:
+        self._observer = observer
         self._process, self._limits, self._crash = process, limits, crash
         self._began_ms = self._now_ms = case.at_ms
         properties = {TRIGGER_PROPERTY: case.trigger} if case.trigger is not None else {}
@@ -169,6 +171,11 @@ class SimulatedExecution:
             if finish.state is not ExecutionState.WAITING or not self._wait(finish):
                 return self._result(finish)
         raise EndlessExecution(f"the execution has not finished after {_ATTEMPTS_MAX} attempts")
+
+    def result_so_far(self, state: str) -> RunResult:
+        """Return the effects and dead letters of an execution that an exception interrupted."""
+        waiting = Finish(ExecutionState.WAITING, (), None, (), (), ())
+        return replace(self._result(waiting), state=state)
 
     def _now_s(self) -> float:
         return self._now_ms / 1_000
@@ -225,7 +232,7 @@ class SimulatedExecution:
 
     async def _attempt(self) -> Finish:
         facts = ExecutionFacts(EXECUTION_ID, EXECUTION_ID, self._began_ms, _SEED, _SETTLE_MS)
-        interpreter = Interpreter(self._process, facts, self._limits)
+        interpreter = Interpreter(self._process, facts, self._limits, self._observer)
         self._waiting.clear()
         self._timers.clear()
         event: Event = self._started()

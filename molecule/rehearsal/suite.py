@@ -4,7 +4,7 @@ Invariant: if the repository has a validation error, nothing runs, just as nothi
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from molecule.component.registry import Registry
@@ -26,7 +26,7 @@ from molecule.rehearsal import expectation
 from molecule.rehearsal.case_files import Case, Crash, display_name, read_cases, steps_by_name
 from molecule.rehearsal.mock_targets import MissingAnswer, Responses
 from molecule.rehearsal.simulated_execution import EndlessExecution, RunResult, SimulatedExecution
-from molecule.rehearsal.simulation_dependencies import for_test_case
+from molecule.rehearsal.simulation_dependencies import InlineExecutor, LocalExecutor, for_test_case
 
 _VERSION: Final = VersionId("rehearsed")
 _ENVIRONMENT: Final = "test"
@@ -74,7 +74,7 @@ async def run(
     results = []
     for case in cases:
         if only in ("", case.name, case.process):
-            runner = _CaseRunner(repository, case, limits)
+            runner = CaseRunner(repository, case, limits)
             results.append(await runner.result(crash_everywhere=crash_everywhere))
     return Report(results=tuple(results), untried=_untried(repository, cases))
 
@@ -89,12 +89,16 @@ def _untried(repository: ParsedRepository, cases: tuple[Case, ...]) -> tuple[str
 
 
 @dataclass(frozen=True, slots=True)
-class _CaseRunner:
+class CaseRunner:
+    """Runs one test case."""
+
     repository: ParsedRepository
     case: Case
     limits: Limits
+    local: LocalExecutor = field(default_factory=InlineExecutor)
 
     async def result(self, *, crash_everywhere: bool) -> Result:
+        """Run the test case, and compare the outcome with its expectations."""
         case = self.case
         outcome = await self._run_once(case.crash)
         if isinstance(outcome, str):
@@ -139,7 +143,8 @@ class _CaseRunner:
         self, crash: Crash | None, before: Responses = _NO_RESPONSES
     ) -> RunResult | str:
         """Run the test case once, and return its result or a message if it could not finish."""
-        world, process = for_test_case(self.case, _ENVIRONMENT, before), self._process()
+        world = replace(for_test_case(self.case, _ENVIRONMENT, before), local=self.local)
+        process = self._process()
         rehearsal = SimulatedExecution(process, self.case, self.limits, world=world, crash=crash)
         try:
             self._check_listener_schema(process)
@@ -172,18 +177,23 @@ class _CaseRunner:
         return self.repository.definitions[self.case.process]
 
     def _process(self) -> RunnableProcess:
-        definition = self._definition
         environment = Environment(_ENVIRONMENT, self.case.values)
-        admission = ProcessStamper(
-            definition.options,
-            environment,
-            definition.name,
-            _VERSION,
-            self.limits,
-            definition.trigger.component,
-        )
-        tables: dict[str, Any] = {name: self.repository.tables[name] for name in definition.tables}
-        return RunnableProcess(definition, _VERSION, environment, {}, tables, admission)
+        return without_connections(self.repository, self._definition, environment, self.limits)
+
+
+def without_connections(
+    repository: ParsedRepository,
+    definition: ProcessDefinition,
+    environment: Environment,
+    limits: Limits,
+) -> RunnableProcess:
+    """Return a process that can run only against mocks."""
+    trigger = definition.trigger.component
+    admission = ProcessStamper(
+        definition.options, environment, definition.name, _VERSION, limits, trigger
+    )
+    tables: dict[str, Any] = {name: repository.tables[name] for name in definition.tables}
+    return RunnableProcess(definition, _VERSION, environment, {}, tables, admission)
 
 
 def _describe_crash(crash: Crash, steps: Mapping[str, StepNode]) -> str:

@@ -1,4 +1,4 @@
-"""Serve what an editor needs as the user types. These routes change nothing."""
+"""Serve what an editor needs to check and try undeployed text. These routes change nothing."""
 
 import base64
 from typing import Final, TypeVar
@@ -16,11 +16,13 @@ from molecule.api.design.editing_models import (
     LintResult,
     PreviewBody,
 )
+from molecule.api.design.run_models import DraftRun, DraftRunBody, DraftTests, ExecutionTestCase
 from molecule.api.http import bodies, query_parameters
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.disconnect import cancel_on_disconnect
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.routes import repository_files
+from molecule.api.routes.processes import ProcessText
 from molecule.model.access_operations import design
 from molecule.model.access_operations.design import TaskArguments
 from molecule.model.errors import InvalidInput
@@ -38,7 +40,7 @@ async def read_body(api: ApiContext, request: Request, model: type[_BodyT]) -> _
 
 
 def router(api: ApiContext) -> APIRouter:
-    """Build the router for components, lint, expressions and file previews."""
+    """Build the router for components, lint, expressions, file previews and draft runs."""
     routes = APIRouter(tags=["design"])
 
     async def run_task(
@@ -83,5 +85,25 @@ def router(api: ApiContext) -> APIRouter:
         options = body.model_dump(exclude={"base64"}, exclude_none=True)
         arguments = TaskArguments(environment="", options=options)
         return await api.act(request, design.PREVIEW_FILE, "", arguments, files={"file": content})
+
+    @routes.post(
+        "/draft-runs", **response_docs(DraftRun), openapi_extra=request_body_docs(DraftRunBody)
+    )
+    async def run_draft(request: Request) -> Response:
+        """Run undeployed text with pinned responses. Nothing is read, sent or stored."""
+        body = await read_body(api, request, DraftRunBody)
+        return await run_task(request, design.RUN_DRAFT, body)
+
+    @routes.post(
+        "/draft-runs/tests", **response_docs(DraftTests), openapi_extra=request_body_docs(FilesBody)
+    )
+    async def test_draft(request: Request) -> Response:
+        """Run the test cases in the files under `tests/`."""
+        return await run_task(request, design.TEST_DRAFT, await read_body(api, request, FilesBody))
+
+    @routes.get("/executions/{execution}/test-case", **response_docs(ExecutionTestCase))
+    async def get_test_case(request: Request, execution: ProcessText) -> Response:
+        """Build a test case from a finished execution's input and its failure, if it failed."""
+        return await api.read(request, design.GET_TEST_CASE, name=execution)
 
     return routes

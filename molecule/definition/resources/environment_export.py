@@ -20,7 +20,7 @@ def format_environment(settings: Mapping[str, Any]) -> str:
     if settings.get("routes"):
         parts["routes"] = {name: route["written"] for name, route in settings["routes"].items()}
     text: str = yaml.dump(
-        parts, Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=math.inf
+        parts, Dumper=PortableDumper, sort_keys=False, allow_unicode=True, width=math.inf
     )
     if settings["triggers"]:
         text += "triggers:\n"
@@ -29,7 +29,7 @@ def format_environment(settings: Mapping[str, Any]) -> str:
     return text
 
 
-class _Dumper(yaml.SafeDumper):
+class PortableDumper(yaml.SafeDumper):
     """Quotes every string that another YAML version could read as a different type."""
 
     def ignore_aliases(self, data: Any) -> bool:  # noqa: ARG002 - the library's signature
@@ -42,4 +42,4 @@ def _represent_string(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
     return dumper.represent_scalar("tag:yaml.org,2002:str", text, style=style)
 
 
-_Dumper.add_representer(str, _represent_string)
+PortableDumper.add_representer(str, _represent_string)

@@ -57,6 +57,8 @@ def advance(run: Run, sequence: Sequence) -> None:
     if detached_branches.must_wait_for_detached(run, sequence):
         return
     node = sequence.steps[sequence.index]
+    if run.observer is not None:
+        run.observer.step_started(node, sequence.documents)
     if node.kind == "operation":
         if node.spec.per == "list" and (failure := whole_lists.join(sequence, node)) is not None:
             run.fail_step(sequence, failure)

@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
-from typing import Any
+from typing import Protocol, Any
 
 from molecule.component.http_answer import Answer
 from molecule.config import Limits
@@ -118,6 +118,18 @@ class Progress:
     committed: int = 0
 
 
+class StepObserver(Protocol):
+    """Watches the documents that pass through steps, in a simulated execution."""
+
+    def step_started(self, step: StepNode, documents: Iterable[Document]) -> None:
+        """Receive the documents that have reached a step."""
+        ...
+
+    def step_completed(self, step: StepNode, documents: Iterable[Document]) -> None:
+        """Receive the documents that continue after a step."""
+        ...
+
+
 class Run:
     """The mutable state of one execution while it is interpreted."""
 
@@ -127,6 +139,7 @@ class Run:
     """
     may_repeat = False
     """Whether an earlier owner may have sent requests after its last checkpoint."""
+    observer: StepObserver | None = None
 
     def __init__(self, process: RunnableProcess, facts: ExecutionFacts, limits: Limits) -> None:
         self.process = process
@@ -274,6 +287,8 @@ class Run:
 
     def complete(self, sequence: Sequence, documents: DocumentList) -> None:
         """Complete the sequence's current step with `documents` as its output."""
+        if self.observer is not None:
+            self.observer.step_completed(sequence.steps[sequence.index], documents)
         sequence.documents = documents
         sequence.index += 1
         sequence.inner = None

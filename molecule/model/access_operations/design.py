@@ -35,3 +35,40 @@ LIST_COMPONENTS = ReadOperation("components", needs_worker=True, permission=SIGN
 LINT = _task("lint")
 EVALUATE = _task("evaluate")
 PREVIEW_FILE = _task("preview_file")
+RUN_DRAFT = _task("run_draft")
+TEST_DRAFT = _task("test_draft")
+# The handler also requires `payload.read`, because a test case consists of payloads.
+GET_TEST_CASE = ReadOperation(
+    "test_case", needs_worker=True, permission=DESIGN, scope=Scope.EXECUTION, redact=False
+)
+
+
+class DraftArguments(TypedDict, total=False):
+    """The fields of a draft to set. Its files are sent as the action's files."""
+
+    environment: str
+    process: str
+    base_version: str
+    sample_data: dict[str, Any]
+    revision: int
+
+
+def _draft_action(verb: str, *, idempotent: bool) -> ActionOperation[DraftArguments]:
+    return ActionOperation(
+        f"{verb}_draft",
+        DraftArguments,
+        idempotent=idempotent,
+        permission=f"draft.{verb}",
+        scope=Scope.FILTERED,
+        redact=False,
+    )
+
+
+LIST_DRAFTS = ReadOperation(
+    "drafts", whole_list=True, permission="draft.list", scope=Scope.FILTERED, redact=False
+)
+# The handler withholds test cases and sample data from a caller without `payload.read`.
+GET_DRAFT = ReadOperation("draft", permission="draft.read", scope=Scope.FILTERED, redact=False)
+CREATE_DRAFT = _draft_action("create", idempotent=False)
+SAVE_DRAFT = _draft_action("save", idempotent=True)
+DELETE_DRAFT = _draft_action("delete", idempotent=True)

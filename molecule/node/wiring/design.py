@@ -3,16 +3,38 @@
 from collections.abc import Callable
 
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.node.access.record_store import RecordStore
+from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.design.components import ComponentQueries
+from molecule.node.design.draft_store import DraftStore
+from molecule.node.design.drafts import DraftHandlers
 from molecule.node.design.editing import EditingActions
+from molecule.node.design.execution_cases import ExecutionCaseQueries
 from molecule.node.design.worker_tasks import WorkerTasks
+from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.queries.deployed_files import DeployedFiles
+from molecule.node.queries.executions import ExecutionQueries
+from molecule.node.queries.source_files import SourceQueries
 from molecule.node.submission.submitter import AskWorker
+from molecule.storage.state_store import StateStore
 
 
 def build_design_handlers(
-    *, state: Callable[[], ClusterState], ask_worker: AskWorker, deployed: DeployedFiles
+    *,
+    state: Callable[[], ClusterState],
+    ask_worker: AskWorker,
+    sources: SourceQueries,
+    deployed: DeployedFiles,
+    records: RecordStore,
+    store: StateStore,
+    payloads: PayloadStore,
 ) -> tuple[object, ...]:
     """Return the owners of the design API's read and action handlers."""
     tasks = WorkerTasks(ask_worker)
-    return (ComponentQueries(tasks, state), EditingActions(tasks, deployed))
+    executions = ExecutionQueries(state=state, store=store, page_size_max=1)
+    return (
+        ComponentQueries(tasks, state),
+        EditingActions(tasks, deployed),
+        DraftHandlers(DraftStore(records, state), wall_ms),
+        ExecutionCaseQueries(state, executions, sources, store, payloads, tasks),
+    )

@@ -4,6 +4,7 @@ from molecule.model.operation_scopes import Scope
 from molecule.node.access import authorizer
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.change_sets import CHANGE_SETS
+from molecule.node.access.draft_records import DRAFTS
 from molecule.node.access.resource_locator import ResourceLocator
 
 
@@ -22,6 +23,9 @@ async def environment_of(locator: ResourceLocator, call: ApiCall) -> str:
             return str(call.arguments.get("filter", {}).get("environment", ""))
         case _ if call.operation.permission.startswith("environment."):
             return first
+        case _ if call.operation.permission.startswith("draft.") and call.name:
+            record = locator.state().access.get(DRAFTS.name, call.name)
+            return DRAFTS.decode(record).environment if record else ""
         case _ if call.operation.permission.startswith("promotion."):
             record = locator.state().access.get(CHANGE_SETS.name, call.name)
             return CHANGE_SETS.decode(record).content.environment if record else ""

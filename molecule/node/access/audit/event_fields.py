@@ -38,6 +38,9 @@ _READ_ONLY_ACTIONS: Final = frozenset(
         design.LINT,
         design.EVALUATE,
         design.PREVIEW_FILE,
+        design.RUN_DRAFT,
+        design.TEST_DRAFT,
+        design.SAVE_DRAFT,  # Autosave would flood the log. A draft records who saved it last.
     )
 )
 _ACTIONS_WITH_PLAN: Final = (

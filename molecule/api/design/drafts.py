@@ -1,0 +1,145 @@
+"""Serve `/drafts`: processes that are being edited and are not deployed."""
+
+from typing import Annotated, Any, Final, cast
+
+from fastapi import APIRouter, Request
+from pydantic import Field
+from starlette.responses import Response
+
+from molecule.api.design.base_models import Body, Shape
+from molecule.api.design.editing import read_body
+from molecule.api.design.editing_models import EnvironmentName
+from molecule.api.http import query_parameters
+from molecule.api.http.api_context import ApiContext
+from molecule.api.http.openapi import request_body_docs, response_docs
+from molecule.api.http.query_parameters import FRESH, PAGE, Parameter, parameter_docs
+from molecule.api.routes import repository_files
+from molecule.api.routes.processes import ProcessText
+from molecule.model.access_operations import design
+from molecule.model.access_operations.design import DraftArguments
+from molecule.model.errors import InvalidInput
+from molecule.model.operations import ActionOperation
+
+_LIST: Final = (
+    Parameter("environment", "Only the drafts for this environment."),
+    Parameter("process", "Only the drafts of this process."),
+    *PAGE,
+)
+_SHOW: Final = (FRESH,)
+_DELETE: Final = (Parameter("revision", "Delete the draft only if this is its revision."),)
+
+_Process = Annotated[str, Field(pattern=r"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$")]
+_Version = Annotated[str, Field(pattern=r"^([0-9a-f]{64})?$")]
+_Files = Annotated[dict[str, str], Field(min_length=1)]
+
+
+class NewDraftBody(Body):
+    """A new draft. Its environment need not exist yet."""
+
+    environment: EnvironmentName = Field(min_length=1)
+    process: _Process
+    files: _Files = Field(description="Text by path, as for `apply`. It need not be valid.")
+    base_version: _Version = Field("", description="The deployed version that it starts from.")
+    sample_data: dict[str, Any] | None = Field(
+        None, description="Any JSON for the editor, such as samples and pinned responses."
+    )
+
+
+class SaveDraftBody(Body):
+    """The fields of a draft to replace. `files` replaces all of its files."""
+
+    revision: int = Field(ge=1, description="The revision that was edited.")
+    files: _Files | None = None
+    sample_data: dict[str, Any] | None = None
+    process: _Process | None = None
+    base_version: _Version | None = None
+
+
+class DraftHead(Shape):
+    """A draft without its content. `base_version` is empty for a new process."""
+
+    id: str
+    environment: str
+    process: str
+    base_version: str
+    revision: int
+    created_by: str
+    created_at_ms: int
+    saved_by: str
+    saved_at_ms: int
+
+
+class DraftPage(Shape):
+    """Drafts, most recently saved first."""
+
+    items: list[DraftHead]
+    next: str | None
+
+
+class DraftShape(DraftHead):
+    """A draft with its content."""
+
+    files: dict[str, str]
+    test_files: list[str] = Field(description="The paths in `files` that hold test cases.")
+    sample_data: dict[str, Any]
+    payloads_withheld: bool = Field(
+        description="True without `payload.read`. Test cases and sample data are then left out, "
+        "and saving keeps them."
+    )
+
+
+def router(api: ApiContext) -> APIRouter:
+    """Build the router for drafts."""
+    routes = APIRouter(tags=["design"])
+
+    async def write(
+        request: Request,
+        operation: ActionOperation[DraftArguments],
+        name: str,
+        body: NewDraftBody | SaveDraftBody,
+    ) -> Response:
+        files = repository_files.decode(body.files or {}, limits=api.limits)
+        arguments = cast("DraftArguments", body.model_dump(exclude={"files"}, exclude_none=True))
+        return await api.act(request, operation, name, arguments, files=files)
+
+    @routes.get("/drafts", **response_docs(DraftPage), openapi_extra=parameter_docs(_LIST))
+    async def list_drafts(request: Request) -> Response:
+        """List the drafts that the caller may see."""
+        return await api.read(request, design.LIST_DRAFTS, query=_LIST)
+
+    @routes.post(
+        "/drafts", **response_docs(DraftHead), openapi_extra=request_body_docs(NewDraftBody)
+    )
+    async def create_draft(request: Request) -> Response:
+        """Create a draft."""
+        body = await read_body(api, request, NewDraftBody)
+        return await write(request, design.CREATE_DRAFT, "", body)
+
+    @routes.get("/drafts/{draft}", **response_docs(DraftShape), openapi_extra=parameter_docs(_SHOW))
+    async def get_draft(request: Request, draft: ProcessText) -> Response:
+        """Get a draft. Reading its test cases or sample data is audited."""
+        return await api.read(request, design.GET_DRAFT, name=draft, query=_SHOW)
+
+    @routes.put(
+        "/drafts/{draft}",
+        **response_docs(DraftHead),
+        openapi_extra=request_body_docs(SaveDraftBody),
+    )
+    async def save_draft(request: Request, draft: ProcessText) -> Response:
+        """Save a draft. If it has a newer revision, the 409 has `revision` and `saved_by`."""
+        body = await read_body(api, request, SaveDraftBody)
+        return await write(request, design.SAVE_DRAFT, draft, body)
+
+    @routes.delete(
+        "/drafts/{draft}", **response_docs(DraftHead), openapi_extra=parameter_docs(_DELETE)
+    )
+    async def delete_draft(request: Request, draft: ProcessText) -> Response:
+        """Delete a draft."""
+        arguments = DraftArguments()
+        if revision := query_parameters.validate(request, _DELETE, limits=api.limits).get("revision"):
+            if not revision.isdecimal() or len(revision) > 15:
+                raise InvalidInput("revision must be a whole number", field="revision")
+            arguments["revision"] = int(revision)
+        return await api.act(request, design.DELETE_DRAFT, draft, arguments)
+
+    return routes

@@ -1,0 +1,156 @@
+"""Define the request and response models for draft runs and test cases."""
+
+from typing import Any, Literal
+
+from pydantic import Field
+
+from molecule.api.design.base_models import Shape
+from molecule.api.design.editing_models import FilesBody, FindingShape
+
+
+class DraftRunBody(FilesBody):
+    """A process to run, its input, and the responses that replace calls to other systems."""
+
+    process: str | None = Field(None, description="Needed only if the files hold several.")
+    documents: list[Any] | None = Field(
+        None, max_length=1_000, description="The input. The default is as in test cases."
+    )
+    answers: dict[str, Any] | None = Field(
+        None, description="Pinned responses by step ID or path, as in test cases."
+    )
+    until: str | None = Field(
+        None, description="Stop when the step with this ID or path first completes."
+    )
+    trigger: Any = Field(None, description="The value of `$trigger`.")
+    values: dict[str, Any] | None = Field(None, description="Overrides of `$environment.values`.")
+    signals: list[dict[str, Any]] | None = Field(None, description="Signals for `await` steps.")
+    tables: dict[str, dict[str, Any]] | None = Field(None, description="Rows of key tables.")
+    at: str | int | None = Field(None, description="The simulated time. The default is now.")
+
+
+class RunError(Shape):
+    """An error, and the path of the step in which it occurred, which may be empty."""
+
+    code: str
+    message: str
+    step: str
+
+
+class RunDeadLetter(RunError):
+    """A document that would become a dead letter."""
+
+    document: Any
+
+
+class MissingResponse(Shape):
+    """A step that has no usable pinned response. `example` is a valid `answers[step]`."""
+
+    step: str
+    message: str
+    example: Any
+
+
+class RunEffect(Shape):
+    """A request that would be sent. `key` is the key of a queue item or table row."""
+
+    step: str
+    effect: Literal["idempotent", "once"]
+    target: str
+    key: str
+    sent: Any
+
+
+class RunDocument(Shape):
+    """A document. Bytes are shown as text."""
+
+    value: Any
+    properties: dict[str, Any]
+
+
+class RunSample(Shape):
+    """Up to 10 documents, and the number of all of them."""
+
+    documents: list[RunDocument]
+    total: int
+
+
+class RunStep(Shape):
+    """The documents that reached a step, and those that continued after it."""
+
+    completed: bool
+    input: RunSample
+    output: RunSample
+
+
+class RunAnswer(Shape):
+    """The response that the process would give to its HTTP caller."""
+
+    status: int
+    headers: dict[str, str]
+    body: Any
+
+
+class DraftRun(Shape):
+    """The outcome of a draft run."""
+
+    state: Literal[
+        "COMPLETED", "FAILED", "WAITING", "IN_DOUBT", "STOPPED", "NEEDS_RESPONSE", "INVALID"
+    ] = Field(
+        description="STOPPED: `until` was reached. NEEDS_RESPONSE: see `missing_response`. "
+        "INVALID: nothing ran; see `findings`, whose `file` is empty for a field of the request."
+    )
+    reason: str = Field(description="Why the execution would wait.")
+    findings: list[FindingShape]
+    error: RunError | None
+    missing_response: MissingResponse | None
+    result: list[Any] = Field(description="The values of the output documents.")
+    effects: list[RunEffect]
+    dead_letters: list[RunDeadLetter]
+    truncated: bool = Field(description="Whether a list was cut at 100 items or for its size.")
+    answer: RunAnswer | None
+    assumed: list[str] = Field(description="Approval steps that got their first choice.")
+    steps: dict[str, RunStep] = Field(description="The steps that were reached, by path.")
+
+
+class DraftTestResult(Shape):
+    """The result of one test case."""
+
+    name: str
+    file: str
+    line: int
+    passed: bool
+    problems: list[str]
+
+
+class DraftTests(Shape):
+    """The results of a draft's test cases. If there are `findings`, none was run."""
+
+    findings: list[FindingShape]
+    cases: list[DraftTestResult]
+
+
+class TestCaseShape(Shape):
+    """One item of `cases` in a test file."""
+
+    name: str
+    input: list[Any]
+    trigger: Any = None
+    values: dict[str, Any] | None = None
+    at: str
+    answers: dict[str, Any] | None = None
+    expect: dict[str, str]
+
+
+class ExecutionTestCase(Shape):
+    """A test case that expects the execution's own outcome."""
+
+    environment: str
+    process: str
+    version: str
+    file: str = Field(description="The usual path of the process's test file.")
+    text: str = Field(description="A whole test file with only this case.")
+    case: TestCaseShape
+    assumed: list[str] = Field(
+        description="The steps whose `answers` are examples, because responses are not recorded."
+    )
+    reproduces: bool = Field(description="Whether the case passes on the execution's version.")

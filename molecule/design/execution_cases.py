@@ -1,0 +1,144 @@
+"""Turn a finished execution into a test case.
+
+The cluster records no responses, only the final error. The case is therefore run once, to find the
+steps that need a response and to see whether it ends as the execution did.
+"""
+
+import asyncio
+import contextlib
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import Any
+
+import orjson
+import yaml
+
+from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.definition import package
+from molecule.definition.process.model import StepNode
+from molecule.definition.resources.build_results import Environment, ParsedRepository
+from molecule.definition.resources.environment_export import PortableDumper
+from molecule.design import simulation
+from molecule.design.task_input import TaskInput
+from molecule.model.document import Document, Stored
+from molecule.model.effect import ErrorClass
+from molecule.model.encoding import payload
+from molecule.model.errors import InvalidInput, StepError
+from molecule.model.naming.ids import ProcessName
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.rehearsal import case_files, expectation, suite
+from molecule.rehearsal.mock_targets import MissingAnswer, readable
+from molecule.rehearsal.simulated_execution import EndlessExecution
+from molecule.rehearsal.simulation_dependencies import LocalExecutor
+
+
+def build(task: TaskInput) -> dict[str, Any]:
+    """Return the case as data and as a file. The task's files are `package` and `input`."""
+    execution = task.arguments["execution"]
+    process = execution["process"]
+    sources: Mapping[str, str] = package.contents(task.files["package"])["files"]
+    files = {path: text.encode() for path, text in sources.items()}
+    repository = package.read(files, task.registry, task.limits)
+    steps = case_files.steps_by_name(repository.definitions[process])
+    values = {
+        name: value
+        for name, value in task.arguments["values"].items()
+        if any("$environment" in text and name in text for text in sources.values())
+    }
+    case = _case(execution, payload.decode_documents(task.files["input"]), values, steps)
+    trial = _Trial(task, repository, process, case)
+    assumed, reproduces = simulation.run_on_own_loop(trial.run)
+    names = {case_files.display_name(step.path, steps): step for step in assumed}
+    case["answers"] |= {name: simulation.example_answer(step) for name, step in names.items()}
+    if not case["answers"]:
+        del case["answers"]
+    return {
+        "environment": execution["environment"],
+        "process": process,
+        "version": execution["version"],
+        "file": f"{case_files.FOLDER}{process}.yaml",
+        "text": _as_file(process, case),
+        "case": case,
+        "assumed": list(names),
+        "reproduces": reproduces,
+    }
+
+
+def _case(
+    execution: Mapping[str, Any],
+    documents: Sequence[Document],
+    values: Mapping[str, Any],
+    steps: Mapping[str, StepNode],
+) -> dict[str, Any]:
+    if any(isinstance(document.value, Stored) for document in documents):
+        raise InvalidInput("the execution's input is a stored file, which a test case cannot hold")
+    has_failed = execution["state"] == ExecutionState.FAILED
+    step = steps.get(execution["step"]) if has_failed else None
+    name = case_files.display_name(step.path, steps) if step else ""
+    trigger = documents[0].properties.get(TRIGGER_PROPERTY) if documents else None
+    started = datetime.fromtimestamp(execution["accepted_at_ms"] / 1_000, UTC)
+    has_response = step is not None and step.kind == "operation" and not step.spec.inside
+    answer = _failed_answer(execution) if has_response else None
+    case = {
+        "name": f"execution {execution['id']}" + (f" fails in {name}" if name else ""),
+        "input": [document.value for document in documents],
+        **({} if trigger is None else {"trigger": trigger}),
+        **({"values": values} if values else {}),
+        "at": started.isoformat(timespec="milliseconds").replace("+00:00", "Z"),
+        "answers": {} if answer is None else {name: answer},
+        "expect": {"state": "FAILED", "error": execution["error_code"]}
+        if has_failed
+        else {"state": "COMPLETED"},
+    }
+    # Plain `orjson` turns the numbers that YAML would round into strings.
+    plain: dict[str, Any] = orjson.loads(orjson.dumps(readable(case)))
+    return plain
+
+
+def _failed_answer(execution: Mapping[str, Any]) -> dict[str, Any] | None:
+    """Return the response that causes an operation's recorded error, if a target caused it."""
+    code: str = execution["error_code"]
+    if (status := code.removeprefix("http_")).isdecimal():
+        return {"status": int(status)}
+    if code == ErrorClass.DATA:
+        return None  # The input causes it again, usually in an expression.
+    error_class = code if code in tuple(ErrorClass) else ErrorClass.PERMANENT.value
+    return {"error": error_class, "code": code, "message": execution["error"]}
+
+
+def _as_file(process: str, case: Mapping[str, Any]) -> str:
+    content = {"process": process, "cases": [case]}
+    text: str = yaml.dump(
+        content, Dumper=PortableDumper, sort_keys=False, allow_unicode=True, width=math.inf
+    )
+    return text
+
+
+@dataclass(frozen=True, slots=True)
+class _Trial:
+    task: TaskInput
+    repository: ParsedRepository
+    process: ProcessName
+    case: Mapping[str, Any]
+
+    async def run(self, local: LocalExecutor) -> tuple[list[StepNode], bool]:
+        """Return the steps that lack a response, and whether the expectation is met."""
+        task, definition = self.task, self.repository.definitions[self.process]
+        files = {f"{case_files.FOLDER}case.yaml": _as_file(self.process, self.case).encode()}
+        cases, findings = case_files.read_cases(files, self.repository, task.registry, task.limits)
+        if findings:
+            raise InvalidInput(f"the input does not fit in a test case: {findings[0].what}")
+        case = cases[0]
+        environment = Environment("test", case.values)
+        process = suite.without_connections(self.repository, definition, environment, task.limits)
+        prepared = simulation.prepare(process, case, task.limits, local, assume=True)
+        reproduces = False
+        with contextlib.suppress(MissingAnswer, EndlessExecution, StepError, TimeoutError):
+            async with asyncio.timeout(simulation.TIME_S_MAX):
+                result = await prepared.execution.run()
+            steps = case_files.steps_by_name(definition)
+            problems = expectation.problems(case.expect, result, steps)
+            reproduces = not problems and not prepared.approvers.agreed
+        return list(prepared.targets.unanswered.values()), reproduces

@@ -1,0 +1,101 @@
+"""Run an undeployed process against pinned responses, within a time limit.
+
+Invariant: the process has no connections and no link to the cluster, so a run can neither read from
+nor change anything outside it.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
+from typing import Any, Final, TypeVar
+
+import yaml
+
+from molecule.component.contract import CallContext, Reply
+from molecule.config import Limits
+from molecule.definition.process.model import StepNode
+from molecule.definition.resources.build_results import RunnableProcess
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import PerformRequest
+from molecule.engine.state.run_state import StepObserver
+from molecule.rehearsal.case_files import Case
+from molecule.rehearsal.in_memory_cluster import InMemoryCluster
+from molecule.rehearsal.mock_approvers import MockApprovers
+from molecule.rehearsal.mock_targets import MissingAnswer, MockTargets, example_answers
+from molecule.rehearsal.simulated_execution import SimulatedExecution
+from molecule.rehearsal.simulation_dependencies import EXECUTION_ID, LocalExecutor, Surroundings
+from molecule.worker.runtime.step_executor import StepExecutor
+
+TIME_S_MAX: Final = 10
+
+_ResultT = TypeVar("_ResultT")
+
+
+class PinnedTargets(MockTargets):
+    """Mocked targets that remember the step that lacked a response, or assume an example for it."""
+
+    def __init__(self, answers: Mapping[str, Any], *, assume: bool) -> None:
+        super().__init__(answers)
+        self._assume = assume
+        self.unanswered: dict[str, StepNode] = {}
+        """The steps that had no usable response, by path."""
+
+    async def perform(self, item: PerformRequest, call: CallContext) -> Reply | Failure:
+        """Return the pinned reply or failure. Raises `MissingAnswer`."""
+        try:
+            return await super().perform(item, call)
+        except MissingAnswer:
+            self.unanswered[item.step.path] = item.step
+            raise
+
+    def _unanswered(self, item: PerformRequest) -> Any:
+        if not self._assume:
+            return super()._unanswered(item)
+        self.unanswered[item.step.path] = item.step
+        return example_answer(item.step)
+
+
+def example_answer(step: StepNode) -> Any:
+    """Return an entry for `answers`. It is a single response, which serves every call."""
+    answers = yaml.safe_load(example_answers(step))
+    while isinstance(answers, list):
+        answers = answers[0]
+    return answers
+
+
+@dataclass(frozen=True, slots=True)
+class Simulation:
+    """One execution with its mocks. An approval without a response gets its first choice."""
+
+    execution: SimulatedExecution
+    targets: PinnedTargets
+    approvers: MockApprovers
+
+
+def prepare(
+    process: RunnableProcess,
+    case: Case,
+    limits: Limits,
+    local: LocalExecutor,
+    *,
+    observer: StepObserver | None = None,
+    assume: bool = False,
+) -> Simulation:
+    """Set up an execution of `case`. With `assume`, a missing response is an example instead."""
+    targets = PinnedTargets(case.answers, assume=assume)
+    approvers = MockApprovers(case.answers, {}, targets.responses, agree=True)
+    cluster = InMemoryCluster(EXECUTION_ID, process.environment.name, at_ms=case.at_ms)
+    world = Surroundings(targets, approvers, cluster, local)
+    execution = SimulatedExecution(process, case, limits, world=world, observer=observer)
+    return Simulation(execution, targets, approvers)
+
+
+def run_on_own_loop(work: Callable[[LocalExecutor], Awaitable[_ResultT]]) -> _ResultT:
+    """Run `work` on an event loop of this thread, with an executor that can be interrupted."""
+
+    async def run() -> _ResultT:
+        with contextlib.closing(StepExecutor()) as executor:
+            return await work(executor)
+
+    return asyncio.run(run())

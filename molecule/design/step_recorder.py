@@ -1,0 +1,60 @@
+"""Record samples of the documents that enter and leave each step of a simulated execution."""
+
+from collections.abc import Iterable
+from typing import Any, Final
+
+from molecule.definition.process.model import StepNode
+from molecule.design.samples import Budget, Sample
+from molecule.model.document import Document
+from molecule.rehearsal.mock_targets import readable
+
+_DOCUMENTS_MAX: Final = 10
+_BYTES_MAX: Final = 4 * 1024 * 1024
+
+
+class StepReached(BaseException):
+    """The last wanted step has completed. No step's error handling may catch this."""
+
+
+class StepRecorder:
+    """A `StepObserver` that can end the execution after the step whose path is `until`."""
+
+    def __init__(self, until: str) -> None:
+        self._until = until
+        self._budget = Budget(_BYTES_MAX)
+        self._samples: dict[str, tuple[Sample, Sample]] = {}
+        self._completed: set[str] = set()
+
+    def step_started(self, step: StepNode, documents: Iterable[Document]) -> None:
+        """Add to a step's input."""
+        _add(self._samples_of(step)[0], documents)
+
+    def step_completed(self, step: StepNode, documents: Iterable[Document]) -> None:
+        """Add to a step's output. Raises `StepReached`."""
+        _add(self._samples_of(step)[1], documents)
+        self._completed.add(step.path)
+        if step.path == self._until:
+            raise StepReached
+
+    def view(self) -> dict[str, Any]:
+        """Return the samples by step path, in the order in which the steps were reached."""
+        return {
+            path: {
+                "completed": path in self._completed,
+                "input": {"documents": before.values, "total": before.total},
+                "output": {"documents": after.values, "total": after.total},
+            }
+            for path, (before, after) in self._samples.items()
+        }
+
+    def _samples_of(self, step: StepNode) -> tuple[Sample, Sample]:
+        if step.path not in self._samples:
+            before, after = (Sample(self._budget, _DOCUMENTS_MAX) for _ in range(2))
+            self._samples[step.path] = (before, after)
+        return self._samples[step.path]
+
+
+def _add(sample: Sample, documents: Iterable[Document]) -> None:
+    for document in documents:
+        parts = {"value": document.value, "properties": document.properties}
+        sample.add(readable(parts) if sample.is_open else None)
