@@ -66,7 +66,9 @@ _OPERATOR: Final = _permissions(
 _AUTHOR: Final = _permissions(
     connection="use test", process="apply plan export delete plan_delete", promotion="withdraw"
 )
-_DESIGNER: Final = _permissions(draft="list read create save delete", process="design dry_run log_level")
+_DESIGNER: Final = _permissions(
+    draft="list read create save delete", process="design dry_run log_level"
+)
 _DEPLOYER: Final = _permissions(
     credential="set delete",
     process="promote rollback",

@@ -32,7 +32,7 @@ from molecule.api.access import (
     users,
 )
 from molecule.api.console.site import ConsoleSite
-from molecule.api.design import editing
+from molecule.api.design import drafts, editing
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.fast_path import fast_path_routes
 from molecule.api.http.node_client import NodeClient
@@ -138,6 +138,7 @@ def build(
         processes,
         dry_runs,
         editing,
+        drafts,
         deployments,
         environments,
         promotions,

@@ -68,7 +68,13 @@ class Interpreter:
     It is mutable, and returns no more instructions after `Finish`.
     """
 
-    def __init__(self, process: RunnableProcess, facts: ExecutionFacts, limits: Limits, observer: StepObserver | None = None) -> None:
+    def __init__(
+        self,
+        process: RunnableProcess,
+        facts: ExecutionFacts,
+        limits: Limits,
+        observer: StepObserver | None = None,
+    ) -> None:
         self._run = Run(process, facts, limits)
         self._run.observer = observer
         self._committer = Committer()

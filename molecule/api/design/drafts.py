@@ -136,7 +136,9 @@ def router(api: ApiContext) -> APIRouter:
     async def delete_draft(request: Request, draft: ProcessText) -> Response:
         """Delete a draft."""
         arguments = DraftArguments()
-        if revision := query_parameters.validate(request, _DELETE, limits=api.limits).get("revision"):
+        if revision := query_parameters.validate(request, _DELETE, limits=api.limits).get(
+            "revision"
+        ):
             if not revision.isdecimal() or len(revision) > 15:
                 raise InvalidInput("revision must be a whole number", field="revision")
             arguments["revision"] = int(revision)

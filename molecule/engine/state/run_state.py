@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
-from typing import Protocol, Any
+from typing import Any, Protocol
 
 from molecule.component.http_answer import Answer
 from molecule.config import Limits

@@ -155,7 +155,15 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
     )
     access_handlers = (
         *tenants.handlers,
-        *build_design_handlers(state=deps.state, ask_worker=deps.ask_worker, sources=sources, deployed=deployed, records=deps.records, store=deps.store, payloads=deps.payloads),
+        *build_design_handlers(
+            state=deps.state,
+            ask_worker=deps.ask_worker,
+            sources=sources,
+            deployed=deployed,
+            records=deps.records,
+            store=deps.store,
+            payloads=deps.payloads,
+        ),
         audit.queries,
         *identity.handlers,
         *build_role_handlers(deps.records, deps.rights, identity.directory),

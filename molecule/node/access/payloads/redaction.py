@@ -32,7 +32,9 @@ _CONTAINERS: Final = """
     held_keys deadline_breaches decision plan effects kinds samples attempts selection
 """
 _SAFE_FIELDS: Final = frozenset(f"{_IDENTIFIERS}{_CODES}{_OPERATOR_INPUT}{_CONTAINERS}".split())
-CONTENT_FIELDS: Final = frozenset({"documents", "edited_documents", "value", "show", "sent", "case", "sample_data", "test_files"})
+CONTENT_FIELDS: Final = frozenset(
+    {"documents", "edited_documents", "value", "show", "sent", "case", "sample_data", "test_files"}
+)
 """The fields that hold a payload itself, which may also be a number or a boolean."""
 _SAFE_QUESTIONS: Final = frozenset(
     {"no_leader", "accepted", "here", "repeated", "refused", "waiting", "pending", "slow"}
