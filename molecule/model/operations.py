@@ -345,9 +345,6 @@ GET_EXECUTION = ReadOperation(
 GET_TIMELINE = ReadOperation(
     "timeline", permission="execution.timeline", scope=Scope.EXECUTION, redact=True
 )
-GET_INPUT = ReadOperation(
-    "execution_input", permission="execution.read", scope=Scope.EXECUTION, redact=True
-)
 GET_IN_DOUBT_REQUEST = ReadOperation(
     "in_doubt_request", permission="execution.read", scope=Scope.EXECUTION, redact=True
 )

@@ -41,6 +41,8 @@ interface ActionProps<Value> {
   size?: DialogProps["size"];
   isDestructive?: boolean;
   requiresReason?: boolean;
+  /** Disables the confirming button, for example until a plan has been shown. */
+  isBlocked?: boolean;
   run: (reason: string) => Promise<Value>;
   /** The message that confirms success. */
   done: string | ((value: Value) => string);
@@ -97,6 +99,7 @@ export function ActionDialog<Value>(props: ActionProps<Value> & { onClose: () =>
             type="submit"
             variant={isDestructive ? "danger" : "primary"}
             busy={action.isPending}
+            disabled={props.isBlocked}
           >
             {confirm ?? label}
           </Button>

@@ -6,6 +6,8 @@ interface Props {
   label: string;
   hint?: string;
   rows?: number;
+  required?: boolean;
+  autoFocus?: boolean;
   value: string;
   onChange: (text: string) => void;
 }

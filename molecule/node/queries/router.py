@@ -24,9 +24,9 @@ from molecule.node.queries.cluster_status import ClusterQueries
 from molecule.node.queries.dead_letters import DeadLetterQueries
 from molecule.node.queries.deployments import DeploymentQueries
 from molecule.node.queries.environments import EnvironmentQueries
-from molecule.node.queries.execution_payloads import ExecutionPayloadQueries
 from molecule.node.queries.execution_steps import StepQueries
 from molecule.node.queries.executions import ExecutionQueries
+from molecule.node.queries.in_doubt_requests import InDoubtRequestQueries
 from molecule.node.queries.list_pages import page_of
 from molecule.node.queries.outcomes import OutcomeQueries
 from molecule.node.queries.queues import QueueQueries
@@ -103,7 +103,7 @@ class QueryRouter:
             ),
             AlertQueries(state),
             TopicQueries(),
-            ExecutionPayloadQueries(store=store, payloads=payloads, execution=self.executions.get),
+            InDoubtRequestQueries(store=store, payloads=payloads, execution=self.executions.get),
             EnvironmentQueries(state),
             *extra_owners,
         )

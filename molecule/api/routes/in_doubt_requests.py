@@ -1,4 +1,4 @@
-"""Serve an execution's input and the requests of its in-doubt effects."""
+"""Serve the requests of an execution's in-doubt effects."""
 
 from typing import Any, Final, Literal
 
@@ -10,36 +10,21 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import response_docs
 from molecule.api.http.query_parameters import Parameter, parameter_docs
 from molecule.api.routes.executions import ExecutionName
-from molecule.api.schemas.responses import ResultDocument
 from molecule.model import operations
 
 _EFFECT: Final = (Parameter("effect", "Effect key, as listed in the execution's `doubts`."),)
 
 
-class _Payload(BaseModel):
-    outcome: Literal["found", "not_stored", "too_large"]
-
-
-class ExecutionInput(_Payload):
-    """The documents with which an execution started. An input over 4 MB is `too_large`."""
-
-    documents: list[ResultDocument]
-
-
-class InDoubtRequest(_Payload):
+class InDoubtRequest(BaseModel):
     """The request that may have reached its target. A request over 4 MB is `too_large`."""
 
+    outcome: Literal["found", "not_stored", "too_large"]
     sent: Any
 
 
 def router(api: ApiContext) -> APIRouter:
-    """Build the router for the payloads of an execution."""
+    """Build the router for in-doubt requests."""
     routes = APIRouter(tags=["executions"])
-
-    @routes.get("/executions/{execution}/input", **response_docs(ExecutionInput))
-    async def execution_input(request: Request, execution: ExecutionName) -> Response:
-        """Get an execution's input documents."""
-        return await api.read(request, operations.GET_INPUT, name=execution)
 
     @routes.get(
         "/executions/{execution}/in-doubt-request",

@@ -1,32 +1,22 @@
-"""An operator can read an execution's input and the request of an in-doubt effect."""
+"""An operator can read the request of an in-doubt effect."""
 
 import orjson
 
 from molecule.model import operations
-from molecule.model.document import Document
-from molecule.model.encoding import payload
-from molecule.model.naming.ids import DocumentId
 from molecule.node.operation_handlers import View, find_handlers
-from molecule.node.queries.execution_payloads import ExecutionPayloadQueries
 from molecule.node.queries.executions import ExecutionQueries
+from molecule.node.queries.in_doubt_requests import InDoubtRequestQueries
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.one_node import OneNode
 
 
 async def read(node: OneNode, operation: operations.ReadOperation, **query: str) -> View:
     executions = ExecutionQueries(state=lambda: node.state, store=node.store, page_size_max=10)
-    queries = ExecutionPayloadQueries(
+    queries = InDoubtRequestQueries(
         store=node.store, payloads=node.payloads, execution=executions.get
     )
     handlers = find_handlers(operations.ReadOperation, [queries])
     return await handlers[operation.name].method("e1", query)
-
-
-async def test_the_input_is_returned(node: OneNode) -> None:
-    content = payload.encode_documents([Document(DocumentId("0"), {"order": 7})])
-    await node.submit("e1", input=c.Payload(inline=content))
-    view = await read(node, operations.GET_INPUT)
-    assert [document["value"] for document in view["documents"]] == [{"order": 7}]
 
 
 async def test_requests_are_read_from_the_checkpoint_or_the_document_store(node: OneNode) -> None:

@@ -1,4 +1,4 @@
-"""Read the payloads that an operator needs for a repair: the input, and in-doubt requests."""
+"""Read the request of an in-doubt effect, so that an operator can look it up in the target."""
 
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
@@ -16,8 +16,8 @@ SHOWN_BYTES_MAX: Final = 4_000_000
 """The largest payload that is returned. Parsing a larger one would block the event loop."""
 
 
-class ExecutionPayloadQueries:
-    """Reads an execution's input and the requests of its in-doubt effects."""
+class InDoubtRequestQueries:
+    """Reads recorded requests from checkpoints and from the document store."""
 
     def __init__(
         self,
@@ -27,17 +27,6 @@ class ExecutionPayloadQueries:
         execution: Callable[[str, Mapping[str, str]], Awaitable[View]],
     ) -> None:
         self._store, self._payloads, self._execution = store, payloads, execution
-
-    @handles_read(operations.GET_INPUT)
-    async def _input(self, name: str, _query: Mapping[str, str]) -> View:
-        size_bytes = (await self._execution(name, {}))["input_size_bytes"]
-        if size_bytes > SHOWN_BYTES_MAX:
-            return {"outcome": "too_large", "documents": []}
-        row = await self._store.payload(name, "input")
-        if row is None:
-            return {"outcome": "not_stored", "documents": []}
-        content = await self._payloads.read_row(row)
-        return {"outcome": "found", "documents": lossless_json.loads_stored(content or b"[]")}
 
     @handles_read(operations.GET_IN_DOUBT_REQUEST)
     async def _request(self, name: str, query: Mapping[str, str]) -> View:

@@ -1,0 +1,53 @@
+import type { ReactNode } from "react";
+import { DataTable, StateBadge, Time } from "@/ui";
+import type { Column } from "@/ui";
+import { plural } from "@/ui/format";
+import { Duration, ErrorCell, ExecutionLink, ProcessName } from "./cells";
+import { businessKeys } from "./execution";
+import type { Execution } from "./execution";
+import styles from "./executions.module.css";
+
+function problem(row: Execution): ReactNode {
+  if (row.error || row.error_code) {
+    return <ErrorCell step={row.step} code={row.error_code} text={row.error ?? ""} />;
+  }
+  if (row.doubts[0]) return <ErrorCell step={row.doubts[0].step} text="The outcome is unknown." />;
+  return row.dead_letters > 0 && plural(row.dead_letters, "dead letter");
+}
+
+const COLUMNS: Column<Execution>[] = [
+  {
+    header: "Execution",
+    cell: (row) => (
+      <span className={styles.lines}>
+        <ExecutionLink id={row.id} />
+        <small className={`truncate ${styles.keys}`} title={businessKeys(row)}>
+          {businessKeys(row)}
+        </small>
+      </span>
+    ),
+  },
+  { header: "State", sortKey: "state", cell: (row) => <StateBadge state={row.state} /> },
+  { header: "Process", sortKey: "process", cell: (row) => <ProcessName {...row} /> },
+  { header: "Problem", cell: problem },
+  { header: "Node", cell: (row) => row.node },
+  { header: "Accepted", sortKey: "accepted", cell: (row) => <Time ms={row.accepted_at_ms} /> },
+  {
+    header: "Duration",
+    sortKey: "duration",
+    kind: "number",
+    cell: (row) => <Duration execution={row} />,
+  },
+];
+
+interface Props {
+  label: string;
+  rows: Execution[];
+  empty: ReactNode;
+  sort?: string;
+  onSort?: (sort: string) => void;
+}
+
+export function ExecutionTable(props: Props) {
+  return <DataTable {...props} rowKey={(row) => row.id} columns={COLUMNS} />;
+}

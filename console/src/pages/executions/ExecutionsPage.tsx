@@ -1,0 +1,87 @@
+import { Inbox, SearchX } from "lucide-react";
+import { useCan } from "@/app/session";
+import { Card, EmptyState, LinkButton, Page, Select, STATES, useUrlState } from "@/ui";
+import { Paged } from "@/ui/Paged";
+import { PARKED, UNFINISHED, useExecutions } from "./execution";
+import { ExecutionTable } from "./ExecutionTable";
+import { ExportButton } from "./ExportButton";
+import { LinkedFilter, ScopeFilters, SearchFilter, useScope } from "./filters";
+import { RunProcessButton } from "./RunProcessButton";
+
+const STATE_OPTIONS = [
+  { value: "", label: "All states" },
+  { value: UNFINISHED.join(), label: "Unfinished" },
+  { value: PARKED.join(), label: "Needs an operator" },
+  ...Object.entries(STATES).map(([value, { label }]) => ({ value, label })),
+];
+
+export default function ExecutionsPage() {
+  const can = useCan();
+  const scope = useScope();
+  const [text] = useUrlState("q");
+  const [state, setState] = useUrlState("state");
+  const [step] = useUrlState("step");
+  const [errorCode] = useUrlState("error_code");
+  const [sort, setSort] = useUrlState("sort", "-accepted");
+  const filters = { ...scope, q: text.trim(), state, step, error_code: errorCode };
+  const executions = useExecutions({ ...filters, sort, limit: 50 });
+  const isKnownState = STATE_OPTIONS.some(({ value }) => value === state);
+  const readsPayloads = can({ permission: "payload.read", anywhere: true });
+
+  const empty = Object.values(filters).some(Boolean) ? (
+    <EmptyState
+      icon={SearchX}
+      title="No execution matches"
+      action={<LinkButton href="/executions">Clear the filters</LinkButton>}
+    >
+      {readsPayloads
+        ? "Business keys are the fields that a process lists under options.track."
+        : "Searching business keys and error text needs the permission payload.read."}
+    </EmptyState>
+  ) : (
+    <EmptyState icon={Inbox} title="Nothing has run yet">
+      An execution is one run of a process. Deploy a process, then run it or turn on its trigger.
+    </EmptyState>
+  );
+
+  return (
+    <Page
+      title="Executions"
+      description="Every run of a process, on any node."
+      actions={
+        <>
+          <ExportButton query={{ ...filters, sort }} />
+          <RunProcessButton
+            variant="primary"
+            environment={scope.environment}
+            process={scope.process}
+          />
+        </>
+      }
+    >
+      <div className="filters" role="search">
+        <SearchFilter
+          name="q"
+          label="Search"
+          placeholder={readsPayloads ? "Execution ID, business key or error text" : "Execution ID"}
+        />
+        <Select
+          label="State"
+          value={state}
+          onChange={setState}
+          options={isKnownState ? STATE_OPTIONS : [...STATE_OPTIONS, state]}
+        />
+        <ScopeFilters />
+        <LinkedFilter name="step" label="Step" />
+        <LinkedFilter name="error_code" label="Error code" />
+      </div>
+      <Card flush>
+        <Paged query={executions}>
+          {(rows) => (
+            <ExecutionTable label="Executions" {...{ rows, empty, sort }} onSort={setSort} />
+          )}
+        </Paged>
+      </Card>
+    </Page>
+  );
+}

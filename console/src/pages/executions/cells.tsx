@@ -1,0 +1,59 @@
+/** Small displays that the tables and details of executions share. */
+
+import { Link } from "wouter";
+import { useNow } from "@/ui";
+import { formatDuration } from "@/ui/format";
+import { durationMs } from "./execution";
+import type { Deployed, Execution } from "./execution";
+import styles from "./executions.module.css";
+import { executionHref } from "./links";
+
+const REDACTED = "[redacted: needs payload.read]";
+
+export function ExecutionLink({ id }: { id: string }) {
+  return (
+    <Link href={executionHref(id)} className="mono">
+      {id}
+    </Link>
+  );
+}
+
+export function ProcessName({ environment, process }: Deployed) {
+  return (
+    <span className={styles.lines}>
+      <span>{process}</span>
+      <small>{environment}</small>
+    </span>
+  );
+}
+
+export function Duration({ execution }: { execution: Execution }) {
+  return formatDuration(durationMs(execution, useNow()));
+}
+
+/** Show text that the server may have withheld because it can quote a payload. */
+export function Guarded({ text }: { text: string }) {
+  if (!text.includes(REDACTED)) return text;
+  return (
+    <>
+      {text.replaceAll(REDACTED, "")}
+      <span className="muted">(hidden without payload.read)</span>
+    </>
+  );
+}
+
+/** Show an error in a table: its step and code, above one line of its message. */
+export function ErrorCell(props: { step?: string | null; code?: string | null; text: string }) {
+  return (
+    <span className={`${styles.lines} ${styles.error}`}>
+      <span className="truncate">
+        {props.step}
+        {props.step && props.code && " · "}
+        <code>{props.code}</code>
+      </span>
+      <small className="truncate" title={props.text}>
+        <Guarded text={props.text} />
+      </small>
+    </span>
+  );
+}

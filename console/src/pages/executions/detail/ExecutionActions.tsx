@@ -1,0 +1,179 @@
+import { Ban, FlaskConical, RotateCw, Send } from "lucide-react";
+import { useState } from "react";
+import { useLocation } from "wouter";
+import { request } from "@/api/client";
+import { parseJson } from "@/api/json";
+import { useCan } from "@/app/session";
+import { ParkedActions } from "@/pages/failures/ParkedActions";
+import { ActionButton, ActionDialog, Button, LinkButton, Notice, TextField } from "@/ui";
+import { JsonField } from "@/ui/JsonField";
+import { needs, UNFINISHED } from "../execution";
+import type { Execution } from "../execution";
+import { executionHref, processHref } from "../links";
+import { useSteps, useVersion } from "./reads";
+
+interface DialogProps {
+  execution: Execution;
+  onClose: () => void;
+}
+
+/** The controls that apply to an execution in its current state. */
+export function ExecutionActions({ execution }: { execution: Execution }) {
+  const can = useCan();
+  const [dialog, setDialog] = useState<"retry" | "signal">();
+  const shared = { execution, onClose: () => setDialog(undefined) };
+  const isUnfinished = UNFINISHED.includes(execution.state);
+  return (
+    <>
+      {execution.state === "FAILED" &&
+        (can(needs("payload.read", execution)) ? (
+          <LinkButton
+            icon={FlaskConical}
+            href={`${processHref(execution)}?test-from=${encodeURIComponent(execution.id)}`}
+          >
+            Save as test case
+          </LinkButton>
+        ) : (
+          <Button icon={FlaskConical} need={needs("payload.read", execution)}>
+            Save as test case
+          </Button>
+        ))}
+      <ParkedActions execution={execution} />
+      {isUnfinished ? (
+        <>
+          <Button
+            icon={Send}
+            variant={execution.awaited?.length ? "primary" : "default"}
+            need={needs("execution.signal", execution)}
+            onClick={() => setDialog("signal")}
+          >
+            Send signal
+          </Button>
+          <CancelButton execution={execution} />
+        </>
+      ) : (
+        <Button
+          icon={RotateCw}
+          need={needs("execution.submit", execution)}
+          disabledReason={whyNoRetry(execution)}
+          onClick={() => setDialog("retry")}
+        >
+          Retry
+        </Button>
+      )}
+      {dialog === "retry" && <RetryDialog {...shared} />}
+      {dialog === "signal" && <SignalDialog {...shared} />}
+    </>
+  );
+}
+
+function whyNoRetry(execution: Execution): string | undefined {
+  if (execution.part_of) return "Retry the parent execution, which retries all its children.";
+  if (execution.durability === "volatile") return "A volatile execution's input is not stored.";
+}
+
+function CancelButton({ execution }: { execution: Execution }) {
+  const path = { execution: execution.id };
+  return (
+    <ActionButton
+      label="Cancel execution"
+      title="Cancel this execution?"
+      icon={Ban}
+      isDestructive
+      need={needs("execution.cancel", execution)}
+      run={(reason) =>
+        request("post", "/executions/{execution}/cancel", { path, body: { reason } })
+      }
+      done="The cancellation was recorded."
+    >
+      <p>
+        No further step starts. Effects that already happened remain, except for steps that have an{" "}
+        <code>undo</code>. A request in flight may still reach its target.
+      </p>
+    </ActionButton>
+  );
+}
+
+function RetryDialog({ execution, onClose }: DialogProps) {
+  const [, navigate] = useLocation();
+  const [key] = useState(() => crypto.randomUUID());
+  const steps = useSteps(execution).data?.items ?? [];
+  const repeated = (useVersion(execution).data?.effects ?? [])
+    .filter(({ effect, step }) => effect === "once" && steps.some((each) => each.step === step))
+    .map(({ step }) => step);
+  async function retry(reason: string) {
+    const submitted = await request("post", "/executions/{execution}/retry", {
+      path: { execution: execution.id },
+      headers: { "idempotency-key": key },
+      body: {},
+      reason,
+    });
+    navigate(executionHref(submitted.execution));
+  }
+  return (
+    <ActionDialog
+      label="Retry"
+      title="Retry this execution?"
+      run={retry}
+      done="Started a new execution."
+      onClose={onClose}
+    >
+      <p>
+        A new execution runs the active version with the same input. It repeats every request with
+        the same effect key, so only a target that honours those keys ignores the duplicates.
+      </p>
+      {repeated.length > 0 && (
+        <Notice tone="warning" title="A retry can duplicate an effect">
+          These run-once steps have already run, and would run again: {repeated.join(", ")}.
+          {execution.dead_letters > 0 &&
+            " To continue from the failed step instead, redrive the dead letter."}
+        </Notice>
+      )}
+    </ActionDialog>
+  );
+}
+
+function SignalDialog({ execution, onClose }: DialogProps) {
+  const awaited = execution.awaited ?? [];
+  const [key] = useState(() => crypto.randomUUID());
+  const [name, setName] = useState(awaited[0]?.signal ?? "");
+  const [correlation, setCorrelation] = useState("");
+  const [text, setText] = useState("");
+  const names = [...new Set(awaited.map(({ signal }) => signal))];
+  return (
+    <ActionDialog
+      label="Send"
+      title="Send a signal"
+      run={(reason) =>
+        request("post", "/executions/{execution}/signals/{name}", {
+          path: { execution: execution.id, name },
+          query: { correlation },
+          headers: { "idempotency-key": key },
+          body: text.trim() ? parseJson(text) : null,
+          reason,
+        })
+      }
+      done={`Sent the signal ${name}.`}
+      onClose={onClose}
+    >
+      <TextField
+        label="Signal"
+        hint={
+          names.length
+            ? `The execution waits for ${names.join(", ")}.`
+            : "The signal is stored until an await step consumes it."
+        }
+        required
+        value={name}
+        onChange={setName}
+      />
+      <TextField
+        label="Correlation (optional)"
+        hint="If several documents wait for this signal, the correlation selects one."
+        value={correlation}
+        onChange={setCorrelation}
+      />
+      <JsonField label="Payload (optional)" rows={5} value={text} onChange={setText} />
+    </ActionDialog>
+  );
+}

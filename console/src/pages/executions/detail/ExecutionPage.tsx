@@ -1,0 +1,106 @@
+import { Link, useParams } from "wouter";
+import { useRead } from "@/api/queries";
+import { useCan } from "@/app/session";
+import { DeadLetterTable } from "@/pages/failures/DeadLetterTable";
+import { InDoubtEffects } from "@/pages/failures/InDoubtEffects";
+import { Badge, Card, Facts, Loaded, Page, StateBadge, Tabs, Time, useUrlState } from "@/ui";
+import { formatCount } from "@/ui/format";
+import { Duration, ExecutionLink, Guarded } from "../cells";
+import { businessKeys, needs } from "../execution";
+import type { Execution } from "../execution";
+import { processHref } from "../links";
+import { Children } from "./Children";
+import { ExecutionActions } from "./ExecutionActions";
+import { Explanation } from "./Explanation";
+import { InputAndResult } from "./Documents";
+import { Steps } from "./Steps";
+import { Timeline } from "./Timeline";
+import { useSteps } from "./reads";
+
+export default function ExecutionPage() {
+  const { id } = useParams<{ id: string }>();
+  const query = useRead("/executions/{execution}", { path: { execution: id } });
+  const execution = query.data;
+  return (
+    <Page
+      title={execution?.process ?? "Execution"}
+      parent={{ label: "Executions", href: "/executions" }}
+      status={execution && <StateBadge state={execution.state} />}
+      description={<span className="mono">{id}</span>}
+      actions={execution && <ExecutionActions execution={execution} />}
+    >
+      <Loaded query={query}>{(loaded) => <Details execution={loaded} />}</Loaded>
+    </Page>
+  );
+}
+
+function Details({ execution }: { execution: Execution }) {
+  const can = useCan();
+  const [tab, setTab] = useUrlState("tab", "steps");
+  const steps = useSteps(execution).data?.items;
+  const hasChildren =
+    Boolean(execution.parts_begun || execution.waits_for?.length) ||
+    steps?.some(({ type }) => type === "dispatch");
+  const hasTimeline = can(needs("execution.timeline", execution));
+  const hasDeadLetters = execution.dead_letters > 0 && can(needs("deadletter.list", execution));
+  const tabs = [
+    hasTimeline && { id: "steps", label: "Steps", content: <Steps execution={execution} /> },
+    hasTimeline && { id: "timeline", label: "Timeline", content: <Timeline id={execution.id} /> },
+    { id: "data", label: "Input and result", content: <InputAndResult execution={execution} /> },
+    hasDeadLetters && {
+      id: "dead-letters",
+      label: (
+        <>
+          Dead letters <Badge>{formatCount(execution.dead_letters)}</Badge>
+        </>
+      ),
+      content: <DeadLetterTable filter={{ execution: execution.part_of || execution.id }} />,
+    },
+    hasTimeline &&
+      hasChildren && {
+        id: "children",
+        label: "Child executions",
+        content: <Children execution={execution} />,
+      },
+  ].filter((each) => typeof each === "object");
+  return (
+    <>
+      <Explanation execution={execution} />
+      {execution.state === "IN_DOUBT" && (
+        <Card>
+          <InDoubtEffects execution={execution} />
+        </Card>
+      )}
+      <Card>
+        <Summary execution={execution} />
+      </Card>
+      <Tabs label="Execution" tabs={tabs} value={tab} onChange={setTab} />
+    </>
+  );
+}
+
+function Summary({ execution }: { execution: Execution }) {
+  const { id, actor, origin, part_of: partOf, concurrency_key: concurrencyKey } = execution;
+  const parent = partOf || /^execution:(.+)/.exec(actor)?.[1];
+  return (
+    <Facts
+      items={{
+        Process: (
+          <>
+            <Link href={processHref(execution)}>{execution.process}</Link> in{" "}
+            {execution.environment}
+          </>
+        ),
+        Version: <code title={execution.version}>{execution.version.slice(0, 12)}</code>,
+        Accepted: <Time ms={execution.accepted_at_ms} exact />,
+        Duration: <Duration execution={execution} />,
+        "Started by": !parent && actor,
+        "Business keys": businessKeys(execution),
+        "Concurrency key": concurrencyKey && <Guarded text={concurrencyKey} />,
+        "Parent execution": parent && <ExecutionLink id={parent} />,
+        "Retry or redrive of": !partOf && origin !== id && <ExecutionLink id={origin} />,
+        "Started at step": execution.begins_at,
+      }}
+    />
+  );
+}

@@ -1,0 +1,127 @@
+import { Link } from "wouter";
+import type { Schema } from "@/api/client";
+import { useRead } from "@/api/queries";
+import { useCan } from "@/app/session";
+import { ErrorNotice, LinkButton, Notice } from "@/ui";
+import { plural } from "@/ui/format";
+import { Guarded } from "../cells";
+import { needs, sentence } from "../execution";
+import type { Execution } from "../execution";
+import styles from "./detail.module.css";
+
+type Answer = Schema<"Reason">;
+
+const ANSWERS_MAX = 5;
+const CURRENT = ["no_leader", "pending", "waiting", "request", "parked", "ended"];
+/** The CLI's advice to run a command, which the page offers as a control. */
+const COMMAND = /(; \d+ dead letters?)?: (see )?`molecule [^`]*`/;
+
+function headline(execution: Execution): [string, "info" | "warning" | "danger"] {
+  switch (execution.state) {
+    case "PENDING":
+      return ["Waiting to start", "info"];
+    case "ASSIGNED":
+      return [`Running on ${execution.node}`, "info"];
+    case "WAITING":
+      return [execution.approvals?.length ? "Waiting for an approval" : "Waiting", "info"];
+    case "IN_DOUBT":
+      return ["A request may or may not have reached its target", "warning"];
+    case "QUARANTINED":
+      return ["Quarantined, because it keeps crashing workers", "warning"];
+    case "HELD":
+      return ["Held, so that it does not continue on another node by itself", "warning"];
+    case "COMPENSATION_FAILED":
+      return ["An earlier step could not be undone", "danger"];
+    case "FAILED":
+      return [execution.step ? `Failed in step ${execution.step}` : "Failed", "danger"];
+    case "CANCELLED":
+      return ["Cancelled", "info"];
+    case "COMPLETED":
+      return execution.dead_letters
+        ? [`Completed with ${plural(execution.dead_letters, "dead letter")}`, "warning"]
+        : ["Completed after moving to another node", "info"];
+  }
+}
+
+function useWhy(execution: Execution, isWanted: boolean) {
+  const enabled = useCan()(needs("execution.explain", execution)) && isWanted;
+  return useRead("/executions/{execution}/why", { path: { execution: execution.id } }, { enabled });
+}
+
+/** Explain in plain words why an execution is in its state, unless it simply completed. */
+export function Explanation({ execution }: { execution: Execution }) {
+  const { state, error, dead_letters: deadLetters } = execution;
+  const isClean = state === "COMPLETED" && !deadLetters;
+  const why = useWhy(execution, !isClean || execution.attempts > 1);
+  const answers = why.data?.answers ?? [];
+  const moves = answers.filter(({ question }) => question === "moved");
+  if (isClean && !moves.length) return null;
+
+  // The page shows an error and in-doubt effects itself, in more detail than the answers do.
+  const hasOwnText = Boolean(error) || state === "COMPLETED" || state === "IN_DOUBT";
+  const current = hasOwnText ? [] : answers.filter(({ question }) => CURRENT.includes(question));
+  const shown = [...current, ...moves.toReversed()].slice(0, ANSWERS_MAX);
+  const [title, tone] = headline(execution);
+  const action = execution.approvals?.length ? (
+    <LinkButton small href="/approvals">
+      Open approvals
+    </LinkButton>
+  ) : (
+    deadLetters > 0 && (
+      <LinkButton small href="?tab=dead-letters">
+        Show {plural(deadLetters, "dead letter")}
+      </LinkButton>
+    )
+  );
+  return (
+    <Notice {...{ title, tone, action }}>
+      {error && (
+        <p>
+          <Guarded text={error} /> <code className="muted">{execution.error_code}</code>
+        </p>
+      )}
+      {state === "IN_DOUBT" && (
+        <p>
+          The request must never be sent twice, and no response was recorded. The execution waits
+          until you check the target and resolve it.
+        </p>
+      )}
+      {state === "COMPLETED" && deadLetters > 0 && (
+        <p>Documents that failed were set aside for repair, and the others were processed.</p>
+      )}
+      {shown.map((answer, index) => (
+        <p key={index}>
+          <AnswerText answer={answer} />
+        </p>
+      ))}
+      <ErrorNotice error={why.error} retry={why.refetch} />
+      {why.data && (
+        <details className={styles.history}>
+          <summary>Full explanation</summary>
+          <ol>
+            {answers.map((answer, index) => (
+              <li key={index}>
+                <AnswerText answer={answer} />
+              </li>
+            ))}
+          </ol>
+          {why.data.incomplete && <p>{sentence(why.data.incomplete)}</p>}
+        </details>
+      )}
+    </Notice>
+  );
+}
+
+function AnswerText({ answer }: { answer: Answer }) {
+  const report = answer.facts.postmortem;
+  const text = answer.text.replace(COMMAND, "").replace(/; failover report \S+$/, "");
+  const subject = ["here", "moved"].includes(answer.question) && /^(is|was|moved) /.test(text);
+  return (
+    <>
+      <Guarded text={text.endsWith("]") ? text : sentence(subject ? `it ${text}` : text)} />{" "}
+      {typeof report === "string" && (
+        <Link href={`/cluster/reports/${encodeURIComponent(report)}`}>Failover report</Link>
+      )}
+    </>
+  );
+}

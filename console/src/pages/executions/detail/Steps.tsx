@@ -1,0 +1,171 @@
+import { MousePointerClick } from "lucide-react";
+import { useMemo } from "react";
+import type { Schema } from "@/api/client";
+import { ProcessDiagram } from "@/diagram/ProcessDiagram";
+import type { Annotation } from "@/diagram/ProcessDiagram";
+import { parseProcess, TRIGGER } from "@/process/model";
+import { Badge, Button, Card, DataTable, EmptyState, ErrorNotice, Facts } from "@/ui";
+import { Loaded, Loading, Notice, Time, useUrlState } from "@/ui";
+import type { Tone } from "@/ui";
+import { formatCount, formatDuration, plural } from "@/ui/format";
+import { Guarded } from "../cells";
+import type { Execution } from "../execution";
+import { Attempts } from "./Attempts";
+import styles from "./detail.module.css";
+import { Sample } from "./Documents";
+import { useSteps, useVersion } from "./reads";
+
+type Totals = Schema<"StepTotals">;
+
+const STEP_STATES: Record<Totals["state"], { status: string; tone: Tone }> = {
+  completed: { status: "Completed", tone: "success" },
+  failed: { status: "Failed", tone: "danger" },
+  running: { status: "Running", tone: "info" },
+  waiting: { status: "Waiting", tone: "accent" },
+  in_doubt: { status: "In doubt", tone: "warning" },
+  interrupted: { status: "Interrupted", tone: "neutral" },
+};
+
+function stateOf(step: Totals): { status: string; tone: Tone } {
+  const isPartial = step.state === "failed" && step.documents_out > 0;
+  return isPartial ? { status: "Some failed", tone: "warning" } : STEP_STATES[step.state];
+}
+
+function figuresOf(step: Totals): string[] {
+  if (!step.runs) return [];
+  const documents = `${formatCount(step.documents_in)} → ${formatCount(step.documents_out)}`;
+  return [documents, formatDuration(step.duration_us / 1000)];
+}
+
+function annotation(step: Totals | undefined): Annotation {
+  return step ? { ...stateOf(step), figures: figuresOf(step) } : { dimmed: true };
+}
+
+function StepBadge({ step }: { step: Totals }) {
+  return <Badge tone={stateOf(step).tone}>{stateOf(step).status}</Badge>;
+}
+
+/** Draw an execution on the diagram of its own version, beside the selected step's details. */
+export function Steps({ execution }: { execution: Execution }) {
+  const summary = useSteps(execution);
+  const version = useVersion(execution);
+  const files = version.data?.files;
+  const text = useMemo(
+    () =>
+      Object.entries(files ?? {}).find(
+        ([path, content]) =>
+          /\.ya?ml$/.test(path) && parseProcess(content).name === execution.process,
+      )?.[1],
+    [files, execution.process],
+  );
+  const steps = new Map(summary.data?.items.map((item) => [item.step, item]));
+  const stoppedAt = [...steps.values()].findLast(({ state }) => state !== "completed")?.step;
+  const [selected, select] = useUrlState("step", execution.step || stoppedAt);
+  return (
+    <Loaded query={summary}>
+      {({ items, attempts, truncated, purged }) => (
+        <>
+          {purged && <Notice>The timeline was purged, so the steps have no figures.</Notice>}
+          {truncated && <Notice>The timeline is full, so the figures are lower bounds.</Notice>}
+          <ErrorNotice error={version.error} retry={version.refetch} />
+          <div className={styles.steps}>
+            <Card flush>
+              {version.isLoading ? (
+                <Loading />
+              ) : text ? (
+                <ProcessDiagram
+                  text={text}
+                  height="max(520px, 100dvh - 380px)"
+                  selected={selected}
+                  onSelect={(path) => select(path ?? "")}
+                  annotate={({ path }) => (purged ? undefined : annotation(steps.get(path)))}
+                />
+              ) : (
+                <StepTable steps={items} onSelect={select} />
+              )}
+            </Card>
+            <div className="stack">
+              <StepPanel key={selected} {...{ execution, selected }} step={steps.get(selected)} />
+              <Attempts attempts={attempts} />
+            </div>
+          </div>
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+/** List the steps for a user who may not read the process definition. */
+function StepTable({ steps, onSelect }: { steps: Totals[]; onSelect: (path: string) => void }) {
+  return (
+    <DataTable
+      label="Steps"
+      rows={steps}
+      rowKey={(row) => row.step}
+      columns={[
+        {
+          header: "Step",
+          cell: ({ step }) => (
+            <Button small variant="quiet" onClick={() => onSelect(step)}>
+              {step}
+            </Button>
+          ),
+        },
+        { header: "State", cell: (row) => <StepBadge step={row} /> },
+        { header: "Documents", kind: "number", cell: (row) => figuresOf(row)[0] },
+        { header: "Duration", kind: "number", cell: (row) => figuresOf(row)[1] },
+      ]}
+      empty={<p className="card-body muted">No step has finished yet.</p>}
+    />
+  );
+}
+
+function StepPanel(props: { execution: Execution; selected: string; step: Totals | undefined }) {
+  const { execution, selected, step } = props;
+  if (!selected) {
+    return (
+      <Card flush>
+        <EmptyState icon={MousePointerClick} title="Select a step">
+          Each step shows its documents in and out, and its duration. Select one for its details, or
+          the trigger for the input.
+        </EmptyState>
+      </Card>
+    );
+  }
+  if (selected === TRIGGER) {
+    return (
+      <Card title="Input">
+        <Sample execution={execution} />
+      </Card>
+    );
+  }
+  if (!step) {
+    return (
+      <Card title={selected}>
+        <p className="muted">No run of this step has been recorded.</p>
+      </Card>
+    );
+  }
+  return (
+    <Card title={selected} actions={<StepBadge step={step} />}>
+      {step.failures > 0 && (
+        <Notice tone="danger" title={step.error_code}>
+          {step.failures > 1 && `The latest of ${plural(step.failures, "error")}: `}
+          <Guarded text={step.error} />
+        </Notice>
+      )}
+      <Facts
+        items={{
+          "Documents in → out": figuresOf(step)[0],
+          Duration: figuresOf(step)[1],
+          Started: step.started_at_ms > 0 && <Time ms={step.started_at_ms} exact />,
+          Node: step.nodes.join(", "),
+          Runs: step.runs > 1 && formatCount(step.runs),
+          Retries: step.retries > 0 && formatCount(step.retries),
+          Attempt: execution.attempts > 1 && step.attempts.join(", "),
+        }}
+      />
+      {step.documents_out > 0 && <Sample execution={execution} step={selected} />}
+    </Card>
+  );
+}

@@ -1,0 +1,40 @@
+/** Facts about executions that several pages need. */
+
+import type { Schema, Target } from "@/api/client";
+import { usePages } from "@/api/paging";
+import type { Pages } from "@/api/paging";
+import type { Need } from "@/api/permissions";
+import { capitalize } from "@/ui/format";
+
+export type Execution = Schema<"Execution">;
+export type Deployed = Pick<Execution, "environment" | "process">;
+type State = Execution["state"];
+
+export const PARKED: readonly State[] = ["IN_DOUBT", "QUARANTINED", "HELD", "COMPENSATION_FAILED"];
+export const UNFINISHED: readonly State[] = ["PENDING", "ASSIGNED", "WAITING", ...PARKED];
+
+/** Search executions. Each item is a whole execution, although its model lists fewer fields. */
+export function useExecutions(query: Target<string>["query"]): Pages<Execution> {
+  return usePages("/executions", { query }) as Pages<Execution>;
+}
+
+export function needs(permission: string, { environment, process }: Deployed): Need {
+  return { permission, environment, process };
+}
+
+/** Return the time from acceptance to the end, or to `nowMs` if the execution is unfinished. */
+export function durationMs(execution: Execution, nowMs: number): number {
+  const endMs = UNFINISHED.includes(execution.state) ? nowMs : execution.changed_at_ms;
+  return Math.max(0, endMs - execution.accepted_at_ms);
+}
+
+export function businessKeys({ track }: Pick<Execution, "track">): string {
+  return Object.entries(track)
+    .map(([name, value]) => `${name}: ${value}`)
+    .join(", ");
+}
+
+/** Turn a lower-case message of the server into a sentence. */
+export function sentence(text: string): string {
+  return /[.!?]$/.test(text) ? capitalize(text) : `${capitalize(text)}.`;
+}

@@ -1,0 +1,17 @@
+import { ListChecks } from "lucide-react";
+import { lazy } from "react";
+import type { PageDefinition } from "@/app/pages";
+
+export const pages: PageDefinition[] = [
+  {
+    path: "/executions",
+    component: lazy(() => import("./ExecutionsPage")),
+    permission: "execution.list",
+    navigation: { section: "Monitor", label: "Executions", icon: ListChecks, order: 30 },
+  },
+  {
+    path: "/executions/:id",
+    component: lazy(() => import("./detail/ExecutionPage")),
+    permission: "execution.read",
+  },
+];

@@ -1,0 +1,160 @@
+import { Layers } from "lucide-react";
+import { useState } from "react";
+import { request } from "@/api/client";
+import type { Schema } from "@/api/client";
+import { usePages } from "@/api/paging";
+import { ExecutionLink, Guarded } from "@/pages/executions/cells";
+import { ActionButton, Badge, Button, Card, DataTable, Dialog, EmptyState, Time } from "@/ui";
+import type { Column } from "@/ui";
+import { formatCount, plural } from "@/ui/format";
+import { Paged } from "@/ui/Paged";
+import { BULK_ACTIONS, parseFilter } from "./bulk";
+import type { BulkAction } from "./bulk";
+import styles from "./failures.module.css";
+
+type Bulk = Schema<"BulkShape">;
+
+function titleOf(bulk: Bulk): string {
+  const { verb, noun } = BULK_ACTIONS[bulk.action as BulkAction];
+  return `${verb} ${plural(bulk.items, noun)}`;
+}
+
+function selectionOf(bulk: Bulk): string {
+  return Object.entries(parseFilter(bulk.filter))
+    .filter(([name]) => !["since", "until", "state"].includes(name))
+    .map(([, value]) => value)
+    .join(" · ");
+}
+
+function BulkState({ state, refused }: Bulk) {
+  if (state === "running") return <Badge tone="info">Running</Badge>;
+  if (state === "stopped") return <Badge>Stopped</Badge>;
+  return <Badge tone={refused ? "warning" : "success"}>{refused ? "Partly done" : "Done"}</Badge>;
+}
+
+function Progress({ items, done = 0, refused = 0 }: Bulk) {
+  return (
+    <div className={styles.progress}>
+      <progress max={items} value={done + refused} aria-label="Progress" />
+      <small>
+        {formatCount(done)} of {formatCount(items)} done
+        {refused > 0 && `, ${formatCount(refused)} rejected`}
+      </small>
+    </div>
+  );
+}
+
+function Controls({ bulk }: { bulk: Bulk }) {
+  const [isOpen, setOpen] = useState(false);
+  const path = { bulk: bulk.id ?? "" };
+  const { environment, process } = parseFilter(bulk.filter);
+  return (
+    <>
+      {bulk.state === "running" && (
+        <ActionButton
+          small
+          label="Stop"
+          title="Stop this bulk action?"
+          isDestructive
+          need={{ permission: "bulk.stop", environment, process, anywhere: true }}
+          run={(reason) => request("post", "/bulk-actions/{bulk}/stop", { path, body: { reason } })}
+          done="The bulk action was stopped."
+        >
+          <p>The remaining items are left as they are. Processed items are not reverted.</p>
+        </ActionButton>
+      )}
+      <Button small onClick={() => setOpen(true)}>
+        Show items
+      </Button>
+      {isOpen && (
+        <Dialog title={titleOf(bulk)} size="wide" onClose={() => setOpen(false)}>
+          <Items bulk={bulk} />
+        </Dialog>
+      )}
+    </>
+  );
+}
+
+function Items({ bulk }: { bulk: Bulk }) {
+  const target = { path: { bulk: bulk.id ?? "" }, query: { limit: 100 } };
+  const isExecution = BULK_ACTIONS[bulk.action as BulkAction].noun === "execution";
+  const columns: Column<Schema<"BulkItem">>[] = [
+    {
+      header: isExecution ? "Execution" : "Dead letter",
+      cell: ({ item }) => (isExecution ? <ExecutionLink id={item} /> : <code>{item}</code>),
+    },
+    {
+      header: "Outcome",
+      cell: ({ outcome }) =>
+        outcome === "open" ? (
+          <Badge>Not processed</Badge>
+        ) : outcome === "done" ? (
+          <Badge tone="success">Done</Badge>
+        ) : (
+          <Badge tone="danger">Rejected: {outcome}</Badge>
+        ),
+    },
+    {
+      header: "New execution or reason",
+      cell: ({ execution, detail }) =>
+        execution ? <ExecutionLink id={execution} /> : <Guarded text={detail} />,
+    },
+  ];
+  return (
+    <div>
+      <Paged query={usePages("/bulk-actions/{bulk}/items", target)}>
+        {(rows) => (
+          <DataTable label="Items" {...{ rows, columns }} rowKey={(row) => row.item} empty={null} />
+        )}
+      </Paged>
+    </div>
+  );
+}
+
+const COLUMNS: Column<Bulk>[] = [
+  {
+    header: "Action",
+    cell: (row) => (
+      <>
+        <div>{titleOf(row)}</div>
+        <small>{selectionOf(row)}</small>
+      </>
+    ),
+  },
+  { header: "State", cell: (row) => <BulkState {...row} /> },
+  { header: "Progress", cell: (row) => <Progress {...row} /> },
+  {
+    header: "Started by",
+    cell: (row) => (
+      <>
+        <div>{row.actor}</div>
+        <small>{row.reason}</small>
+      </>
+    ),
+  },
+  { header: "Started", cell: (row) => <Time ms={row.begun_at_ms} /> },
+  { header: "Actions", kind: "actions", cell: (row) => <Controls bulk={row} /> },
+];
+
+export function BulkActions() {
+  return (
+    <Card flush>
+      <Paged query={usePages("/bulk-actions", { query: { limit: 50 } })}>
+        {(rows) => (
+          <DataTable
+            label="Bulk actions"
+            rows={rows}
+            rowKey={(row) => row.id ?? ""}
+            columns={COLUMNS}
+            empty={
+              <EmptyState icon={Layers} title="No bulk actions yet">
+                When you retry a group of failures or redrive many dead letters, follow the progress
+                here. The cluster carries on even if you close this page or a node dies.
+              </EmptyState>
+            }
+          />
+        )}
+      </Paged>
+    </Card>
+  );
+}

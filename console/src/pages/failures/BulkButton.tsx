@@ -1,0 +1,130 @@
+import { useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+import type { ReactNode } from "react";
+import { useLocation } from "wouter";
+import { request } from "@/api/client";
+import type { Schema } from "@/api/client";
+import { READ_ONCE } from "@/api/queries";
+import { useCan } from "@/app/session";
+import { ProcessName } from "@/pages/executions/cells";
+import { sentence } from "@/pages/executions/execution";
+import { ActionDialog, Button, Card, DataTable, Loaded, Notice, Select } from "@/ui";
+import type { ButtonProps } from "@/ui/Button";
+import { formatCount, plural } from "@/ui/format";
+import { BULK_ACTIONS } from "./bulk";
+import type { BulkAction } from "./bulk";
+
+const RATES = [
+  { value: "", label: "As fast as possible" },
+  { value: "100/s", label: "100 per second" },
+  { value: "10/s", label: "10 per second" },
+  { value: "1/s", label: "1 per second" },
+  { value: "10/m", label: "10 per minute" },
+];
+
+interface Props {
+  action: BulkAction;
+  /** Empty values are left out. `until` should end just after the newest item on the page. */
+  filter: Record<string, string>;
+  /** Shown above the plan. */
+  children?: ReactNode;
+}
+
+/** Show exactly what a bulk action would change, and then start it. */
+export function BulkButton(props: Props & { label: string } & Pick<ButtonProps, "small" | "icon">) {
+  const { label, small, icon, ...bulk } = props;
+  const can = useCan();
+  const [isOpen, setOpen] = useState(false);
+  const scope = { environment: bulk.filter.environment, process: bulk.filter.process };
+  const missing = [BULK_ACTIONS[bulk.action].permission, "bulk.start"]
+    .map((permission) => ({ permission, ...scope, anywhere: true }))
+    .find((need) => !can(need));
+  return (
+    <>
+      <Button {...{ small, icon }} need={missing} onClick={() => setOpen(true)}>
+        {label}
+      </Button>
+      {isOpen && <BulkDialog {...bulk} onClose={() => setOpen(false)} />}
+    </>
+  );
+}
+
+function BulkDialog({ action, children, onClose, ...props }: Props & { onClose: () => void }) {
+  const { verb, noun, isDestructive } = BULK_ACTIONS[action];
+  const [, navigate] = useLocation();
+  const [id] = useState(() => `bulk-${crypto.randomUUID()}`);
+  const [rate, setRate] = useState("");
+  // Items that appear while the dialog is open must not join the selection.
+  const [until] = useState(props.filter.until ?? "");
+  const filter = Object.fromEntries(
+    Object.entries({ ...props.filter, until }).filter(([, value]) => value),
+  );
+  const plan = useQuery({
+    queryKey: ["bulk-plan", action, filter],
+    queryFn: () => request("post", "/bulk-actions", { body: { action, filter, plan: true } }),
+    ...READ_ONCE,
+  });
+  const count = plan.data?.items ?? 0;
+  async function start(reason: string) {
+    const body = { id, action, filter, max: count, rate, reason };
+    const started = await request("post", "/bulk-actions", { body });
+    navigate("/failures?tab=bulk");
+    return started;
+  }
+  return (
+    <ActionDialog
+      size="wide"
+      title={`${verb} ${noun}s`}
+      label={count ? `${verb} ${plural(count, noun)}` : verb}
+      isDestructive={isDestructive}
+      isBlocked={!count}
+      requiresReason={action === "discard"}
+      run={start}
+      done={({ items }) => `Started a bulk action on ${plural(items, noun)}.`}
+      onClose={onClose}
+    >
+      {children}
+      <Loaded query={plan}>{(value) => <Plan plan={value} noun={noun} />}</Loaded>
+      <Select
+        label="Pace"
+        hint="A slower pace protects a target that has just recovered. You can stop at any time."
+        value={rate}
+        onChange={setRate}
+        options={RATES}
+      />
+    </ActionDialog>
+  );
+}
+
+function Plan({ plan, noun }: { plan: Schema<"BulkShape">; noun: string }) {
+  const { items, matching = 0, kinds = [], effects = [] } = plan;
+  if (!items) return <Notice>No {noun} is selected, so there is nothing to do.</Notice>;
+  return (
+    <>
+      <p>
+        <strong>Exactly {plural(items, noun)} selected.</strong>{" "}
+        {matching > items && `These are the oldest of ${formatCount(matching)} that match. `}
+        Any that appear from now on are not included.
+      </p>
+      <Card flush>
+        <DataTable
+          label="Selection"
+          rows={kinds}
+          rowKey={(row) => JSON.stringify(row)}
+          columns={[
+            { header: "Process", cell: (row) => <ProcessName {...row} /> },
+            { header: "Step", cell: (row) => row.step },
+            { header: "Error code", cell: (row) => <code>{row.error_code}</code> },
+            { header: "Count", kind: "number", cell: (row) => formatCount(row.count) },
+          ]}
+          empty={null}
+        />
+      </Card>
+      {effects.length > 0 && (
+        <Notice tone="warning" title="Consequences">
+          {effects.map(sentence).join("\n")}
+        </Notice>
+      )}
+    </>
+  );
+}

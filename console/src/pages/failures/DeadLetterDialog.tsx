@@ -1,0 +1,151 @@
+import { Pencil } from "lucide-react";
+import { useState } from "react";
+import { request } from "@/api/client";
+import type { Schema } from "@/api/client";
+import { READ_ONCE, useRead } from "@/api/queries";
+import { ExecutionLink, Guarded } from "@/pages/executions/cells";
+import { needs } from "@/pages/executions/execution";
+import { ActionButton, Badge, Button, Dialog, Facts, JsonView, Loaded, Masked } from "@/ui";
+import { Notice, Time } from "@/ui";
+import { JsonField } from "@/ui/JsonField";
+import { RedriveDialog } from "./RedriveDialog";
+
+export type DeadLetter = Schema<"DeadLetterHead">;
+
+interface Props {
+  deadLetter: DeadLetter;
+  onClose: () => void;
+}
+
+export function DeadLetterState({ state }: Pick<DeadLetter, "state">) {
+  if (state === "open") return <Badge tone="warning">Open</Badge>;
+  return state === "redriven" ? <Badge tone="success">Redriven</Badge> : <Badge>Discarded</Badge>;
+}
+
+/** Inspect a dead letter, edit its document, and redrive or discard it. */
+export function DeadLetterDialog({ deadLetter, onClose }: Props) {
+  const { id, redriven_as: redrivenAs, settled_at_ms: resolvedMs } = deadLetter;
+  const [edit, setEdit] = useState<string>();
+  const [isRedriving, setRedriving] = useState(false);
+  async function discard(reason: string) {
+    const path = { dead_letter: id };
+    await request("post", "/deadletters/{dead_letter}/discard", { path, body: { reason } });
+    onClose();
+  }
+  return (
+    <Dialog title={`Dead letter ${id}`} size="wide" onClose={onClose}>
+      <Notice tone="danger" title={`Failed in step ${deadLetter.step}`}>
+        <Guarded text={deadLetter.error} />
+      </Notice>
+      <Facts
+        items={{
+          State: <DeadLetterState state={deadLetter.state} />,
+          Process: `${deadLetter.process} in ${deadLetter.environment}`,
+          Execution: <ExecutionLink id={deadLetter.execution} />,
+          "Error class and code": `${deadLetter.error_class}, ${deadLetter.error_code}`,
+          Failed: <Time ms={deadLetter.at_ms} exact />,
+          Resolved: resolvedMs ? <Time ms={resolvedMs} exact /> : null,
+          "Resolved by": deadLetter.settled_by,
+          Reason: deadLetter.reason,
+          "Redriven as": redrivenAs && <ExecutionLink id={redrivenAs} />,
+        }}
+      />
+      <form
+        className="stack"
+        onSubmit={(event) => {
+          event.preventDefault();
+          setRedriving(true);
+        }}
+      >
+        <Masked what="document" {...deadLetter}>
+          <Document deadLetter={deadLetter} edit={edit} onEdit={setEdit} />
+        </Masked>
+        {deadLetter.state === "open" && (
+          <div className="row end">
+            <ActionButton
+              label="Discard"
+              title="Discard this dead letter?"
+              isDestructive
+              requiresReason
+              need={needs("deadletter.discard", deadLetter)}
+              run={discard}
+              done="The dead letter was discarded."
+            >
+              <p>
+                The document can never be redriven. Any concurrency key that it holds is released.
+              </p>
+            </ActionButton>
+            <Button type="submit" variant="primary" need={needs("deadletter.redrive", deadLetter)}>
+              Review redrive
+            </Button>
+          </div>
+        )}
+      </form>
+      {isRedriving && (
+        <RedriveDialog
+          id={id}
+          edit={edit}
+          onRedriven={onClose}
+          onClose={() => setRedriving(false)}
+        />
+      )}
+    </Dialog>
+  );
+}
+
+interface DocumentProps {
+  deadLetter: DeadLetter;
+  edit: string | undefined;
+  onEdit: (text: string | undefined) => void;
+}
+
+function Document({ deadLetter, edit, onEdit }: DocumentProps) {
+  const path = { dead_letter: deadLetter.id };
+  const query = useRead("/deadletters/{dead_letter}", { path }, READ_ONCE);
+  const [original] = query.data?.documents ?? [];
+  const [redriven] = query.data?.edited_documents ?? [];
+  if (edit !== undefined) {
+    return (
+      <>
+        <JsonField
+          label="Document"
+          hint="The original is kept beside your edit."
+          rows={12}
+          required
+          autoFocus
+          value={edit}
+          onChange={onEdit}
+        />
+        <div>
+          <Button small onClick={() => onEdit(undefined)}>
+            Undo all edits
+          </Button>
+        </div>
+      </>
+    );
+  }
+  return (
+    <Loaded query={query}>
+      {() => (
+        <>
+          <div className="row spread">
+            <h3>Document</h3>
+            {original && deadLetter.state === "open" && (
+              <Button
+                small
+                icon={Pencil}
+                need={needs("deadletter.redrive", deadLetter)}
+                onClick={() => onEdit(JSON.stringify(original.value, null, 2))}
+              >
+                Edit
+              </Button>
+            )}
+          </div>
+          <JsonView label="Document" value={original?.value} />
+          {redriven && <h3>As edited for the redrive</h3>}
+          {redriven && <JsonView label="Edited document" value={redriven.value} />}
+        </>
+      )}
+    </Loaded>
+  );
+}

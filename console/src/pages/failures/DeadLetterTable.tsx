@@ -1,0 +1,71 @@
+import { MailCheck } from "lucide-react";
+import { useState } from "react";
+import { usePages } from "@/api/paging";
+import { ErrorCell, ExecutionLink, ProcessName } from "@/pages/executions/cells";
+import { Button, Card, DataTable, EmptyState, Time } from "@/ui";
+import { plural } from "@/ui/format";
+import { Paged } from "@/ui/Paged";
+import { BulkButton } from "./BulkButton";
+import { DeadLetterDialog, DeadLetterState } from "./DeadLetterDialog";
+import type { DeadLetter } from "./DeadLetterDialog";
+
+/** List dead letters, and repair them one by one or all together. */
+export function DeadLetterTable(props: { filter: Record<string, string>; state?: string }) {
+  const { filter, state } = props;
+  const query = usePages("/deadletters", { query: { ...filter, state, limit: 50 } });
+  const [inspected, inspect] = useState<DeadLetter>();
+  const rows = query.data ?? [];
+  const count = `${query.hasNextPage ? "The latest " : ""}${plural(rows.length, "dead letter")}`;
+  const shown = { ...filter, until: String((rows[0]?.at_ms ?? 0) + 1) };
+  const actions = rows.some((row) => row.state === "open") && (
+    <>
+      <BulkButton small action="discard" label="Discard all" filter={shown} />
+      <BulkButton small action="redrive" label="Redrive all" filter={shown} />
+    </>
+  );
+  // A page can be empty and still have a next one, because each request scans a limited number.
+  const empty = query.hasNextPage ? (
+    <p className="card-body muted">
+      No recent dead letter matches. Show more to search older ones.
+    </p>
+  ) : (
+    <EmptyState icon={MailCheck} title="No dead letters match">
+      A dead letter is a document that failed and was kept. You can correct it and redrive it from
+      the step where it stopped.
+    </EmptyState>
+  );
+  return (
+    <Card flush title={rows.length ? count : ""} actions={actions}>
+      <Paged query={query}>
+        {() => (
+          <DataTable
+            label="Dead letters"
+            rows={rows}
+            rowKey={(row) => row.id}
+            columns={[
+              { header: "Process", cell: (row) => <ProcessName {...row} /> },
+              {
+                header: "Error",
+                cell: (row) => <ErrorCell step={row.step} code={row.error_code} text={row.error} />,
+              },
+              { header: "Execution", cell: (row) => <ExecutionLink id={row.execution} /> },
+              { header: "Failed", cell: (row) => <Time ms={row.at_ms} /> },
+              { header: "State", cell: (row) => <DeadLetterState state={row.state} /> },
+              {
+                header: "Actions",
+                kind: "actions",
+                cell: (row) => (
+                  <Button small aria-label={`Inspect ${row.id}`} onClick={() => inspect(row)}>
+                    Inspect
+                  </Button>
+                ),
+              },
+            ]}
+            empty={empty}
+          />
+        )}
+      </Paged>
+      {inspected && <DeadLetterDialog deadLetter={inspected} onClose={() => inspect(undefined)} />}
+    </Card>
+  );
+}

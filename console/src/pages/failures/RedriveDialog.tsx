@@ -1,0 +1,83 @@
+import { useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+import { request } from "@/api/client";
+import { parseJson } from "@/api/json";
+import { READ_ONCE } from "@/api/queries";
+import { sentence } from "@/pages/executions/execution";
+import { ActionDialog, Checkbox, Loaded, Notice } from "@/ui";
+
+const FIRST_STEP = "/";
+
+interface Props {
+  id: string;
+  /** The edited document as valid JSON, if it was edited. */
+  edit: string | undefined;
+  onRedriven: () => void;
+  onClose: () => void;
+}
+
+/** Show the plan of a redrive, and carry it out. */
+export function RedriveDialog({ id, edit, onRedriven, onClose }: Props) {
+  const [isFromStart, setFromStart] = useState(false);
+  const [repeat, setRepeat] = useState(false);
+  const send = (fields: { plan?: boolean; reason?: string }) =>
+    request("post", "/deadletters/{dead_letter}/redrive", {
+      path: { dead_letter: id },
+      body: {
+        ...fields,
+        repeat,
+        from: isFromStart ? FIRST_STEP : undefined,
+        document: edit?.trim() ? parseJson(edit) : undefined,
+      },
+    });
+  const preview = useQuery({
+    queryKey: ["redrive-plan", id, isFromStart, repeat],
+    queryFn: () => send({ plan: true }),
+    ...READ_ONCE,
+  });
+  return (
+    <ActionDialog
+      label="Redrive"
+      title="Redrive this dead letter?"
+      isBlocked={preview.data?.plan?.refused !== ""}
+      isDestructive={repeat}
+      run={async (reason) => {
+        const redriven = await send({ reason });
+        onRedriven();
+        return redriven;
+      }}
+      done={(redriven) => `Redriven as execution ${redriven.redriven_as}.`}
+      onClose={onClose}
+    >
+      <Loaded query={preview}>
+        {({ plan }) =>
+          plan?.refused ? (
+            <Notice tone="danger" title="This redrive would be rejected">
+              {sentence(plan.refused)}
+            </Notice>
+          ) : (
+            <Notice title="Plan">
+              A new execution of version <code>{plan?.version?.slice(0, 12)}</code> takes the{" "}
+              {edit === undefined ? "original" : "edited"} document and starts at{" "}
+              {plan?.begins_at === FIRST_STEP
+                ? "the first step."
+                : `step ${plan?.begins_at}. Earlier steps are not repeated.`}
+            </Notice>
+          )
+        }
+      </Loaded>
+      <div>
+        <Checkbox
+          label="Start at the first step instead of where it stopped"
+          checked={isFromStart}
+          onChange={setFromStart}
+        />
+        <Checkbox
+          label="Allow run-once steps to happen a second time"
+          checked={repeat}
+          onChange={setRepeat}
+        />
+      </div>
+    </ActionDialog>
+  );
+}

@@ -1,0 +1,107 @@
+import { useState } from "react";
+import { request } from "@/api/client";
+import type { Schema } from "@/api/client";
+import { needs } from "@/pages/executions/execution";
+import type { Execution } from "@/pages/executions/execution";
+import { ActionDialog, Button, useNow } from "@/ui";
+import { formatDuration, plural } from "@/ui/format";
+import styles from "./failures.module.css";
+
+const CHOICES = [
+  {
+    answer: "done",
+    label: "It took effect",
+    consequence:
+      "The execution continues without sending it again. If you are wrong, the effect is missing.",
+  },
+  {
+    answer: "not_done",
+    label: "It did not take effect",
+    consequence:
+      "The request is sent again. If you are wrong, it happens twice, so never guess this.",
+  },
+  {
+    answer: "ask",
+    label: "Run verify again",
+    consequence: "The step's verify asks the target. This is always safe.",
+  },
+  {
+    answer: "fail",
+    label: "I cannot find out",
+    consequence: "Nothing is sent again, and the document fails. The effect may have happened.",
+  },
+] as const;
+
+type Answer = (typeof CHOICES)[number]["answer"];
+
+interface Props {
+  execution: Execution;
+  doubts: Schema<"Doubt">[];
+}
+
+/** Record one answer for the given in-doubt effects. */
+export function ResolveButton({ execution, doubts }: Props) {
+  // The dialog keeps the effects that it was opened for, so a later one never gets this answer.
+  const [opened, setOpened] = useState<Props["doubts"]>();
+  return (
+    <>
+      <Button
+        variant={doubts.length > 1 ? "default" : "primary"}
+        need={needs("execution.resolve", execution)}
+        onClick={() => setOpened(doubts)}
+      >
+        {doubts.length > 1 ? `Resolve all ${doubts.length} alike` : "Resolve"}
+      </Button>
+      {opened && (
+        <ResolveDialog execution={execution} doubts={opened} onClose={() => setOpened(undefined)} />
+      )}
+    </>
+  );
+}
+
+function ResolveDialog({ execution, doubts, onClose }: Props & { onClose: () => void }) {
+  const [chosen, choose] = useState<Answer>();
+  const waitMs = Math.max(...doubts.map((doubt) => doubt.answer_not_before_ms)) - useNow();
+  const isVerifiable = doubts.every((doubt) => doubt.verifiable);
+  const subject = doubts.length > 1 ? plural(doubts.length, "effect") : `step ${doubts[0]?.step}`;
+  const answers = chosen && doubts.map((doubt) => ({ effect: doubt.effect_key, answer: chosen }));
+  return (
+    <ActionDialog
+      label="Resolve"
+      title={`Resolve ${subject}`}
+      isBlocked={!answers}
+      run={(reason) =>
+        request("post", "/executions/{execution}/resolve", {
+          path: { execution: execution.id },
+          body: { answers, reason },
+        })
+      }
+      done={`Your answer for ${subject} was recorded.`}
+      onClose={onClose}
+    >
+      <fieldset className={styles.choices}>
+        <legend>Look the request up in the target system. What did you find?</legend>
+        {CHOICES.filter(({ answer }) => answer !== "ask" || isVerifiable).map((choice) => {
+          const isEarly = waitMs > 0 && ["not_done", "ask"].includes(choice.answer);
+          return (
+            <label key={choice.answer}>
+              <input
+                type="radio"
+                name="answer"
+                disabled={isEarly}
+                checked={chosen === choice.answer}
+                onChange={() => choose(choice.answer)}
+              />
+              <strong>{choice.label}</strong>
+              <small>
+                {isEarly
+                  ? `Available in ${formatDuration(waitMs)}. Until then, the request may still arrive.`
+                  : choice.consequence}
+              </small>
+            </label>
+          );
+        })}
+      </fieldset>
+    </ActionDialog>
+  );
+}
