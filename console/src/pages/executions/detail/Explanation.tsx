@@ -1,13 +1,12 @@
 import { Link } from "wouter";
 import type { Schema } from "@/api/client";
-import { useRead } from "@/api/queries";
-import { useCan } from "@/app/session";
 import { ErrorNotice, LinkButton, Notice } from "@/ui";
 import { plural } from "@/ui/format";
 import { Guarded } from "../cells";
-import { needs, sentence } from "../execution";
+import { sentence } from "../execution";
 import type { Execution } from "../execution";
 import styles from "./detail.module.css";
+import { useWhy } from "./reads";
 
 type Answer = Schema<"Reason">;
 
@@ -41,11 +40,6 @@ function headline(execution: Execution): [string, "info" | "warning" | "danger"]
         ? [`Completed with ${plural(execution.dead_letters, "dead letter")}`, "warning"]
         : ["Completed after moving to another node", "info"];
   }
-}
-
-function useWhy(execution: Execution, isWanted: boolean) {
-  const enabled = useCan()(needs("execution.explain", execution)) && isWanted;
-  return useRead("/executions/{execution}/why", { path: { execution: execution.id } }, { enabled });
 }
 
 /** Explain in plain words why an execution is in its state, unless it simply completed. */

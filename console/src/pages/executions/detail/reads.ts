@@ -1,13 +1,30 @@
+import { keepPreviousData } from "@tanstack/react-query";
 import { useRead } from "@/api/queries";
 import { useCan } from "@/app/session";
-import { needs } from "../execution";
+import { needs, UNFINISHED } from "../execution";
 import type { Execution } from "../execution";
+
+/**
+ * Return the arguments of a read that scans an execution's whole timeline.
+ *
+ * After the execution has finished, the read is made once more and then no longer refreshed.
+ */
+function untilFinished(execution: Execution, enabled: boolean) {
+  const isFinished = !UNFINISHED.includes(execution.state);
+  const target = { path: { execution: execution.id }, query: { fresh: isFinished || undefined } };
+  const staleTime = isFinished ? ("static" as const) : 0;
+  return [target, { enabled, staleTime, placeholderData: keepPreviousData }] as const;
+}
 
 /** Read an execution's totals by step and by attempt, if the user may. */
 export function useSteps(execution: Execution) {
   const enabled = useCan()(needs("execution.timeline", execution));
-  const path = { execution: execution.id };
-  return useRead("/executions/{execution}/steps", { path }, { enabled });
+  return useRead("/executions/{execution}/steps", ...untilFinished(execution, enabled));
+}
+
+export function useWhy(execution: Execution, isWanted: boolean) {
+  const enabled = useCan()(needs("execution.explain", execution)) && isWanted;
+  return useRead("/executions/{execution}/why", ...untilFinished(execution, enabled));
 }
 
 /** Read the version that an execution runs, if the user may. A version never changes. */
