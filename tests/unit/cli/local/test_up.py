@@ -48,7 +48,7 @@ def test_ports_of_a_cluster_that_is_there_stay_as_they_are(
     result = shell.run("up", "--first-port", "7400")
     assert result.stderr == (
         "--first-port is ignored because a cluster already exists in .molecule; its "
-        "ports are set in each node's config.yaml\n"
+        "ports are set in each node's config.yaml\nopen the console with: molecule console\n"
     )
 
 
