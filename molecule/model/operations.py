@@ -114,6 +114,9 @@ class ApplyArguments(TypedDict, total=False):
 
     settings_only: bool
     prune: bool
+    process: str
+    instead_of: str
+    trigger_on: bool
 
 
 class ActivationArguments(ReasonArguments, total=False):

@@ -26,6 +26,15 @@ _APPLY: Final = (
         "flag",
     ),
     Parameter("prune", "If `true`, delete the processes that are not in the files.", "flag"),
+    Parameter(
+        "process",
+        "Deploy only this process, with the files laid over the environment's. An environment "
+        "file is then optional, and adds to the current settings.",
+    ),
+    Parameter("instead_of", "With `process`: the version that must be active now, or `none`."),
+    Parameter(
+        "trigger_on", "With `process`: switch its trigger. By default it stays as it is.", "flag"
+    ),
 )
 _SHOW: Final = (FRESH,)
 
@@ -57,6 +66,12 @@ def router(api: ApiContext) -> APIRouter:
         arguments = operations.ApplyArguments(settings_only=query.get("settings_only") == "true")
         if query.get("prune") == "true":
             arguments["prune"] = True
+        if query.get("process"):
+            arguments["process"] = query["process"]
+        if query.get("instead_of"):
+            arguments["instead_of"] = query["instead_of"]
+        if "trigger_on" in query:
+            arguments["trigger_on"] = query["trigger_on"] == "true"
         return await api.act(request, operation, environment, arguments, files=files)
 
     async def apply(request: Request) -> Response:

@@ -5,7 +5,7 @@ the fakes against them. A newer node may add fields. Timestamps end in `_at_ms` 
 in milliseconds.
 """
 
-from typing import Any
+from typing import Any, Literal
 
 from pydantic import BaseModel, ConfigDict
 
@@ -205,6 +205,7 @@ class DeploymentShape(Levers, _Answer):
     """The active version of a process in an environment, and the status of its trigger.
 
     `replaced` is the previous version. `former` lists the rollback targets, newest first.
+    `source` is `console` if the version has only ever been deployed on its own.
 
     `trigger_state` is empty (no trigger), off, paused, listening, held (after a restore), waiting
     (for a node), starting (no report yet), running, failing or unknown (no contact with a leader).
@@ -216,6 +217,7 @@ class DeploymentShape(Levers, _Answer):
     version: str
     activated_at_ms: int
     actor: str
+    source: Literal["files", "console"] | None = None
     replaced: str
     deleted_at_ms: int = 0
     former: list[FormerVersion]

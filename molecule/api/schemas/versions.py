@@ -61,7 +61,8 @@ class ChangedSetting(_Answer):
 class ApplyPlanShape(_Answer):
     """The changes that applying these files would make.
 
-    `left_alone` lists the active processes that are not in the files.
+    `left_alone` lists the active processes that are not in the files. If the request names a
+    `process`, `diff` is the unified diff from its active version.
     """
 
     environment: str
@@ -73,6 +74,7 @@ class ApplyPlanShape(_Answer):
     left_alone: list[str]
     deleted: list[Deletion] = []
     warnings: list[str]
+    diff: str | None = None
 
 
 class EffectShape(_Answer):

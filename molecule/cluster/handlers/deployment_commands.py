@@ -52,6 +52,10 @@ FORMER_MAX: Final = 10
 _ROLLBACK_RULES: Final = 3
 """First rules version in which deployments remember previously active versions."""
 
+NOT_DEPLOYED: Final = "none"
+"""The value of `ActivateVersion.replaces` that expects no version to be active."""
+NOT_DEPLOYED_RULES: Final = 7
+
 _ON_DEAD_LETTER: Final = ("", "continue", "hold_key")
 _SPREADS: Final = ("", "node", "zone")
 
@@ -285,6 +289,8 @@ def _has_version_conflict(
     """Return whether the active version differs from the one the caller expected to replace."""
     if state.rules_version < _ROLLBACK_RULES or not command.replaces:
         return False
+    if command.replaces == NOT_DEPLOYED and state.rules_version >= NOT_DEPLOYED_RULES:
+        return current is not None and not current.is_deleted
     return current is None or current.is_deleted or current.version != command.replaces
 
 

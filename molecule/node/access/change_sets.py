@@ -79,7 +79,7 @@ CHANGE_SETS: Final = RecordKind("change_set", ChangeSet)
 
 def content_of(state: ClusterState, environment: str, commands: Iterable[c.Command]) -> Content:
     """Return what the commands of a deployment would change, in their order."""
-    settings = previous = _settings_digest(state, environment)
+    settings = previous = settings_digest(state, environment)
     processes = []
     for command in commands:
         if command.HasField("put_environment"):
@@ -102,7 +102,7 @@ def outdated_part(state: ClusterState, content: Content) -> str:
 
     A part that is already as requested is accepted, so that an interrupted approval can be retried.
     """
-    digest = _settings_digest(state, content.environment)
+    digest = settings_digest(state, content.environment)
     if digest not in (content.previous_settings, content.settings):
         return "the settings"
     for item in content.processes:
@@ -112,7 +112,8 @@ def outdated_part(state: ClusterState, content: Content) -> str:
     return ""
 
 
-def _settings_digest(state: ClusterState, environment: str) -> str:
+def settings_digest(state: ClusterState, environment: str) -> str:
+    """Return the digest of an environment's settings; empty if it does not exist."""
     current = state.environments.get(environment)
     return current.digest if current else ""
 

@@ -22,7 +22,9 @@ from molecule.node.actions import missing_credentials, undeploy
 from molecule.node.actions.deploy import Deployer
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.source_files import JsonObject, SourceQueries
+from molecule.node.tenants import diffs
 from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
+from molecule.node.tenants.single_process import SingleProcess
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -55,8 +57,14 @@ class ApplyPlanner:
     async def _handle_plan(self, call: ActionCall[operations.ApplyArguments]) -> View:
         settings_only = bool(call.arguments.get("settings_only"))
         prune = bool(call.arguments.get("prune"))
+        single = await self._deployer.single_process(call)
         return await self.plan(
-            call.actor, call.name, call.files, settings_only=settings_only, prune=prune
+            call.actor,
+            call.name,
+            call.files,
+            settings_only=settings_only,
+            prune=prune,
+            single=single,
         )
 
     async def plan(
@@ -67,13 +75,14 @@ class ApplyPlanner:
         *,
         settings_only: bool = False,
         prune: bool = False,
+        single: SingleProcess | None = None,
     ) -> JsonObject:
         """Return the changes to processes and settings, and any missing values or credentials.
 
         Raises the errors that `apply` would raise.
         """
         reply = await self._deployer.build(
-            environment, files, settings_only=settings_only, prune=prune
+            environment, files, settings_only=settings_only, prune=prune, single=single
         )
         await self._deployer.check_outbound(environment, reply)
         pruned = await self._deployer.pruned(actor, environment, reply) if prune else []
@@ -110,7 +119,13 @@ class ApplyPlanner:
                 undeploy.deletion_view(state, deployment) for deployment in pruned
             ),
             "warnings": self._deployer.warnings(environment, reply, prune=prune),
+            **({"diff": await self._diff(processes[0], reply.versions[0])} if single else {}),
         }
+
+    async def _diff(self, planned: JsonObject, built: w.BuiltVersion) -> str:
+        active = self._state().versions.get((planned["process"], planned["active_version"]))
+        before = await self._sources.package(active) if active else b""
+        return await diffs.of_packages(before, built.package)
 
     async def _plan_process(
         self, environment: str, built: w.BuiltVersion, settings: bytes, *, settings_changed: bool

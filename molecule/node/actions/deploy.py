@@ -29,15 +29,21 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.node.access import apply_checks
+from molecule.node.access.record_store import RecordStore
 from molecule.node.actions import deploy_batches, outbound_lists, required_software, undeploy
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action
+from molecule.node.queries import version_sources
+from molecule.node.queries.deployed_files import DeployedFiles
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication import rejections, upgrade_guard, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
+from molecule.node.replication.proposer import GroupResult
 from molecule.node.replication.upgrade_guard import FINALIZE_COMMAND
 from molecule.node.submission.submitter import AskWorker
+from molecule.node.tenants import single_process
 from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
+from molecule.node.tenants.single_process import SingleProcess
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -54,8 +60,12 @@ class Deployer:
         state: Callable[[], ClusterState],
         sources: SourceQueries,
         gate: PromotionGate,
+        deployed: DeployedFiles,
+        records: RecordStore,
         limits: Limits,
     ) -> None:
+        self._deployed = deployed
+        self._records = records
         self._gate = gate
         self._state = state
         self._sources = sources
@@ -74,9 +84,16 @@ class Deployer:
             settings_only=bool(call.arguments.get("settings_only")),
             prune=bool(call.arguments.get("prune")),
             reason=call.reason,
+            single=await self.single_process(call),
         )
         await call.wait_until_visible()
         return result
+
+    async def single_process(
+        self, call: ActionCall[operations.ApplyArguments]
+    ) -> SingleProcess | None:
+        """Return the request's single process, or None if it applies a whole repository."""
+        return await single_process.of_call(call, self._state(), self._deployed)
 
     async def apply(
         self,
@@ -88,13 +105,16 @@ class Deployer:
         settings_only: bool = False,
         prune: bool = False,
         reason: str = "",
+        single: SingleProcess | None = None,
     ) -> Mapping[str, Any]:
         """Deploy the files of a user's repository to `environment`.
 
         Raises `InvalidProcess` with all validation errors, in which case the active versions do not
         change.
         """
-        reply = await self.build(environment, files, settings_only=settings_only, prune=prune)
+        reply = await self.build(
+            environment, files, settings_only=settings_only, prune=prune, single=single
+        )
         await self.check_outbound(environment, reply)
         pruned = await self.pruned(actor, environment, reply) if prune else []
         if not apply_checks.may_change_everything(actor, environment):
@@ -103,10 +123,29 @@ class Deployer:
             changes.require_apply(actor, pruned)
         deleted = [undeploy.deletion_view(self._state(), deployment) for deployment in pruned]
         commands = await self._commands(actor, environment, reply, settings_only=settings_only)
+        if single is not None:
+            activation = commands[-1].activate_version
+            activation.replaces = single.replaces(self._state(), activation.version)
+            commands = commands if single.changes_settings else commands[1:]
+        if not settings_only:
+            await version_sources.record(
+                self._records,
+                self._state(),
+                actor,
+                reply.versions,
+                is_single=single is not None,
+                within_s=within_s,
+            )
         # Deletions precede activations, because they may release a listener's path.
         commands[1:1] = [undeploy.delete_command(actor, deployment) for deployment in pruned]
         entries = deploy_batches.split(self._state(), commands, self._limits)
         packages = {built.process: built.package for built in reply.versions}
+
+        async def commit() -> GroupResult:
+            if single is not None:  # The gate's checks may have taken seconds.
+                single.check(self._state(), reply.versions[0].version)
+            return await deploy_batches.commit(self._forwarder, entries, within_s=within_s)
+
         result = await self._gate.deploy(
             Proposal(
                 actor,
@@ -118,11 +157,11 @@ class Deployer:
                 reply.environment_settings,
                 packages,
             ),
-            lambda: deploy_batches.commit(self._forwarder, entries, within_s=within_s),
+            commit,
             within_s=within_s,
         )
         for outcome in result.outcomes:
-            if isinstance(outcome, Rejected) and outcome.reason == "overtaken":
+            if isinstance(outcome, Rejected) and outcome.reason == "overtaken" and not single:
                 raise OutcomeUnknown(
                     "the settings were applied, but some triggers were not switched "
                     "because other versions became active in the meantime; apply the "
@@ -130,7 +169,9 @@ class Deployer:
                 )
             if isinstance(outcome, Rejected):
                 # A concurrent apply may have taken a listener path since it was checked.
-                raise rejections.rejection_error(outcome, environment=environment)
+                raise rejections.rejection_error(
+                    outcome, environment=environment, process=single.process if single else ""
+                )
         return {
             "environment": environment,
             "index": result.index,
@@ -154,6 +195,7 @@ class Deployer:
         *,
         settings_only: bool = False,
         prune: bool = False,
+        single: SingleProcess | None = None,
     ) -> w.WorkerReply:
         """Have a worker build and validate the files, without proposing anything.
 
@@ -169,7 +211,9 @@ class Deployer:
             raise LimitExceeded(
                 limit="package_bytes_max", allowed=self._limits.package_bytes_max, asked=size
             )
-        build = w.BuildPackage(environment=environment, files=dict(files))
+        build = w.BuildPackage(
+            environment=environment, files=dict(files), deployed=single.deployed if single else None
+        )
         reply = await self._ask_worker(w.WorkerRequest(build=build))
         if reply.findings:
             raise InvalidProcess(_findings(reply.findings))
@@ -179,6 +223,8 @@ class Deployer:
             raise InvalidInput(reply.message)
         if settings_only:
             reply = await self._with_active_versions(environment, reply)
+        if single is not None:
+            reply = single.narrow(self._state(), reply)
         upgrade_guard.check_components(self._state(), reply.versions)
         self._check_paths(environment, reply.versions, prune=prune)
         self._check_software(reply)

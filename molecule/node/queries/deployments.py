@@ -10,6 +10,7 @@ from molecule.node.access import visibility
 from molecule.node.leader import trigger_health
 from molecule.node.leader.trigger_health import TriggerHealthClient
 from molecule.node.operation_handlers import View, handles_read
+from molecule.node.queries import version_sources
 
 
 class DeploymentQueries:
@@ -57,7 +58,12 @@ class DeploymentQueries:
         }
 
     async def _with_triggers(self, deployments: Sequence[View]) -> list[View]:
-        with_holds = trigger_health.with_restore_holds(self._state(), deployments)
+        state = self._state()
+        sourced = [
+            {**view, "source": version_sources.source_of(state, view["version"])}
+            for view in deployments
+        ]
+        with_holds = trigger_health.with_restore_holds(state, sourced)
         return await self._triggers.add_to(with_holds, self._confirmed_leader())
 
     @handles_read(operations.LIST_CONNECTIONS)

@@ -18,8 +18,13 @@ async def of_process(state: ClusterState, sources: SourceQueries, change: Proces
     sides = []
     for version in (change.previous_version, change.version):
         name = (ProcessName(change.process), VersionId(version))
-        package = await sources.package(state.versions[name]) if version else None
-        sides.append(orjson.loads(package)["files"] if package else {})
+        sides.append(await sources.package(state.versions[name]) if version else b"")
+    return await of_packages(*sides)
+
+
+async def of_packages(before: bytes, after: bytes) -> str:
+    """Return the diff between the files of two packages, either of which may be empty."""
+    sides = [orjson.loads(package)["files"] if package else {} for package in (before, after)]
     return await asyncio.to_thread(unified_diff.of_files, *sides)
 
 

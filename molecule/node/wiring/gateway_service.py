@@ -185,6 +185,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
             dead_letters,
             access_handlers=access_handlers,
             gate=tenants.gate,
+            deployed=deployed,
         ),
         queries=queries,
         bulk_runner=_build_bulk_runner(deps, queries, dead_letters),
@@ -211,10 +212,11 @@ def _build_actions(
     *,
     access_handlers: Sequence[object],
     gate: PromotionGate,
+    deployed: DeployedFiles,
 ) -> ActionRouter:
     config, forwarder, state = deps.config, deps.forwarder, deps.state
     limits = config.limits
-    deploy = _build_deployer(deps, sources, gate)
+    deploy = _build_deployer(deps, sources, gate, deployed)
     owners = (
         *access_handlers,
         deploy,
@@ -357,9 +359,11 @@ def _build_encryption(deps: GatewayDependencies) -> EncryptionHandlers:
 
 
 def _build_deployer(
-    deps: GatewayDependencies, sources: SourceQueries, gate: PromotionGate
+    deps: GatewayDependencies, sources: SourceQueries, gate: PromotionGate, deployed: DeployedFiles
 ) -> Deployer:
     return Deployer(
+        deployed=deployed,
+        records=deps.records,
         gate=gate,
         forwarder=deps.forwarder,
         payloads=deps.payloads,

@@ -5,12 +5,14 @@ from typing import Any
 
 from molecule.access.policy import ADMIN
 from molecule.component.registry import discover
+from molecule.design import tasks
 from molecule.node.access.record_store import RecordStore
 from molecule.node.actions.apply_plan import ApplyPlanner
 from molecule.node.actions.deploy import Deployer
 from molecule.node.actions.promote_rollback import VersionActions
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.package_cache import StoredPackages
+from molecule.node.queries.deployed_files import DeployedFiles
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.wiring.tenants import build_tenants
 from molecule.wire.v1 import worker_pb2 as w
@@ -59,15 +61,19 @@ class Site:
         self.sources = SourceQueries(
             state=lambda: node.state, read=packages.read, ask_worker=self.ask_worker
         )
+        self.records = RecordStore(lambda: node.state, node.forwarder, wall_ms)
+        self.deployed = DeployedFiles(lambda: node.state, self.sources)
         self.tenants = build_tenants(
             state=lambda: node.state,
-            records=RecordStore(lambda: node.state, node.forwarder, wall_ms),
+            records=self.records,
             forwarder=node.forwarder,
             payloads=node.payloads,
             sources=self.sources,
             limits=node.limits,
         )
         self.deploy = Deployer(
+            deployed=self.deployed,
+            records=self.records,
             gate=self.tenants.gate,
             forwarder=node.forwarder,
             payloads=node.payloads,
@@ -95,7 +101,9 @@ class Site:
 
     async def ask_worker(self, request: w.WorkerRequest) -> w.WorkerReply:
         cache = ProcessCache(REGISTRY, self.node.limits)
-        return await node_requests.handle_request(request, cache, REGISTRY, self.node.limits)
+        return await node_requests.handle_request(
+            request, cache, REGISTRY, self.node.limits, design=tasks.run
+        )
 
     async def apply(
         self, environment: str = "dev", *, settings_only: bool = False, **changed: str

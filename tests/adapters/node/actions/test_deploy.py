@@ -28,13 +28,16 @@ LATE = ProcessName("late")
 
 
 def make_deployer(node: OneNode, limits: Limits | None = None) -> Deployer:
+    site = Site(node)
     return Deployer(
+        deployed=site.deployed,
+        records=site.records,
         forwarder=node.forwarder,
         payloads=node.payloads,
         ask_worker=node.ask_worker,
         state=lambda: node.state,
-        sources=Site(node).sources,
-        gate=Site(node).tenants.gate,
+        sources=site.sources,
+        gate=site.tenants.gate,
         limits=limits or node.limits,
     )
 

@@ -1,0 +1,128 @@
+"""Deploy one process over an environment's current files, leaving the other processes alone."""
+
+import re
+from dataclasses import dataclass
+from typing import Final
+
+import orjson
+
+from molecule.access import policy
+from molecule.access.grants import Resource
+from molecule.cluster.handlers import deployment_commands
+from molecule.cluster.state.cluster_state import ClusterState, Deployment
+from molecule.model import operations
+from molecule.model.errors import Conflict, InvalidInput
+from molecule.model.naming.ids import ProcessName
+from molecule.node.access.change_sets import settings_digest
+from molecule.node.operation_handlers import ActionCall
+from molecule.node.queries.deployed_files import DeployedFiles
+from molecule.node.queries.source_files import short_version
+from molecule.wire.v1 import worker_pb2 as w
+
+_NEW_ENVIRONMENT: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,62}")
+
+
+@dataclass(frozen=True, slots=True)
+class SingleProcess:
+    """The process to deploy, what its files are laid over, and what the caller expects."""
+
+    process: str
+    deployed: w.Deployed
+    changes_settings: bool
+    """Whether the environment is new, or the request has an environment file."""
+    settings_digest: str
+    instead_of: str
+    trigger_on: bool | None
+
+    def check(self, state: ClusterState, built: str) -> None:
+        """Raise `Conflict` if the active version or the settings are not the expected ones."""
+        environment, active = self.deployed.environment, self._active(state)
+        version = active.version if active else deployment_commands.NOT_DEPLOYED
+        # A request that is sent again after it has succeeded finds its own version.
+        if not version.startswith(self.instead_of) and version != built:
+            now = "is not deployed"
+            if active:
+                now = f"runs version {short_version(version)}, deployed by {active.actor},"
+            raise Conflict(
+                f"{self.process} {now} in {environment}, but the request expected "
+                f"{short_version(self.instead_of)}: review the difference and deploy again",
+                active=active.version if active else "",
+            )
+        if self.changes_settings and settings_digest(state, environment) != self.settings_digest:
+            raise Conflict(f"the settings of {environment} changed in the meantime: try again")
+
+    def replaces(self, state: ClusterState, built: str) -> str:
+        """Return the condition under which the state machine activates the new version."""
+        self.check(state, built)
+        if not self.instead_of:
+            return ""
+        if active := self._active(state):
+            return active.version
+        is_known = state.rules_version >= deployment_commands.NOT_DEPLOYED_RULES
+        return deployment_commands.NOT_DEPLOYED if is_known else ""
+
+    def narrow(self, state: ClusterState, reply: w.WorkerReply) -> w.WorkerReply:
+        """Return a build with only this process, and with its trigger switched as wanted."""
+        built = next((each for each in reply.versions if each.process == self.process), None)
+        if built is None:
+            raise InvalidInput(
+                f"the files have no process {self.process} that can be deployed; a process with "
+                "the trigger `called` is deployed as part of the processes that call it",
+                field="process",
+            )
+        self.check(state, built.version)
+        before = self.deployed.settings
+        settings = reply.environment_settings if self.changes_settings else before
+        active, wanted = self._active(state), self.trigger_on
+        if wanted is None and active and self._switch(before) == self._switch(settings):
+            wanted = active.trigger_on
+        if wanted is not None:
+            has_trigger = built.options.has_trigger or built.options.HasField("listener")
+            built.trigger_on = wanted and has_trigger
+        return w.WorkerReply(
+            versions=[built], environment_settings=settings, warnings=reply.warnings
+        )
+
+    def _switch(self, settings: bytes) -> object:
+        return orjson.loads(settings)["triggers"].get(self.process)
+
+    def _active(self, state: ClusterState) -> Deployment | None:
+        deployment = state.deployments.get((self.deployed.environment, ProcessName(self.process)))
+        return None if deployment is None or deployment.is_deleted else deployment
+
+
+async def of_call(
+    call: ActionCall[operations.ApplyArguments], state: ClusterState, deployed_files: DeployedFiles
+) -> SingleProcess | None:
+    """Return the request's single process, or None if it applies a whole repository."""
+    environment, fields = call.name, call.arguments
+    _check_request(state, environment, fields)
+    if not (process := fields.get("process")):
+        return None
+    policy.require(call.actor, call.operation.permission, Resource(environment, process))
+    digest = settings_digest(state, environment)
+    return SingleProcess(
+        process,
+        await deployed_files.under(call.actor, environment, call.files),
+        changes_settings=not digest or f"environments/{environment}.yaml" in call.files,
+        settings_digest=digest,
+        instead_of=fields.get("instead_of", ""),
+        trigger_on=fields.get("trigger_on"),
+    )
+
+
+def _check_request(
+    state: ClusterState, environment: str, fields: operations.ApplyArguments
+) -> None:
+    if not fields.get("process"):
+        if "instead_of" in fields or "trigger_on" in fields:
+            raise InvalidInput("instead_of and trigger_on need `process`", field="process")
+    elif fields.get("prune") or fields.get("settings_only"):
+        raise InvalidInput(
+            "process cannot be combined with prune or settings_only", field="process"
+        )
+    elif environment not in state.environments and not _NEW_ENVIRONMENT.fullmatch(environment):
+        raise InvalidInput(
+            "the name of a new environment may have up to 63 letters, digits, `_`, `.` and `-`",
+            field="environment",
+        )

@@ -1,0 +1,96 @@
+"""Running undeployed text, and turning an execution into a test case."""
+
+from molecule.api.design.run_models import DraftRun, DraftTests, ExecutionTestCase
+from molecule.design import draft_runs
+from molecule.model.document import Document
+from molecule.model.encoding import payload
+from molecule.wire.v1 import commands_pb2 as c
+from tests.adapters.node.deployment_site import DEV, FILES
+
+ORDERS = """\
+molecule: 1
+process: orders
+steps:
+  - {id: rate, type: http.request, connection: desk, method: GET, path: /rate, output: {into: rate}}
+  - {id: lines, type: split, path: lines}
+  - id: each
+    type: foreach
+    steps:
+      - {id: label, type: map, to: {line: $, region: $environment.values.region}}
+  - {id: send, type: http.request, connection: desk, method: POST, path: /lines, body: "${$}"}
+"""
+DRAFT = {"processes/orders.yaml": ORDERS}
+DEPLOYED = FILES | DRAFT | {"environments/dev.yaml": DEV + "values: {region: north, other: 1}\n"}
+RUN = {"environment": "dev", "files": DRAFT, "documents": [{"lines": list(range(12))}]}
+ANSWERS = {"rate": {"status": 200, "body": {"eur": 2}}, "send": {"status": 201}}
+
+
+async def run(api, **fields):
+    return await api("POST draft-runs", RUN | fields, model=DraftRun)
+
+
+async def test_a_run_lists_effects_and_samples_each_step(api):
+    await api.site.apply_files(DEPLOYED)
+    index = api.node.state.index
+
+    result = await run(api, answers=ANSWERS)
+
+    assert (result["state"], api.node.state.index) == ("COMPLETED", index)
+    assert list(result["steps"]) == ["rate", "lines", "each", "each/label", "send"]
+    output = result["steps"]["each/label"]["output"]
+    assert (len(output["documents"]), output["total"]) == (10, 12)
+    assert output["documents"][0]["value"] == {"line": 0, "region": "north"}
+    assert [effect["sent"]["line"] for effect in result["effects"]] == list(range(12))
+
+
+async def test_a_run_stops_at_a_missing_response_or_at_the_chosen_step(api):
+    await api.site.apply_files(DEPLOYED)
+
+    missing = await run(api)
+    example = missing["missing_response"]["example"]
+    stopped = await run(api, answers={"rate": example}, until="lines")
+
+    assert (missing["state"], missing["missing_response"]["step"]) == ("NEEDS_RESPONSE", "rate")
+    assert missing["steps"]["rate"]["input"]["total"] == 1
+    assert (stopped["state"], list(stopped["steps"])) == ("STOPPED", ["rate", "lines"])
+    assert stopped["effects"] == []
+
+
+async def test_a_run_reports_failures_invalid_input_and_its_time_limit(api, monkeypatch):
+    await api.site.apply_files(DEPLOYED)
+
+    failed = await run(api, answers={"rate": {"status": 404}})
+    misnamed = await run(api, answers={"rat": {}})
+    unresolved = await run(api, environment=None)
+    monkeypatch.setattr(draft_runs, "TIME_S_MAX", 0)
+    late = await run(api, answers=ANSWERS)
+
+    assert (failed["state"], failed["error"]["step"]) == ("FAILED", "rate")
+    assert (misnamed["state"], misnamed["findings"][0]["path"]) == ("INVALID", "answers.rat")
+    assert (unresolved["state"], unresolved["findings"][0]["line"]) == ("INVALID", 4)
+    assert late["error"]["code"] == "timeout"
+
+
+async def test_a_failed_execution_becomes_a_test_case_that_passes(api):
+    await api.site.apply_files(DEPLOYED)
+    order = {"lines": [1], "id": "007", "note": "a: b\n# c", "on": "no"}
+    content = c.Payload(inline=payload.encode_documents([Document("0", order)]))
+    token = await api.node.start("e1", environment="dev", input=content)
+    await api("GET executions/e1/test-case", status=409)
+    end = c.EndAttempt(
+        execution="e1", token=token, state="FAILED", step="send", error_code="http_422"
+    )
+    await api.node.commit_command(end_attempt=end)
+
+    built = await api("GET executions/e1/test-case", model=ExecutionTestCase)
+
+    case = built["case"]
+    assert (case["input"], case["values"]) == ([order], {"region": "north"})
+    assert case["answers"]["send"] == {"status": 422}
+    assert (built["assumed"], built["reproduces"]) == (["rate"], True)
+    fixed = built["text"].replace("status: 422", "status: 201")
+    files = DRAFT | {built["file"]: built["text"], "tests/other.yaml": fixed}
+    body = {"environment": "dev", "files": files}
+    results = (await api("POST draft-runs/tests", body, model=DraftTests))["cases"]
+    assert [result["passed"] for result in results] == [True, False]
+    assert "expected FAILED" in results[1]["problems"][0]

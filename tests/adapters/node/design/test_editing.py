@@ -1,0 +1,141 @@
+"""The component catalog, lint, expression evaluation and file previews."""
+
+import base64
+import gzip
+
+from molecule.api.design.component_models import ComponentCatalog
+from molecule.api.design.editing_models import Evaluations, FilePreview, LintResult
+from molecule.definition.process.common_step_fields import COMMON_FIELDS
+from molecule.expression.library import ARGUMENTS_MAX
+from molecule.expression.names import BOUND
+from tests.adapters.node.access.callers import user
+from tests.adapters.node.deployment_site import DEV, FILES, GREET, ORDERS, REGISTRY
+
+PRICES = """\
+molecule: 1
+process: prices
+steps:
+  - {id: find, type: lookup, table: prices, by: sku, set: {net: net}}
+  - {id: tax, type: map, to: {gross: $gross(net)}}
+"""
+SHARED = FILES | {
+    "processes/prices.yaml": PRICES,
+    "tables/prices.csv": "sku,net\nA,10\n",
+    "functions/gross.jsonata": "function($net) { $mul($net, 2) }",
+    "environments/dev.yaml": DEV + "values: {region: north}\n",
+}
+
+
+async def test_the_catalog_describes_every_component_and_expression_name(api):
+    catalog = await api("GET components", actor=user("viewer"), model=ComponentCatalog)
+
+    assert len(catalog["items"]) == len(list(REGISTRY.components()))
+    items = {(item["kind"], item["type"]): item for item in catalog["items"]}
+    request = items["operation", "http.request"]
+    assert request["fields"]["properties"]["connection"]["x-connector"] == "http"
+    assert request["fields"]["properties"]["path"]["x-kind"] == "template"
+    assert "verify" in request["common_fields"]
+    assert "verify" not in items["step", "map"]["common_fields"]
+    assert items["step", "map"]["installed"]
+    assert items["step", "foreach"]["fields"]["properties"]["steps"]["x-kind"] == "steps"
+    assert set(catalog["common"]["properties"]) == COMMON_FIELDS - {"type"}
+    added = {name for name in REGISTRY.expressions.functions if name[0] != "_"}
+    assert {each["name"] for each in catalog["functions"]} >= {*ARGUMENTS_MAX, *added}
+    assert {each["name"] for each in catalog["variables"]} == set(BOUND)
+
+
+async def test_lint_resolves_names_in_the_environment_that_the_caller_may_read(api):
+    await api.site.apply_files(SHARED)
+    files = {
+        "processes/a.yaml": PRICES.replace("process: prices", "process: a"),
+        "processes/b.yaml": ORDERS.replace("process: orders", "process: b"),
+    }
+
+    async def errors(actor, environment=None):
+        body = {"files": files, "environment": environment}
+        result = await api("POST lint", body, actor=actor, model=LintResult)
+        return [(f["file"], f["line"]) for f in result["findings"] if f["severity"] == "error"]
+
+    unresolved = [("processes/a.yaml", 4), ("processes/a.yaml", 5), ("processes/b.yaml", 5)]
+    assert await errors(user("designer", "dev"), "dev") == []
+    assert await errors(user("designer", "dev")) == unresolved
+    assert await errors(user("designer", "dev", "a"), "dev") == unresolved
+    body = {"files": files, "environment": "dev"}
+    await api("POST lint", body, actor=user("designer", "other"), status=403)
+
+
+async def test_lint_checks_test_cases_and_suggests_a_fix(api):
+    tests = "process: greet\ncases:\n  - {name: a, expect: {effects: [gret]}}\n"
+    files = {"processes/greet.yaml": GREET, "tests/greet.yaml": tests}
+
+    warning, finding = (await api("POST lint", {"files": files, "environment": "new"}))["findings"]
+
+    assert (warning["severity"], warning["fix"]) == ("warning", "add `owner: NAME`")
+
+    assert (finding["file"], finding["line"], finding["column"]) == ("tests/greet.yaml", 3, 34)
+    assert "greet" in finding["fix"]
+
+
+async def test_each_expression_gets_its_own_result(api):
+    await api.site.apply_files(SHARED)
+    body = {
+        "environment": "dev",
+        "document": {"id": 7615900000000000123, "net": "1.5"},
+        "variables": {"properties": {"file": "a.csv"}},
+        "expressions": [
+            {"source": "[id, $gross(net)]"},
+            {"source": "${$environment.values.region}/${$properties.file}", "kind": "template"},
+            {"source": "absent"},
+            {"source": "net & $uppercas(net)"},
+            {"source": "net", "kind": "condition"},
+            {"source": "($f := function() { $f() + 1 }; $f())"},
+        ],
+        "map": {"to": {"order": {"ids[]": "id"}}, "merge": True},
+    }
+
+    response = await api("POST expressions/evaluate", body, model=Evaluations)
+
+    values, template, absent, unknown, condition, endless = response["results"]
+    assert values["value"] == [7615900000000000123, "3.0"]
+    assert (template["value"], absent["outcome"]) == ("north/a.csv", "nothing")
+    assert (unknown["error"]["position"], unknown["error"]["fix"]) == (
+        6,
+        "did you mean $uppercase?",
+    )
+    assert condition["error"]["message"].startswith("net must return true or false")
+    assert endless["outcome"] == "error"
+    assert response["map"]["value"] == {**body["document"], "order": {"ids": [values["value"][0]]}}
+
+
+async def test_an_error_in_a_map_names_its_field(api):
+    for source in ("1 +", "$number(name)"):
+        body = {"document": {"name": "x"}, "map": {"to": {"a": "1", "b": {"c": source}}}}
+        response = await api("POST expressions/evaluate", body, model=Evaluations)
+        assert response["map"]["error"]["field"] == "to.b.c"
+
+
+def upload(name, content, **settings):
+    return {"name": name, "base64": base64.b64encode(content).decode(), **settings}
+
+
+async def test_a_preview_detects_settings_and_reads_a_bounded_part(api):
+    content = gzip.compress(b"sku;qty\nA;1\nB;2;3\n" + b"C;3\n" * 6_000)
+
+    result = await api(
+        "POST files/preview", upload("a.csv.gz", content, limit=2), model=FilePreview
+    )
+
+    assert result["records"] == [{"sku": "A", "qty": "1"}, {"sku": "C", "qty": "3"}]
+    assert (result["count"], result["complete"]) == (5_000, False)
+    assert [record["line"] for record in result["rejected"]] == [3]
+    assert (result["compression"], result["layout"]["delimiter"]) == ("gzip", ";")
+
+
+async def test_an_unreadable_file_is_refused_with_the_cause(api):
+    for body, cause in (
+        (upload("a.json", b'{"a": 1,}'), "cannot read a.json: line 1"),
+        (upload("a.csv", b"a\n1", layout={"delimeter": ";"}), "delimeter"),
+        (upload("a.csv", b"a\n1", format="pdf"), "must be one of"),
+        ({"name": "a.csv", "base64": "a,b"}, "Base64"),
+    ):
+        assert cause in (await api("POST files/preview", body, status=400))["detail"]
