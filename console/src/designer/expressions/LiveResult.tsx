@@ -1,0 +1,30 @@
+import { CircleAlert, CornerDownRight } from "lucide-react";
+import type { SampleDocument } from "../samples/SampleProvider";
+import { preview } from "../samples/shape";
+import styles from "./expressions.module.css";
+import { useEvaluation } from "./useEvaluation";
+
+const RUN_VARIABLE = /\$(trigger|parent|error|result)\b(?!\()/;
+
+interface Props {
+  source: string;
+  isTemplate?: boolean;
+  document: SampleDocument | undefined;
+}
+
+/** Show what the server computes for an expression or template from the sample document. */
+export function LiveResult({ source, isTemplate, document }: Props) {
+  const result = useEvaluation({ source, kind: isTemplate ? "template" : "expression" }, document);
+  if (!document) return null;
+  const variable = RUN_VARIABLE.exec(source)?.[0];
+  const error = variable ? undefined : result?.error;
+  const absent = variable ? `${variable} is known only in a run` : "No value in the sample";
+  const value = result?.value === undefined ? absent : <code>{preview(result.value, 160)}</code>;
+  const Icon = error ? CircleAlert : CornerDownRight;
+  return (
+    <div className={styles.result} data-tone={error && "warning"} data-result>
+      {result && <Icon size={12} aria-hidden />}
+      {result && (error ?? value)}
+    </div>
+  );
+}

@@ -1,0 +1,129 @@
+import { ChevronRight } from "lucide-react";
+import { useState } from "react";
+import type { ReactNode } from "react";
+import { valueAt } from "@/process/document";
+import { Badge, Loaded, Notice } from "@/ui";
+import { MapperLauncher } from "../mapper/MapperLauncher";
+import { useSamples } from "../samples/SampleProvider";
+import { useComponents } from "./components";
+import type { Catalog } from "./components";
+import { FormContext } from "./context";
+import type { FieldProblem } from "./context";
+import { changeKey, labelOf } from "./editors";
+import type { OnChange } from "./editors";
+import { FormField } from "./FormField";
+import styles from "./forms.module.css";
+import { componentSections, findComponent, processSections } from "./sections";
+import type { FormKind, Section } from "./sections";
+
+export interface StepFormProps {
+  kind: FormKind;
+  /** The step, the trigger, the connection file or the whole process file. */
+  value: Record<string, unknown>;
+  /** Takes paths relative to `value`. One action may call it several times in a row. */
+  onChange: OnChange;
+  /** The environment whose connections and tables are offered. It defaults to the samples'. */
+  environment?: string;
+  /** The following step. If it declares a `schema`, the mapper uses that as its target. */
+  next?: Record<string, unknown>;
+  problems?: readonly FieldProblem[];
+}
+
+function Fold({ title, count, hasProblem, children }: FoldProps) {
+  const [isOpen, setOpen] = useState(hasProblem);
+  return (
+    <div className={styles.section}>
+      <button
+        type="button"
+        className={styles.fold}
+        aria-expanded={isOpen}
+        onClick={() => setOpen(!isOpen)}
+      >
+        <ChevronRight size={14} aria-hidden />
+        {title}
+        {hasProblem && <Badge tone="danger">Problem</Badge>}
+        {count > 0 && <Badge tone="accent">{count} set</Badge>}
+      </button>
+      {isOpen && children}
+    </div>
+  );
+}
+
+interface FoldProps {
+  title: string;
+  count: number;
+  hasProblem: boolean;
+  children: ReactNode;
+}
+
+function FormSection({ section, ...form }: StepFormProps & { section: Section }) {
+  const { title, under, fields } = section;
+  const base = under ? [under] : [];
+  const values = valueAt(form.value, base);
+  const changeSection: OnChange = (path, next) => form.onChange([...base, ...path], next);
+  const controls = fields.map(({ key, name, schema, isRequired }) => (
+    <FormField
+      key={key}
+      label={labelOf(name)}
+      schema={schema}
+      path={[...base, key]}
+      value={valueAt(values, [key])}
+      onChange={
+        under
+          ? changeKey(values, key, changeSection)
+          : (path, next) => form.onChange([key, ...path], next)
+      }
+      isRequired={isRequired}
+    />
+  ));
+  if (!title) return controls;
+  const count = fields.filter(({ key }) => valueAt(values, [key]) !== undefined).length;
+  const hasProblem = !!form.problems?.some(({ path }) =>
+    fields.some(({ key }) => [...base, key].every((each, at) => path[at] === each)),
+  );
+  return <Fold {...{ title, count, hasProblem }}>{controls}</Fold>;
+}
+
+function Sections({ catalog, ...form }: StepFormProps & { catalog: Catalog }) {
+  const { kind, value } = form;
+  // Fields that are set when the form opens stay unfolded, even after they are cleared.
+  const [pinned] = useState(() => Object.keys(value));
+  const component = findComponent(catalog, kind, value);
+  if (kind !== "process" && !component) {
+    return (
+      <Notice tone="warning">
+        The cluster has no {kind} of this type. Correct the type in the YAML, or install the
+        extension that provides it.
+      </Notice>
+    );
+  }
+  const sections = component
+    ? componentSections(catalog, component, value, pinned)
+    : processSections(catalog, value);
+  const isMap = kind === "step" && component?.type === "map";
+  return (
+    <>
+      {isMap && <MapperLauncher step={value} next={form.next} onChange={form.onChange} />}
+      {sections.map((section, at) => (
+        <FormSection key={section.title ?? at} section={section} {...form} />
+      ))}
+    </>
+  );
+}
+
+/** Edit a step, trigger, connection or process with a form generated from its component's spec. */
+export function StepForm(props: StepFormProps) {
+  const { kind, value, problems = [] } = props;
+  const samples = useSamples();
+  const environment = props.environment ?? samples.environment;
+  const step = kind === "step" ? String(value.id) : undefined;
+  return (
+    <FormContext value={{ environment, step, problems }}>
+      <div className={styles.form}>
+        <Loaded query={useComponents()}>
+          {(catalog) => <Sections key={String(value.type)} catalog={catalog} {...props} />}
+        </Loaded>
+      </div>
+    </FormContext>
+  );
+}

@@ -1,0 +1,31 @@
+import { createContext } from "react";
+import type { KeyPath, OnChange } from "./editors";
+import type { FieldSchema } from "./components";
+
+export interface FieldProblem {
+  /** Relative to the form's value. */
+  path: KeyPath;
+  message: string;
+}
+
+export interface FormScope {
+  environment?: string;
+  /** The step whose input the expressions read. */
+  step?: string;
+  problems: readonly FieldProblem[];
+}
+
+export const FormContext = createContext<FormScope>({ problems: [] });
+
+export interface ControlProps {
+  /** The accessible name. */
+  label: string;
+  schema: FieldSchema;
+  path: KeyPath;
+  value: unknown;
+  onChange: OnChange;
+  /** The id of the hint. */
+  describedBy?: string;
+  isRequired?: boolean;
+  isInvalid?: boolean;
+}

@@ -1,0 +1,158 @@
+/** Choose the editor for a field from its schema and its current value. */
+
+import { isRecord } from "../samples/shape";
+import type { FieldSchema } from "./components";
+
+export type KeyPath = readonly (string | number)[];
+/** Set the value at a path, or remove it if the value is undefined. */
+export type OnChange = (keyPath: KeyPath, value: unknown) => void;
+
+export type Editor =
+  | { is: "text" | "number" | "boolean" | "duration" | "expression" | "template" | "code" | "yaml" }
+  | { is: "choice"; choices: readonly string[] }
+  | { is: "picker"; of: "connection" | "table" | "process" | "credential" }
+  | { is: "list"; item: FieldSchema; acceptsOne: boolean; hasSteps?: boolean }
+  | { is: "map"; item: FieldSchema; hasSteps?: boolean }
+  | { is: "object"; schema: FieldSchema };
+
+/** One of the ways in which a field can be written. */
+export interface Mode {
+  label: string;
+  editor: Editor;
+}
+
+const TEXT: FieldSchema = { type: "string" };
+const EXPRESSION: FieldSchema = { "x-kind": "expression" };
+const TEMPLATE: FieldSchema = { "x-kind": "template" };
+const NESTED_MAPPING: FieldSchema = { "x-kind": "mapping", anyOf: [] };
+const SORT_KEY: FieldSchema = {
+  anyOf: [
+    EXPRESSION,
+    {
+      type: "object",
+      required: ["by"],
+      properties: {
+        by: EXPRESSION,
+        order: { enum: ["ascending", "descending"], default: "ascending" },
+        as: { enum: ["number", "text"] },
+      },
+    },
+  ],
+};
+const YAML: Editor = { is: "yaml" };
+const LABELS: Partial<Record<Editor["is"], string>> = {
+  template: "Text",
+  map: "Fields",
+  object: "Fields",
+  yaml: "YAML",
+};
+const ACRONYMS = /\b(id|url|http|tls|sql|api|ttl|json|xml|csv|ca|sasl|hmac|qos)\b/g;
+
+/** Turn a field name such as `base_url` into a label such as "Base URL". */
+export function labelOf(name: string): string {
+  const words = name.replaceAll("_", " ").replace(ACRONYMS, (word) => word.toUpperCase());
+  return words.charAt(0).toUpperCase() + words.slice(1);
+}
+
+function editorsOfKind(schema: FieldSchema): Editor[] | undefined {
+  const kind = schema["x-kind"];
+  switch (kind) {
+    case "expression":
+    case "duration":
+    case "code":
+      return [{ is: kind }];
+    case "connection":
+    case "table":
+    case "process":
+    case "credential":
+      return [{ is: "picker", of: kind }];
+    case "template": {
+      const editors: Editor[] = [{ is: "template" }, { is: "map", item: TEMPLATE }];
+      // A template's schema accepts any value, so only its description tells that it is a map.
+      return [...(/\bmap of\b/.test(schema.description ?? "") ? editors.reverse() : editors), YAML];
+    }
+    case "mapping": {
+      if (!schema.anyOf) return [{ is: "map", item: EXPRESSION }];
+      const map: Editor = { is: "map", item: NESTED_MAPPING };
+      return schema === NESTED_MAPPING ? [{ is: "expression" }, map] : [map, { is: "expression" }];
+    }
+    case "texts":
+      return [{ is: "list", item: TEXT, acceptsOne: true }];
+    case "tables":
+      return [{ is: "list", item: { "x-kind": "table" }, acceptsOne: true }];
+    case "keys":
+      return [{ is: "list", item: SORT_KEY, acceptsOne: true }];
+    case "catches":
+      return [{ is: "list", item: schema.items ?? {}, acceptsOne: false, hasSteps: true }];
+    case "paths":
+      return [{ is: "map", item: valueSchema(schema) ?? {}, hasSteps: true }];
+    case "schema":
+      return [YAML];
+  }
+}
+
+function valueSchema({ additionalProperties }: FieldSchema): FieldSchema | undefined {
+  return typeof additionalProperties === "object" ? (additionalProperties ?? undefined) : undefined;
+}
+
+function editorsOf(schema: FieldSchema): Editor[] {
+  const ofKind = editorsOfKind(schema);
+  if (ofKind) return ofKind;
+  if (schema.enum) return [{ is: "choice", choices: schema.enum }];
+  if (schema.anyOf)
+    return schema.anyOf
+      .filter((each) => each.type || each.enum || each.anyOf || each["x-kind"])
+      .flatMap(editorsOf);
+  if (schema.properties) return [{ is: "object", schema }];
+  const item = valueSchema(schema);
+  if (item) return [{ is: "map", item }];
+  if (schema.items) return [{ is: "list", item: schema.items, acceptsOne: false }];
+  const types = [schema.type ?? []].flat();
+  if (types.includes("string")) return [{ is: "text" }];
+  if (types.includes("integer") || types.includes("number")) return [{ is: "number" }];
+  return types.length === 1 && types[0] === "boolean" ? [{ is: "boolean" }] : [YAML];
+}
+
+/** Return whether an editor can show a value without losing any of it. */
+export function fits(editor: Editor, value: unknown): boolean {
+  if (value == null || editor.is === "yaml") return true;
+  const isScalar = typeof value !== "object";
+  if (editor.is === "map" || editor.is === "object") return isRecord(value);
+  if (editor.is === "list") return Array.isArray(value) || (editor.acceptsOne && isScalar);
+  if (editor.is === "boolean" || editor.is === "number") return typeof value === editor.is;
+  return editor.is === "choice" ? typeof value === "string" : isScalar;
+}
+
+/** Return a field's modes. At least one of them fits the value. */
+export function modesOf(schema: FieldSchema, value: unknown): Mode[] {
+  const editors = editorsOf(schema);
+  if (!editors.some((editor) => fits(editor, value))) editors.push(YAML);
+  return editors.map((editor) => ({ editor, label: LABELS[editor.is] ?? labelOf(editor.is) }));
+}
+
+/** Return whether a field only holds nested steps, which are edited on the canvas. */
+export function holdsSteps(schema: FieldSchema): boolean {
+  const kind = schema["x-kind"];
+  return kind === "steps" || (kind === "paths" && valueSchema(schema)?.["x-kind"] === "steps");
+}
+
+/** Return the value to write for typed text. Whole numbers stay unquoted where a field allows it. */
+export function fromText(text: string, schema: FieldSchema): unknown {
+  if (!text) return undefined;
+  const types = [schema.type ?? []].flat();
+  const acceptsNumber =
+    /expression|template|mapping/.test(schema["x-kind"] ?? "") ||
+    types.includes("integer") ||
+    types.includes("number");
+  return acceptsNumber && /^(0|-?[1-9]\d{0,14})$/.test(text) ? Number(text) : text;
+}
+
+/** Return the change handler for one key of a map, which is created and removed as needed. */
+export function changeKey(map: unknown, key: string, onChange: OnChange): OnChange {
+  return (path, value) => {
+    if (!isRecord(map)) return value === undefined ? undefined : onChange([], { [key]: value });
+    const isLast = !path.length && Object.keys(map).every((each) => each === key);
+    if (value === undefined && isLast) onChange([], undefined);
+    else onChange([key, ...path], value);
+  };
+}

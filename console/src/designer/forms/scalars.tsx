@@ -1,0 +1,186 @@
+/** Controls for single values. */
+
+import { useContext, useState } from "react";
+import { stringify } from "yaml";
+import { parseYaml } from "@/process/document";
+import { CodeInput } from "../expressions/CodeInput";
+import { ExpressionInput } from "../expressions/ExpressionInput";
+import { LiveResult } from "../expressions/LiveResult";
+import { useStepSample } from "../samples/SampleProvider";
+import { FormContext } from "./context";
+import type { ControlProps } from "./context";
+import { fromText } from "./editors";
+import styles from "./forms.module.css";
+import { useDraft } from "./useDraft";
+
+const DURATION = /^\d{1,9}(ms|s|m|h|d)$/;
+
+export function ariaOf({ label, describedBy, isRequired, isInvalid }: ControlProps) {
+  return {
+    "aria-label": label,
+    "aria-describedby": describedBy,
+    "aria-required": isRequired || undefined,
+    "aria-invalid": isInvalid || undefined,
+  };
+}
+
+function asText(value: unknown): string {
+  return value == null ? "" : typeof value === "object" ? JSON.stringify(value) : String(value);
+}
+
+export function useText({ schema, value, onChange }: ControlProps) {
+  const [text, edit] = useDraft(asText(value));
+  const setText = (typed: string) => {
+    edit(typed);
+    onChange([], fromText(typed, schema));
+  };
+  return [text, setText] as const;
+}
+
+export function TextControl(props: ControlProps) {
+  const [text, setText] = useText(props);
+  const isLong = /\n/.test(text) || /^(sql|statement|description)$/.test(String(props.path.at(-1)));
+  const Tag = isLong ? "textarea" : "input";
+  return (
+    <Tag
+      {...ariaOf(props)}
+      className={styles.input}
+      value={text}
+      placeholder={asText(props.schema.default)}
+      spellCheck={false}
+      onChange={(event) => setText(event.target.value)}
+    />
+  );
+}
+
+function checkNumber(text: string, { minimum, maximum }: ControlProps["schema"]): string {
+  if (!/^-?\d{1,15}$/.test(text)) return "Enter a whole number.";
+  if (minimum != null && Number(text) < minimum) return `Enter ${minimum} or more.`;
+  return maximum != null && Number(text) > maximum ? `Enter ${maximum} or less.` : "";
+}
+
+/** Edit a number or a duration. Text that is neither yet is kept here and not written. */
+export function AmountControl(props: ControlProps & { isDuration: boolean }) {
+  const { schema, value, onChange, isDuration } = props;
+  const [text, edit] = useDraft(asText(value));
+  const check = (typed: string) => {
+    if (!typed) return "";
+    if (!isDuration) return checkNumber(typed, schema);
+    return DURATION.test(typed) ? "" : "Enter a whole number with a unit: ms, s, m, h or d.";
+  };
+  const setText = (typed: string) => {
+    if (check(typed.trim())) return edit(typed, asText(value));
+    const next = !typed.trim() ? undefined : isDuration ? typed.trim() : Number(typed);
+    edit(typed, asText(next));
+    onChange([], next);
+  };
+  const error = check(text.trim());
+  return (
+    <>
+      <input
+        {...ariaOf({ ...props, isInvalid: props.isInvalid || !!error })}
+        className={styles.input}
+        inputMode={isDuration ? "text" : "numeric"}
+        value={text}
+        placeholder={asText(schema.default) || (isDuration ? "Such as 30s, 5m or 2h" : "")}
+        onChange={(event) => setText(event.target.value)}
+      />
+      {error && <small data-tone="danger">{error}</small>}
+    </>
+  );
+}
+
+export function ChoiceControl(props: ControlProps & { choices: readonly string[] }) {
+  const { schema, choices, isRequired, onChange } = props;
+  const value = asText(props.value);
+  const fallback = schema.default == null ? "Not set" : `Default (${asText(schema.default)})`;
+  return (
+    <select
+      {...ariaOf(props)}
+      className={styles.input}
+      value={value}
+      onChange={(event) => onChange([], event.target.value || undefined)}
+    >
+      <option value="">{isRequired ? "Choose…" : fallback}</option>
+      {[...new Set([...choices, value])].filter(Boolean).map((choice) => (
+        <option key={choice}>{choice}</option>
+      ))}
+    </select>
+  );
+}
+
+export function BooleanControl({ label, schema, value, onChange, describedBy }: ControlProps) {
+  const fallback = schema.default === true;
+  return (
+    <label className="checkbox">
+      <input
+        type="checkbox"
+        aria-describedby={describedBy}
+        checked={typeof value === "boolean" ? value : fallback}
+        onChange={({ target }) =>
+          onChange([], target.checked === fallback ? undefined : target.checked)
+        }
+      />
+      {label}
+    </label>
+  );
+}
+
+export function ExpressionControl(props: ControlProps & { isTemplate: boolean }) {
+  const { schema, isTemplate } = props;
+  const [text, setText] = useText(props);
+  const { document, shape } = useStepSample(useContext(FormContext).step);
+  const readsInput = !schema["x-of-response"];
+  const isComputed = isTemplate ? text.includes("${") : !!text.trim();
+  return (
+    <>
+      <ExpressionInput
+        attributes={ariaOf(props)}
+        value={text}
+        onChange={setText}
+        isTemplate={isTemplate}
+        fields={readsInput ? shape : undefined}
+        placeholder={asText(schema.default) || (isTemplate ? "Text, or ${field}" : "Expression")}
+      />
+      {readsInput && isComputed && (
+        <LiveResult source={text} isTemplate={isTemplate} document={document} />
+      )}
+    </>
+  );
+}
+
+export function CodeControl(props: ControlProps) {
+  const [text, setText] = useText(props);
+  return <CodeInput attributes={ariaOf(props)} value={text} onChange={setText} isBlock />;
+}
+
+function toYaml(value: unknown): string {
+  return value === undefined ? "" : stringify(value, { lineWidth: 0 }).replace(/\n$/, "");
+}
+
+/** Edit any value as YAML. Invalid YAML is kept here and not written. */
+export function YamlControl(props: ControlProps) {
+  const stored = toYaml(props.value);
+  const [text, edit] = useDraft(stored);
+  const [invalid, setInvalid] = useState({ text: "", message: "" });
+  const setText = (typed: string) => {
+    const { data, error } = parseYaml(typed);
+    const next = typed.trim() ? data : undefined;
+    edit(typed, error ? stored : toYaml(next));
+    if (error)
+      setInvalid({ text: typed, message: `Not saved. Line ${error.line}: ${error.message}` });
+    else if (toYaml(next) !== stored) props.onChange([], next);
+  };
+  const error = invalid.text === text && invalid.message;
+  return (
+    <>
+      <CodeInput
+        attributes={ariaOf({ ...props, isInvalid: props.isInvalid || !!error })}
+        value={text}
+        onChange={setText}
+        placeholder={toYaml(props.schema.default ?? undefined) || "YAML or JSON"}
+      />
+      {error && <small data-tone="danger">{error}</small>}
+    </>
+  );
+}

@@ -1,0 +1,108 @@
+/** Arrange the fields of a step, trigger, connection or process into the sections of a form. */
+
+import { isRecord } from "../samples/shape";
+import type { Catalog, Component, FieldSchema } from "./components";
+import { holdsSteps } from "./editors";
+
+export type FormKind = "step" | "trigger" | "connection" | "process";
+
+export interface FormField {
+  /** The key in the file, which is the former name if the file uses that. */
+  key: string;
+  name: string;
+  schema: FieldSchema;
+  isRequired: boolean;
+}
+
+export interface Section {
+  /** A section with a title can be folded. */
+  title?: string;
+  /** The key of the map that holds the fields, if it is not the value itself. */
+  under?: string;
+  fields: FormField[];
+}
+
+const OPTIONAL_FIELDS_SHOWN = 4;
+const COMMON_SECTIONS = {
+  "Condition and output": ["when", "when_empty", "output"],
+  "Error handling": ["timeout", "retry", "on_error"],
+};
+const IDENTITY = ["id", "label"];
+const STRUCTURE = ["type", "connection", "connector", "molecule", "trigger", "steps", "options"];
+
+/** Return the fields of an object's schema, required ones first. */
+export function fieldsOf(schema: FieldSchema, value: unknown): FormField[] {
+  const fields = Object.entries(schema.properties ?? {}).map(([name, field]) => {
+    const former = field["x-former-name"];
+    const key = former && isRecord(value) && Object.hasOwn(value, former) ? former : name;
+    return { key, name, schema: field, isRequired: schema.required?.includes(name) ?? false };
+  });
+  return fields
+    .filter((field) => !holdsSteps(field.schema))
+    .sort((a, b) => Number(b.isRequired) - Number(a.isRequired));
+}
+
+/** Return the keys that a schema does not declare, so that the user can see and remove them. */
+export function unknownFields(value: unknown, schemas: FieldSchema[], known: string[] = []) {
+  const declared = schemas.flatMap((schema) =>
+    Object.entries(schema.properties ?? {}).flatMap(([name, field]) => [
+      name,
+      field["x-former-name"],
+    ]),
+  );
+  const schema = { description: "This field is not known here. Clear it to remove it." };
+  return Object.keys(isRecord(value) ? value : {})
+    .filter((key) => !declared.includes(key) && !known.includes(key))
+    .map((key): FormField => ({ key, name: key, schema, isRequired: false }));
+}
+
+export function findComponent(catalog: Catalog, kind: FormKind, value: Record<string, unknown>) {
+  const kinds =
+    kind === "step" ? ["step", "operation"] : [kind === "connection" ? "connector" : kind];
+  const type = kind === "connection" ? value.connector : value.type;
+  return catalog.items.find((item) => item.type === type && kinds.includes(item.kind));
+}
+
+/** Split fields into those shown at once and the rest. Fields in `pinned` are always shown. */
+function fold(fields: FormField[], pinned: readonly string[]): [FormField[], FormField[]] {
+  const optional = fields.filter((field) => !field.isRequired);
+  const count = optional.length > OPTIONAL_FIELDS_SHOWN + 1 ? OPTIONAL_FIELDS_SHOWN : Infinity;
+  const folded = optional.slice(count).filter((field) => !pinned.includes(field.key));
+  return [fields.filter((field) => !folded.includes(field)), folded];
+}
+
+export function componentSections(
+  catalog: Catalog,
+  component: Component,
+  value: Record<string, unknown>,
+  pinned: readonly string[],
+): Section[] {
+  const own = fieldsOf(component.fields, value).filter(
+    (f) => !component.addresses.includes(f.name),
+  );
+  const [main, more] = fold(own, pinned);
+  const common = fieldsOf(catalog.common, value).filter(
+    ({ name }) => component.common_fields.includes(name) && !component.fields.properties?.[name],
+  );
+  const named = (names: string[]) => common.filter(({ name }) => names.includes(name));
+  const grouped = [...IDENTITY, ...Object.values(COMMON_SECTIONS).flat()];
+  const known = [...STRUCTURE, ...component.common_fields];
+  return [
+    { fields: named(IDENTITY) },
+    { fields: [...main, ...unknownFields(value, [component.fields], known)] },
+    { title: "More settings", fields: more },
+    ...Object.entries(COMMON_SECTIONS).map(([title, names]) => ({ title, fields: named(names) })),
+    { title: "Effects", fields: common.filter(({ name }) => !grouped.includes(name)) },
+  ].filter((section) => section.fields.length);
+}
+
+export function processSections(catalog: Catalog, value: Record<string, unknown>): Section[] {
+  const options = [
+    ...fieldsOf(catalog.options, value.options),
+    ...unknownFields(value.options, [catalog.options]),
+  ];
+  return [
+    { fields: fieldsOf(catalog.process, value) },
+    { title: "Options", under: "options", fields: options },
+  ];
+}

@@ -1,0 +1,244 @@
+import { FileInput, FlaskConical, Plus, Waypoints } from "lucide-react";
+import { useState } from "react";
+import type { KeyboardEvent, ReactNode } from "react";
+import { Button, Dialog, EmptyState } from "@/ui";
+import { pathKey } from "../expressions/paths";
+import type { Path } from "../expressions/paths";
+import { DocumentPager } from "../samples/DocumentPager";
+import { SamplePanel } from "../samples/SamplePanel";
+import { useStepSample } from "../samples/SampleProvider";
+import { findField, preview, shapeOfSamples } from "../samples/shape";
+import { checkRequired, expressionAt } from "./edits";
+import { FieldTree, useTree } from "./FieldTree";
+import { Lines } from "./Lines";
+import type { Line } from "./Lines";
+import styles from "./mapper.module.css";
+import type { Target } from "./mapping";
+import { FieldValue, MappingResult } from "./results";
+import type { Row } from "./rows";
+import { connectAll } from "./suggest";
+import { Suggestions } from "./Suggestions";
+import { TargetEditor } from "./TargetEditor";
+import { TargetImport } from "./TargetImport";
+import { Toolbar } from "./Toolbar";
+import { useDrag } from "./useDrag";
+import { useMapper } from "./useMapper";
+import type { History } from "./useMapper";
+
+const WHOLE_EXPRESSION = "One expression produces the whole output. Disconnect Output first.";
+
+interface Props {
+  history: History;
+  stepId: string;
+  /** The step's `to` and `merge` fields as they would be applied. */
+  to: unknown;
+  merge: boolean;
+  /** The controls of the footer. */
+  children: ReactNode;
+}
+
+function keysOf(paths: readonly (Path | undefined)[]): Set<string> {
+  return new Set(paths.flatMap((path) => (path ? [pathKey(path)] : [])));
+}
+
+function focusIn(element: Element | null | undefined, selector: string): void {
+  element?.querySelector<HTMLElement>(selector)?.focus();
+}
+
+/** The source tree, the target tree, the lines between them, the field editor and the result. */
+export function Mapper({ history, stepId, to, merge, children }: Props) {
+  const { document, documents, index, shape, origin } = useStepSample(stepId);
+  const mapper = useMapper(history, shape);
+  const { root, sources, links, selected, pending, suggestions } = mapper;
+  const [sourceTree, targetTree] = [useTree(sources), useTree(root)];
+  const [left, setLeft] = useState<HTMLDivElement | null>(null);
+  const [right, setRight] = useState<HTMLDivElement | null>(null);
+  const [cursor, setCursor] = useState<Path>();
+  const [dialog, setDialog] = useState<"sample" | "import">();
+  const drag = useDrag(mapper.draw);
+  const examples = shapeOfSamples(document ? [document.value] : []);
+  const kept = new Set(merge ? shape.children.map(({ name }) => name) : []);
+  const { required, missing } = checkRequired(root, kept);
+  const missingKeys = keysOf(missing);
+  const isWholeExpression = !root.children.length && !!root.expression.trim();
+
+  const current = links.filter(({ target }) => selected && pathKey(target) === pathKey(selected));
+  const offered = suggestions.filter((each) => each.isChosen);
+  const lines: Line[] = [
+    ...links
+      .filter((link) => !current.includes(link))
+      .map((link) => ({ ...link, kind: "mapped" as const })),
+    ...offered.map((link) => ({ ...link, kind: "suggested" as const })),
+    ...current.map((link) => ({ ...link, kind: "selected" as const })),
+  ];
+
+  function activateSource(path: Path, isKeyboard: boolean) {
+    setCursor(path);
+    mapper.setPending(pending && pathKey(pending) === pathKey(path) ? undefined : path);
+    if (isKeyboard) focusIn(right, '[role="tree"]');
+  }
+  function activateTarget(target: Path, isKeyboard: boolean) {
+    if (pending) mapper.draw({ source: pending, target });
+    else mapper.select(target);
+    if (isKeyboard && pending) focusIn(left, '[role="tree"]');
+    else if (isKeyboard)
+      focusIn(right?.closest('[role="dialog"]'), '[data-expression] [role="textbox"]');
+  }
+  function onKeyDown(event: KeyboardEvent) {
+    const isUndoKey = (event.ctrlKey || event.metaKey) && event.key.toLowerCase() === "z";
+    const isTyping = event.target instanceof HTMLElement && event.target.matches("input, textarea");
+    // The editor behind the dialog has shortcuts of its own.
+    if (event.key !== "Tab" && (event.key !== "Escape" || pending)) event.stopPropagation();
+    if (event.key === "Escape") mapper.setPending(undefined);
+    if (isUndoKey && !isTyping) (event.shiftKey ? history.redo : history.undo)?.();
+  }
+  function sourceDetail({ path, field }: Row) {
+    const example = findField(examples, path)?.example;
+    if (example === undefined) return document && <i>not in sample</i>;
+    return !field.children.length && <code>{preview(example, 60)}</code>;
+  }
+  function targetDetail({ key, path, field }: Row<Target>) {
+    const { expression } = field;
+    if (field.children.length)
+      return (
+        expression && (
+          <i>
+            {field.isList ? "for each" : "from"} {expression}
+          </i>
+        )
+      );
+    if (expression.trim())
+      return <FieldValue {...{ expression, document }} source={expressionAt(root, path)} />;
+    if (missingKeys.has(key)) return <span data-tone="warning">Not mapped</span>;
+    return path.length === 1 && kept.has(field.name) && <i>kept from input</i>;
+  }
+
+  return (
+    <div className={styles.mapper} onKeyDown={onKeyDown}>
+      <Toolbar
+        {...{ mapper, history, required, missing }}
+        onReveal={(path) => {
+          targetTree.showAll();
+          mapper.select(path);
+        }}
+      />
+      <div className={styles.board} data-connecting={pending || drag.dragged ? true : undefined}>
+        <FieldTree
+          side="source"
+          tree={sourceTree}
+          scroller={setLeft}
+          selected={cursor}
+          linked={keysOf(links.map(({ source }) => source))}
+          highlighted={keysOf(
+            pending || drag.dragged
+              ? [drag.dragged ?? pending]
+              : current.map(({ source }) => source),
+          )}
+          detail={sourceDetail}
+          onSelect={setCursor}
+          onActivate={activateSource}
+          onDragStart={drag.start}
+          actions={
+            <Button small icon={FlaskConical} onClick={() => setDialog("sample")}>
+              Sample data
+            </Button>
+          }
+        >
+          {!document && (
+            <EmptyState icon={FlaskConical} title="No sample data">
+              Add sample data from a file, a past execution or JSON to see the source’s fields.
+            </EmptyState>
+          )}
+        </FieldTree>
+        <Lines
+          lines={lines}
+          source={{ rows: sourceTree.rows, scroller: left }}
+          target={{ rows: targetTree.rows, scroller: right }}
+          dragged={drag.dragged}
+          onSelect={mapper.select}
+        />
+        <FieldTree
+          side="target"
+          tree={targetTree}
+          scroller={setRight}
+          selected={selected}
+          linked={keysOf(links.map(({ target }) => target))}
+          highlighted={keysOf([selected])}
+          detail={targetDetail}
+          onSelect={mapper.select}
+          onActivate={activateTarget}
+          onDelete={mapper.disconnect}
+          actions={
+            <>
+              <Button
+                small
+                icon={FileInput}
+                disabledReason={isWholeExpression ? WHOLE_EXPRESSION : undefined}
+                onClick={() => setDialog("import")}
+              >
+                Import fields
+              </Button>
+              <Button
+                small
+                icon={Plus}
+                disabledReason={isWholeExpression ? WHOLE_EXPRESSION : undefined}
+                onClick={() => {
+                  targetTree.showAll();
+                  mapper.add();
+                }}
+              >
+                Add field
+              </Button>
+            </>
+          }
+        >
+          {!root.children.length && !isWholeExpression && (
+            <EmptyState icon={Waypoints} title="No target fields">
+              Import a JSON Schema or an example, add fields by hand, or drag source fields onto
+              Output.
+            </EmptyState>
+          )}
+        </FieldTree>
+        <div className={styles.panel}>
+          {suggestions.length > 0 ? (
+            <Suggestions
+              suggestions={suggestions}
+              proposed={connectAll(sources, root, suggestions)}
+              onChange={mapper.setSuggestions}
+              onAccept={() => {
+                mapper.accept();
+                focusIn(right, '[role="tree"]');
+              }}
+            />
+          ) : (
+            selected && (
+              <TargetEditor
+                key={mapper.added?.count}
+                {...{ root, sources, document }}
+                path={selected}
+                isNew={mapper.added?.path === selected}
+                onChange={mapper.edit}
+              />
+            )
+          )}
+          <MappingResult
+            {...{ to, merge, document }}
+            actions={<DocumentPager index={index} count={documents.length} />}
+          />
+        </div>
+      </div>
+      <div className={styles.footer}>
+        <small className="truncate">{document && `Sample: ${origin}`}</small>
+        {children}
+      </div>
+      {dialog === "sample" && (
+        <Dialog title="Sample data" onClose={() => setDialog(undefined)}>
+          <SamplePanel onLoaded={() => setDialog(undefined)} />
+        </Dialog>
+      )}
+      {dialog === "import" && (
+        <TargetImport onImport={mapper.importShape} onClose={() => setDialog(undefined)} />
+      )}
+    </div>
+  );
+}

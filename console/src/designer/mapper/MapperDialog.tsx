@@ -1,0 +1,56 @@
+import { useState } from "react";
+import { Button, Checkbox, Dialog } from "@/ui";
+import { shapeOfSchema } from "../samples/shape";
+import { Mapper } from "./Mapper";
+import type { MapStep } from "./MapperLauncher";
+import { readMapping, updateMapping, withShape } from "./mapping";
+import { useHistory } from "./useHistory";
+
+/** Edit a copy of a `map` step, and change the step only when the user applies the result. */
+export default function MapperDialog({
+  step,
+  next,
+  onChange,
+  onClose,
+}: MapStep & { onClose: () => void }) {
+  const history = useHistory(() => {
+    const root = readMapping(step.to);
+    const shape = shapeOfSchema(next?.schema);
+    return shape.children.length ? withShape(root, shape) : root;
+  });
+  const [merge, setMerge] = useState(step.merge === true);
+  const [isConfirming, setConfirming] = useState(false);
+  const to = updateMapping(step.to, history.value);
+  const isMergeChanged = merge !== (step.merge === true);
+  const isChanged = isMergeChanged || JSON.stringify(to) !== JSON.stringify(step.to);
+  const close = () => (isChanged ? setConfirming(true) : onClose());
+  const apply = () => {
+    if (isMergeChanged) onChange([], { ...step, to, merge: merge || undefined });
+    else if (isChanged) onChange(["to"], to);
+    onClose();
+  };
+  return (
+    <Dialog title={`Map data: ${String(step.label ?? step.id ?? "")}`} size="full" onClose={close}>
+      <Mapper history={history} stepId={String(step.id)} to={to} merge={merge}>
+        <Checkbox label="Keep unmapped input fields" checked={merge} onChange={setMerge} />
+        <Button onClick={close}>Cancel</Button>
+        <Button variant="primary" onClick={apply}>
+          Apply mapping
+        </Button>
+      </Mapper>
+      {isConfirming && (
+        <Dialog title="Discard your changes?" onClose={() => setConfirming(false)}>
+          <p>The changes to this mapping have not been applied to the step.</p>
+          <div className="row end">
+            <Button autoFocus onClick={() => setConfirming(false)}>
+              Keep editing
+            </Button>
+            <Button variant="danger" onClick={onClose}>
+              Discard
+            </Button>
+          </div>
+        </Dialog>
+      )}
+    </Dialog>
+  );
+}

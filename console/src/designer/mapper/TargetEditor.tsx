@@ -1,0 +1,161 @@
+import { Trash2, Unlink } from "lucide-react";
+import { useState } from "react";
+import { Badge, Button, Checkbox, IconButton, Select, TextField } from "@/ui";
+import { ExpressionInput } from "../expressions/ExpressionInput";
+import { LiveResult } from "../expressions/LiveResult";
+import { pathKey } from "../expressions/paths";
+import type { Path } from "../expressions/paths";
+import { isPath } from "../expressions/tokens";
+import type { SampleDocument } from "../samples/SampleProvider";
+import { findField } from "../samples/shape";
+import type { Shape, ValueType } from "../samples/shape";
+import { clearField, expressionAt, removeField, scopesAt, updateField } from "./edits";
+import styles from "./mapper.module.css";
+import { isMapped } from "./mapping";
+import type { Target } from "./mapping";
+import { MenuButton } from "./MenuButton";
+
+const TYPES = ["any", "string", "number", "boolean", "object"];
+const operand = (value: string) => (isPath(value) ? value : `(${value})`);
+const FUNCTIONS: Record<string, (value: string, name: string) => string> = {
+  "Convert to number": (value) => `$number(${value})`,
+  "Convert to string": (value) => `$string(${value})`,
+  "Round to 2 decimals": (value) => `$round_half_up(${value}, 2)`,
+  "Upper case": (value) => `$uppercase(${value})`,
+  "Lower case": (value) => `$lowercase(${value})`,
+  "Trim spaces": (value) => `$trim(${value})`,
+  "Date in UTC": (value) => `$local_date(${value}, "UTC")`,
+  "Default if missing": (value) => `$exists(${value}) ? ${operand(value)} : ""`,
+  "Fail if missing": (value, name) => `$require(${value}, ${JSON.stringify(`${name} is missing`)})`,
+  "First of list": (value) => `(${value})[0]`,
+  "Count list": (value) => `$count(${value})`,
+  "Sum list": (value) => `$sum(${value})`,
+  "Join list": (value) => `$join(${value}, ", ")`,
+};
+
+interface Props {
+  root: Target;
+  path: Path;
+  sources: Shape;
+  document: SampleDocument | undefined;
+  /** Whether the field was just added, and so needs a name. */
+  isNew: boolean;
+  onChange: (root: Target, selected: Path, group?: string) => void;
+}
+
+function NameField({ root, path, isNew, onChange }: Props) {
+  const name = path.at(-1)!;
+  const [rejected, setRejected] = useState<{ text: string; over: string }>();
+  const text = rejected?.over === name ? rejected.text : name;
+  const rename = (typed: string) => {
+    const renamed = [...path.slice(0, -1), typed];
+    if (!typed || findField(root, renamed)) return setRejected({ text: typed, over: name });
+    setRejected(undefined);
+    onChange(
+      updateField(root, path, (field) => ({ ...field, name: typed })),
+      renamed,
+      "rename",
+    );
+  };
+  return (
+    <TextField
+      label="Name"
+      value={text}
+      error={text === name ? undefined : text ? "This name is already used." : "Enter a name."}
+      autoFocus={isNew}
+      spellCheck={false}
+      onFocus={({ target }) => isNew && target.select()}
+      onBlur={() => setRejected(undefined)}
+      onChange={rename}
+    />
+  );
+}
+
+/** Edit the name, type and expression of the selected target field. */
+export function TargetEditor(props: Props) {
+  const { root, path, sources, document, onChange } = props;
+  const field = findField(root, path)!;
+  const context = scopesAt(root, path).at(-1);
+  const isContainer = field.children.length > 0;
+  const label = !isContainer
+    ? "Expression"
+    : field.isList
+      ? "For each item of"
+      : "Read fields from";
+  const update = (change: Partial<Target>, group?: string) =>
+    onChange(
+      updateField(root, path, (each) => ({ ...each, ...change })),
+      path,
+      group,
+    );
+  const functions = Object.entries(FUNCTIONS).map(([name, wrap]) => {
+    const isList = field.isList && !name.endsWith(" list");
+    const expression = isList
+      ? `${operand(field.expression)}.(${wrap("$", field.name)})`
+      : wrap(field.expression, field.name);
+    return [name, () => update({ expression, isList })] as const;
+  });
+  const source = expressionAt(root, path);
+  return (
+    <section className={styles.editor} aria-label="Selected field">
+      <div className="row spread">
+        <h3 className="truncate">{path.join(".") || "Output"}</h3>
+        <span className="row">
+          {field.isRequired && (
+            <Badge tone={isMapped(field) ? "success" : "warning"}>Required</Badge>
+          )}
+          {path.length > 0 && (
+            <IconButton
+              small
+              icon={Trash2}
+              label="Remove field"
+              onClick={() => onChange(removeField(root, path), path.slice(0, -1))}
+            />
+          )}
+        </span>
+      </div>
+      {field.description && <small>{field.description}</small>}
+      {path.length > 0 && (
+        <div className={styles.identity}>
+          <NameField {...props} />
+          <Select
+            label="Type"
+            value={field.type}
+            options={isContainer ? ["object"] : TYPES}
+            onChange={(type) => update({ type: type as ValueType })}
+          />
+          <Checkbox label="List" checked={field.isList} onChange={(isList) => update({ isList })} />
+        </div>
+      )}
+      <div className="field" data-expression>
+        <label aria-hidden>{label}</label>
+        <ExpressionInput
+          attributes={{ "aria-label": label }}
+          value={field.expression}
+          onChange={(expression) => update({ expression }, pathKey(path))}
+          fields={sources}
+          context={context}
+          placeholder={
+            isContainer ? "Optional source field" : 'A field, a $function or a "constant"'
+          }
+        />
+        {source && !isContainer && <LiveResult source={source} document={document} />}
+        {!!context?.length && (
+          <small>
+            Evaluated for each <code>{context.join(".")}</code>. <code>$$</code> is the whole input.
+          </small>
+        )}
+      </div>
+      <div className="row">
+        {!isContainer && isMapped(field) && (
+          <MenuButton label="Apply function" items={Object.fromEntries(functions)} />
+        )}
+        {(isMapped(field) || field.expression) && (
+          <Button small icon={Unlink} onClick={() => update(clearField(field))}>
+            Disconnect
+          </Button>
+        )}
+      </div>
+    </section>
+  );
+}

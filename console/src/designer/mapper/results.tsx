@@ -1,0 +1,61 @@
+/** Show what the mapping produces from the sample document. */
+
+import { CircleAlert, SquareFunction } from "lucide-react";
+import type { ReactNode } from "react";
+import { JsonView, Notice } from "@/ui";
+import { tokenize } from "../expressions/tokens";
+import { useEvaluation } from "../expressions/useEvaluation";
+import type { SampleDocument } from "../samples/SampleProvider";
+import { preview } from "../samples/shape";
+import styles from "./mapper.module.css";
+
+interface ValueProps {
+  /** The field's own expression, and the one that evaluates it against the document. */
+  expression: string;
+  source: string;
+  document: SampleDocument | undefined;
+}
+
+export function FieldValue({ expression, source, document }: ValueProps) {
+  const result = useEvaluation({ source }, document);
+  const isComputed = tokenize(expression).some(({ kind, text }) => kind !== "name" && text !== ".");
+  const value = result?.value === undefined ? result && <i>no value</i> : preview(result.value, 60);
+  return (
+    <>
+      {result?.error ? (
+        <span data-tone="danger" title={result.error}>
+          <CircleAlert size={12} aria-hidden /> Error
+        </span>
+      ) : (
+        <code title={expression}>{document ? value : expression}</code>
+      )}
+      {isComputed && <SquareFunction size={14} role="img" aria-label="computed" />}
+    </>
+  );
+}
+
+interface ResultProps {
+  to: unknown;
+  merge: boolean;
+  document: SampleDocument | undefined;
+  actions: ReactNode;
+}
+
+export function MappingResult({ to, merge, document, actions }: ResultProps) {
+  const result = useEvaluation(to === undefined ? undefined : { to, merge }, document);
+  let content;
+  if (!document) content = <p className="muted">Add sample data to see the result as you map.</p>;
+  else if (to === undefined) content = <p className="muted">Connect a field to see the result.</p>;
+  else if (!result) content = <p className="muted">Evaluating…</p>;
+  else if (result.error) content = <Notice tone="warning">{result.error}</Notice>;
+  else content = <JsonView label="Mapped document" value={result.value} />;
+  return (
+    <section className={styles.result} aria-label="Result">
+      <div className="row spread">
+        <h3>Result</h3>
+        {actions}
+      </div>
+      {content}
+    </section>
+  );
+}

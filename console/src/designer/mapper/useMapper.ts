@@ -1,0 +1,138 @@
+/** The mapper's selection, suggestions and messages, and the actions that change them. */
+
+import { useMemo, useState } from "react";
+import { plural } from "@/ui/format";
+import type { Path } from "../expressions/paths";
+import { isPath } from "../expressions/tokens";
+import { findField } from "../samples/shape";
+import type { Shape } from "../samples/shape";
+import { addField, clearField, findLinks, updateField, withFields } from "./edits";
+import type { Link } from "./edits";
+import { isMapped, newTarget, withShape } from "./mapping";
+import type { Target } from "./mapping";
+import { nameOf } from "./rows";
+import { connectAll, drawLink, suggestLinks } from "./suggest";
+import type { Suggestion } from "./Suggestions";
+import type { useHistory } from "./useHistory";
+
+export type History = ReturnType<typeof useHistory<Target>>;
+
+interface Message {
+  text: string;
+  /** The mapping that the message is about. Any later change hides the message. */
+  root: Target;
+  /** The mapping in which the new source is joined to the expression that it replaced. */
+  combined?: Target;
+}
+
+function combine(root: Target, path: Path, replaced: string): Target {
+  const operand = (text: string) => (isPath(text) || !text.includes("?") ? text : `(${text})`);
+  return updateField(root, path, (field) => ({
+    ...field,
+    expression: `${operand(replaced)} & " " & ${field.expression}`,
+  }));
+}
+
+export function useMapper(history: History, sample: Shape) {
+  const root = history.value;
+  const links = useMemo(() => findLinks(root), [root]);
+  // Half-typed names would come and go in the source tree, so it gains them only between edits.
+  const [settled, setSettled] = useState(links);
+  const sources = useMemo(
+    () =>
+      withFields(
+        sample,
+        settled.map(({ source }) => source),
+      ),
+    [sample, settled],
+  );
+  const [chosen, setChosen] = useState<Path>();
+  const [added, setAdded] = useState<{ path: Path; count: number }>();
+  const [pending, setPending] = useState<Path>();
+  const [suggested, setSuggested] = useState<{ root: Target; items: readonly Suggestion[] }>();
+  const [message, setMessage] = useState<Message>();
+  const selected = chosen && findField(root, chosen) ? chosen : undefined;
+  const suggestions = suggested?.root === root ? suggested.items : [];
+
+  function change(next: Target, path: Path | undefined, text = "", combined?: Target) {
+    history.set(next);
+    setSettled(findLinks(next));
+    setChosen(path);
+    setPending(undefined);
+    setMessage({ text, root: next, combined });
+  }
+
+  return {
+    root,
+    links,
+    sources,
+    selected,
+    added,
+    pending,
+    suggestions,
+    message: message?.root === root ? message : undefined,
+    change,
+    setPending,
+    setSuggestions: (items: readonly Suggestion[]) => setSuggested({ root, items }),
+    select(path: Path) {
+      setChosen(path);
+      setSettled(links);
+    },
+    edit(next: Target, path: Path, group?: string) {
+      history.set(next, group);
+      setChosen(path);
+    },
+    draw(link: Link) {
+      const [next, path] = drawLink(sources, root, link);
+      const [before, after] = [findField(root, path), findField(next, path)!];
+      const replaced =
+        before && !before.children.length && before.expression !== after.expression
+          ? before.expression
+          : "";
+      const text = `Connected ${nameOf(link.source, "the input")} to ${nameOf(path, "the output")}`;
+      const canCombine = replaced && !after.isList && /string|any/.test(after.type) && path.length;
+      change(
+        next,
+        path,
+        replaced ? `${text}, replacing ${replaced}.` : `${text}.`,
+        canCombine ? combine(next, path, replaced) : undefined,
+      );
+    },
+    disconnect(path: Path) {
+      change(
+        updateField(root, path, clearField),
+        path,
+        `Disconnected ${nameOf(path, "all fields")}.`,
+      );
+    },
+    /** Add a field inside the selected one if that can hold fields, and otherwise next to it. */
+    add() {
+      const field = selected && findField(root, selected);
+      const isEmptyObject = field && !isMapped(field) && (field.type === "object" || field.isList);
+      const parent = field?.children.length || isEmptyObject ? selected : selected?.slice(0, -1);
+      const [next, path] = addField(root, parent ?? [], newTarget("field"));
+      change(next, path);
+      setAdded({ path, count: (added?.count ?? 0) + 1 });
+    },
+    importShape: (shape: Shape) =>
+      change(withShape(root, shape), undefined, "Imported the fields."),
+    suggest() {
+      const items = suggestLinks(sources, root).map((link) => ({ ...link, isChosen: true }));
+      const none = "No unmapped target field resembles a source field.";
+      setSuggested({ root, items });
+      setPending(undefined);
+      setMessage({
+        root,
+        text: items.length ? "Review the dashed lines, then accept them." : none,
+      });
+    },
+    accept() {
+      const accepted = suggestions.filter((each) => each.isChosen);
+      change(
+        connectAll(sources, root, accepted),
+        undefined,
+        `Connected ${plural(accepted.length, "field")}.`,
+      );
+    },
+  };
+}

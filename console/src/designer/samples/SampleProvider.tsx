@@ -1,0 +1,75 @@
+import { createContext, useContext, useMemo, useState } from "react";
+import type { ReactNode } from "react";
+import { shapeOfSamples } from "./shape";
+
+export interface SampleDocument {
+  value: unknown;
+  properties?: Record<string, unknown>;
+}
+
+export interface Sample {
+  /** Where the documents came from, such as a file's name. */
+  origin: string;
+  documents: readonly SampleDocument[];
+  warnings?: readonly string[];
+}
+
+interface Scope {
+  environment?: string;
+  process?: string;
+  /** The documents that reached each step in the last run, by step ID. */
+  stepInputs?: Readonly<Record<string, readonly SampleDocument[]>>;
+}
+
+interface Samples extends Scope, Sample {
+  setSample: (sample: Sample) => void;
+  /** The position of the document for which results are shown. */
+  index: number;
+  setIndex: (index: number) => void;
+}
+
+export const NO_SAMPLE: Sample = { origin: "", documents: [] };
+const SampleContext = createContext<Samples>({
+  ...NO_SAMPLE,
+  index: 0,
+  setSample: () => {},
+  setIndex: () => {},
+});
+
+interface Props extends Scope {
+  initial?: Sample;
+  onChange?: (sample: Sample) => void;
+  children: ReactNode;
+}
+
+/** Hold the sample documents against which the forms and the mapper evaluate expressions. */
+export function SampleProvider(props: Props) {
+  const { environment, process, stepInputs, initial = NO_SAMPLE, onChange, children } = props;
+  const [sample, setStored] = useState(initial);
+  const [index, setIndex] = useState(0);
+  const samples = useMemo(() => {
+    const setSample = (next: Sample) => {
+      setStored(next);
+      setIndex(0);
+      onChange?.(next);
+    };
+    return { ...sample, environment, process, stepInputs, setSample, index, setIndex };
+  }, [sample, environment, process, stepInputs, index, onChange]);
+  return <SampleContext value={samples}>{children}</SampleContext>;
+}
+
+export function useSamples(): Samples {
+  return useContext(SampleContext);
+}
+
+/** Return a step's input in the last run or, failing that, the sample input of the process. */
+export function useStepSample(step: string | undefined) {
+  const samples = useSamples();
+  const { stepInputs = {} } = samples;
+  const fromRun = step && Object.hasOwn(stepInputs, step) ? stepInputs[step] : undefined;
+  const documents = fromRun?.length ? fromRun : samples.documents;
+  const shape = useMemo(() => shapeOfSamples(documents.map(({ value }) => value)), [documents]);
+  const index = Math.max(0, Math.min(samples.index, documents.length - 1));
+  const origin = fromRun?.length ? "This step’s input in the last run" : samples.origin;
+  return { documents, document: documents[index], index, shape, origin };
+}

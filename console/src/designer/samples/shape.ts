@@ -1,0 +1,159 @@
+/** Describe the fields of sample documents, or of a JSON Schema, as a tree. */
+
+export type ValueType = "string" | "number" | "boolean" | "object" | "any";
+
+export interface Shape {
+  name: string;
+  /** For a list, the type of its items. */
+  type: ValueType;
+  isList: boolean;
+  children: readonly Shape[];
+  isRequired?: boolean;
+  description?: string;
+  /** A value from the sample. It is undefined if the sample lacks the field. */
+  example?: unknown;
+}
+
+export const FIELDS_MAX = 2_000;
+const DEPTH_MAX = 12;
+const ITEMS_MAX = 50;
+
+function isRawNumber(value: unknown): boolean {
+  return (JSON as { isRawJSON?: (value: unknown) => boolean }).isRawJSON?.(value) ?? false;
+}
+
+export function isRecord(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && !!value && !Array.isArray(value) && !isRawNumber(value);
+}
+
+function typeOf(value: unknown): ValueType {
+  if (isRawNumber(value)) return "number";
+  const type = typeof value;
+  return value !== null && /string|number|boolean|object/.test(type) ? (type as ValueType) : "any";
+}
+
+/** Merge the fields of several values. The first value that has a field supplies its example. */
+export function shapeOfSamples(samples: readonly unknown[]): Shape {
+  let budget = FIELDS_MAX;
+  function describe(name: string, values: readonly unknown[], depth: number): Shape {
+    const items = values.slice(0, ITEMS_MAX).flat(DEPTH_MAX);
+    const records = depth < DEPTH_MAX ? items.filter(isRecord).slice(0, ITEMS_MAX) : [];
+    const names = [...new Set(records.flatMap(Object.keys))].slice(0, budget);
+    budget -= names.length;
+    const valuesOf = (key: string) =>
+      records.filter((record) => Object.hasOwn(record, key)).map((record) => record[key]);
+    return {
+      name,
+      type: records.length ? "object" : typeOf(items.find((item) => item !== null)),
+      isList: values.some(Array.isArray),
+      children: names.map((key) => describe(key, valuesOf(key), depth + 1)),
+      example: values[0],
+    };
+  }
+  return describe("", samples, 0);
+}
+
+function follow(root: unknown, reference: string): unknown {
+  if (!reference.startsWith("#")) return undefined;
+  const keys = reference.split("/").slice(1);
+  return keys.reduce(
+    (value, key) =>
+      isRecord(value) ? value[key.replaceAll("~1", "/").replaceAll("~0", "~")] : undefined,
+    root,
+  );
+}
+
+function asList(value: unknown): unknown[] {
+  return value === undefined ? [] : Array.isArray(value) ? value : [value];
+}
+
+/** Return the fields that a JSON Schema describes. A recursive reference is followed once. */
+export function shapeOfSchema(root: unknown): Shape {
+  let budget = FIELDS_MAX;
+  /** Return a schema with those that it refers to or combines, which are added to `seen`. */
+  function expand(schema: unknown, seen: Set<unknown>): Record<string, unknown>[] {
+    if (!isRecord(schema) || seen.has(schema)) return [];
+    seen.add(schema);
+    const alternatives = [...asList(schema.anyOf), ...asList(schema.oneOf)];
+    const parts = [
+      typeof schema.$ref === "string" && follow(root, schema.$ref),
+      ...asList(schema.allOf),
+      alternatives.find((each) => isRecord(each) && each.type !== "null"),
+    ];
+    return [schema, ...parts.flatMap((part) => expand(part, seen))];
+  }
+  function describe(name: string, schemas: unknown[], ancestors: Set<unknown>): Shape {
+    const seen = new Set(ancestors);
+    const parts = schemas.flatMap((schema) => expand(schema, seen));
+    const all = (keyword: string) => parts.flatMap((part) => asList(part[keyword]));
+    const description = all("description").find((each) => typeof each === "string");
+    const declared = all("type").find((each) => each !== "null");
+    if (declared === "array" || all("items").length) {
+      return { ...describe(name, all("items"), seen), isList: true, description };
+    }
+    const properties = all("properties").filter(isRecord);
+    const required = all("required").filter((each) => typeof each === "string");
+    const names = [...new Set([...properties.flatMap(Object.keys), ...required])].slice(0, budget);
+    budget -= names.length;
+    const children = names.map((key) => ({
+      ...describe(
+        key,
+        properties.map((each) => each[key]),
+        seen,
+      ),
+      isRequired: required.includes(key),
+    }));
+    const known = (["string", "number", "boolean", "object"] as const).find(
+      (type) => type === (declared === "integer" ? "number" : declared),
+    );
+    const type = children.length ? "object" : (known ?? typeOf(all("enum")[0] ?? all("const")[0]));
+    return { name, type, isList: false, children, description };
+  }
+  return describe("", [root], new Set());
+}
+
+export function findField<Node extends { name: string; children: readonly Node[] }>(
+  root: Node,
+  path: readonly string[],
+): Node | undefined {
+  return path.reduce<Node | undefined>(
+    (node, name) => node?.children.find((child) => child.name === name),
+    root,
+  );
+}
+
+/** Return every field of a tree with its path, parents first. */
+export function listFields<Node extends { name: string; children: readonly Node[] }>(
+  field: Node,
+  path: readonly string[] = [],
+): { field: Node; path: readonly string[] }[] {
+  const below = field.children.flatMap((child) => listFields(child, [...path, child.name]));
+  return [{ field, path }, ...below];
+}
+
+export function describeType({ type, isList }: Pick<Shape, "type" | "isList">): string {
+  return isList ? (type === "any" || type === "object" ? "list" : `${type} list`) : type;
+}
+
+/** Format a value as one short line of JSON. */
+export function preview(value: unknown, lengthMax = 120): string {
+  const text = JSON.stringify(value) ?? "";
+  return text.length > lengthMax ? `${text.slice(0, lengthMax)}…` : text;
+}
+
+/** Tell a JSON Schema from an example document. */
+export function isJsonSchema(value: unknown): boolean {
+  if (!isRecord(value)) return false;
+  const describesObject =
+    isRecord(value.properties) && Object.values(value.properties).every(isRecord);
+  const isTyped =
+    value.type === "object"
+      ? Array.isArray(value.required)
+      : value.type === "array" && isRecord(value.items);
+  return (
+    "$schema" in value ||
+    "$ref" in value ||
+    isTyped ||
+    (describesObject && (value.type ?? "object") === "object")
+  );
+}
