@@ -466,6 +466,7 @@ def _merge(stored: Environment, added: Environment) -> Environment:
         {**stored.connections, **added.connections},
         {**stored.triggers, **added.triggers},
         {**stored.routes, **added.routes},
+        {**stored.record_documents, **added.record_documents},
     )
 
 

@@ -7,14 +7,16 @@ unexpectedly, the benchmark fails and reports no results.
 import argparse
 import asyncio
 import json
+import os
 import signal
 import sys
 import tempfile
 import time
-from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
+from unittest import mock
 
 from tests.bench import (
     access_control,
@@ -25,6 +27,7 @@ from tests.bench import (
     idle,
     large_file,
     machine,
+    monitoring,
     rates,
     servers,
 )
@@ -41,6 +44,8 @@ class Workload:
     keeps_processes: bool = True
     keeps_leader: bool = True
     is_repeated: bool = True
+    settings: Mapping[str, str] = field(default_factory=dict)
+    """Environment variables for the nodes."""
 
 
 WORKLOADS: Final = {
@@ -58,6 +63,7 @@ WORKLOADS: Final = {
     "W10": Workload(disk_usage.w10),
     # Its pairs of measurements are the repetitions.
     "W11": Workload(access_control.w11, is_repeated=False),
+    "W12": Workload(monitoring.w12, is_repeated=False, settings=monitoring.SETTINGS),
 }
 
 
@@ -76,6 +82,7 @@ workloads:
   W9   consuming messages from RabbitMQ
   W10  disk space per finished execution
   W11  CPU added by access control, with 1,000 users and 10,000 grants
+  W12  monitoring API response times, and the throughput that fifty consoles cost
 """
 
 
@@ -95,7 +102,10 @@ async def measure(names: list[str], *, runs: int, scale: Scale, figures: Figures
             if run > 1 and not workload.is_repeated:
                 continue
             _log(f"{name}, run {run} of {runs}, load average {machine.load_average()}")
-            with tempfile.TemporaryDirectory(prefix="molecule-bench-") as folder:
+            with (
+                tempfile.TemporaryDirectory(prefix="molecule-bench-") as folder,
+                mock.patch.dict(os.environ, workload.settings),
+            ):
                 async with BenchCluster(Path(folder)) as site:
                     await _measure(site, workload, scale, figures)
 

@@ -6,6 +6,7 @@ Invariant: a response that cannot be parsed raises an error and is never counted
 
 import asyncio
 import ssl
+from collections.abc import AsyncIterator
 from typing import Self
 
 _HEAD_END = b"\r\n\r\n"
@@ -38,9 +39,25 @@ class Caller:
         body = await self._reader.readexactly(length)
         return int(head[9:12]), body
 
+    async def lines(self, request: bytes) -> AsyncIterator[str]:
+        """Send a request and yield the lines of its streamed response, including chunk sizes."""
+        self._writer.write(request)
+        head = await self._reader.readuntil(_HEAD_END)
+        if int(head[9:12]) != 200:
+            raise ConnectionError(head.decode())
+        async for line in self._reader:
+            yield line.decode()
+
     async def close(self) -> None:
         """Close the connection."""
         self._writer.close()
+
+
+def get(path: str, *, address: str, token: str) -> bytes:
+    """Encode a GET request."""
+    return (
+        f"GET {path} HTTP/1.1\r\nhost: {address}\r\nauthorization: Bearer {token}\r\n\r\n".encode()
+    )
 
 
 def post(path: str, body: bytes, *, address: str, token: str, key: str = "") -> bytes:

@@ -1,6 +1,7 @@
 """The process definitions that the workloads deploy."""
 
 import json
+from collections.abc import Mapping
 from typing import Final
 
 ENVIRONMENT: Final = "bench"
@@ -51,9 +52,9 @@ def backlog_name(number: int) -> str:
     return f"backlog{number}"
 
 
-def repository(*, target: str) -> dict[str, str]:
+def repository(*, target: str, extra: Mapping[str, str] | None = None) -> dict[str, str]:
     """Return the files to deploy. `target` is the URL of the benchmark's HTTP target."""
-    steps = dict(_STEPS)
+    steps = {**_STEPS, **(extra or {})}
     for number in range(BACKLOG_PROCESSES):
         steps[backlog_name(number)] = _BACKLOG
     environment = {"environment": ENVIRONMENT, "connections": {"target": {"base_url": target}}}

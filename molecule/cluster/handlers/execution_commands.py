@@ -144,6 +144,7 @@ def record_checkpoint(
     signal_commands.consume(state, execution, command.consumed, changes)
     http_responses.store(state, execution, command, changes)
     step_records.record_steps(state, execution, command.steps, changes)
+    step_records.store_samples(execution, command.samples, changes)
     step_records.store_dead_letters(state, execution, command.dead_letters, changes)
     changes.add_event(state, execution, "checkpoint", {"sequence": progress.sequence})
     return Applied(progress.sequence)
@@ -205,6 +206,7 @@ def end_attempt(state: ClusterState, command: wire.EndAttempt, changes: Changes)
         unrecorded_requests.mark_possibly_unrecorded(state, execution)
     ensure_progress(execution).documents_failed += command.documents_failed
     step_records.record_steps(state, execution, command.steps, changes)
+    step_records.store_samples(execution, command.samples, changes)
     step_records.store_dead_letters(state, execution, command.dead_letters, changes)
     result = NO_PAYLOAD
     is_final = command.state in _TERMINAL_ENDS and not execution.is_cancel_pending
@@ -312,6 +314,7 @@ def _wait(
         state,
         execution,
         changes,
+        step=step_records.truncate(state, command.step),
         until_ms=until_ms,
         reason=reason,
         awaited=awaited,

@@ -45,6 +45,9 @@ _S: Final = ExecutionState
 _CHILD_BATCH_WAIT_MS: Final = 10_000
 """How long a parent waits for further child executions after one has finished."""
 
+_WAITING_STEP_RULES: Final = 7
+"""The rules version from which a `waiting` event names its step."""
+
 
 def accept(state: ClusterState, execution: Execution, changes: Changes) -> None:
     """Add a new execution as PENDING, and make it ready unless its concurrency key is blocked."""
@@ -113,6 +116,7 @@ def wait(
     reason: str,
     awaited: tuple[AwaitedSignal, ...] = (),
     gate: str = "",
+    step: str = "",
 ) -> None:
     """Move the execution to WAITING, without a slot, until `until_ms` or an awaited signal.
 
@@ -136,6 +140,8 @@ def wait(
         facts["connection"] = gate
     _enter_state(state, execution, _S.WAITING, changes, facts)
     connection_gates.enqueue(state, execution, gate)
+    if step and state.rules_version >= _WAITING_STEP_RULES:
+        facts = {**facts, "step": step}
     changes.add_event(state, execution, "waiting", facts)
 
 

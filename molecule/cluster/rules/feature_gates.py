@@ -48,6 +48,8 @@ FIELDS: Final[dict[str, int]] = {
     "Listener.body": 7,
     "AdmitNode.certificate_from_ms": 7,
     "SubmitExecution.rerun_failed_before_ms": 7,
+    "RecordCheckpoint.samples": 7,
+    "EndAttempt.samples": 7,
 }
 """The rules version that added each field to an existing protobuf message, keyed by
 `Message.field`. A test detects omissions.

@@ -17,10 +17,11 @@ from molecule.cluster.rules import (
     failover_tracking,
 )
 from molecule.cluster.state.cluster_state import ClusterState, Group
-from molecule.cluster.state.entry_changes import Changes, DeadLetterRow
+from molecule.cluster.state.entry_changes import Changes, DeadLetterRow, PayloadRow
 from molecule.cluster.state.execution import Execution, ensure_progress
 from molecule.model.effect import COMPENSATION_PREFIX
 from molecule.model.naming.ids import LetterId
+from molecule.model.runtime import document_samples
 from molecule.wire.v1 import commands_pb2 as wire
 
 _STEP_FIELDS = ("type", "started_at_ms", "duration_us", "documents_in", "documents_out", "retries")
@@ -49,6 +50,17 @@ def record_steps(
             compensated_step = step.detail.partition("\n")[0].removeprefix(COMPENSATION_PREFIX)
             origin_facts = {"execution": execution.id, "step": truncate(state, compensated_step)}
             changes.add_event_to_origin(state, execution, "taken_back", origin_facts)
+
+
+def store_samples(
+    execution: Execution, samples: Sequence[wire.StepSample], changes: Changes
+) -> None:
+    """Store document samples as payloads, which are purged with the execution's other documents."""
+    for sample in samples:
+        content = wire.Payload(inline=sample.content).SerializeToString(deterministic=True)
+        changes.payloads.append(
+            PayloadRow(execution.id, document_samples.slot(sample.step), content)
+        )
 
 
 def step_facts(state: ClusterState, step: wire.StepRecord) -> dict[str, Any]:

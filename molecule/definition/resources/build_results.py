@@ -140,6 +140,12 @@ class Environment:
     triggers: Mapping[str, bool] = field(default_factory=dict)
     routes: Mapping[str, Any] = field(default_factory=dict)
     """The notification routes, in the stored form that `routes_from_settings` reads."""
+    record_documents: Mapping[str, bool] = field(default_factory=dict)
+    """Whether to record samples of step outputs, by process. The key `*` gives the default."""
+
+    def records_documents(self, process: str) -> bool:
+        """Return whether executions of the process record samples of their steps' outputs."""
+        return self.record_documents.get(process, self.record_documents.get("*", False))
 
     @property
     def expression_value(self) -> dict[str, Any]:

@@ -32,7 +32,14 @@ _CONNECTION_FIELDS = (
     "rate",
     gate_settings.CONCURRENCY,
 )
-_ENVIRONMENT_FIELDS = ("environment", "values", "connections", "triggers", "routes")
+_ENVIRONMENT_FIELDS = (
+    "environment",
+    "values",
+    "connections",
+    "triggers",
+    "routes",
+    "record_documents",
+)
 _SWITCH = {"on": True, "off": False, "true": True, "false": False}
 
 
@@ -139,10 +146,12 @@ def read_environment(
         root, _ENVIRONMENT_FIELDS, "", unsupported_features.ENVIRONMENT_FIELDS
     )
     _check_name(root, "environment", stem, reader)
-    triggers: dict[str, bool] = {}
-    for name, item in _optional_map(root, "triggers", reader).items():
-        word = reader.choice(item, f"triggers.{name}", tuple(_SWITCH))
-        triggers[name] = _SWITCH.get(word or "off", False)
+    triggers = _switches(root, "triggers", reader)
+    recording = root.items.get("record_documents")
+    if recording is not None and recording.kind == "scalar":
+        recorded = {"*": _switch(recording, "record_documents", reader)}
+    else:
+        recorded = _switches(root, "record_documents", reader)
     connections = {
         name: item
         for name, item in _optional_map(root, "connections", reader).items()
@@ -153,7 +162,16 @@ def read_environment(
         changed_numbers.keep_codes(root.items["values"], "values", findings)
     values = {name: item.plain() for name, item in _optional_map(root, "values", reader).items()}
     routes = read_routes(_optional_map(root, "routes", reader), reader, environment=stem)
-    return Environment(stem, values, plain, triggers, routes), connections
+    return Environment(stem, values, plain, triggers, routes, recorded), connections
+
+
+def _switches(root: YamlNode, field: str, reader: ValueReader) -> dict[str, bool]:
+    items = _optional_map(root, field, reader).items()
+    return {name: _switch(item, f"{field}.{name}", reader) for name, item in items}
+
+
+def _switch(node: YamlNode, where: str, reader: ValueReader) -> bool:
+    return _SWITCH[reader.choice(node, where, tuple(_SWITCH)) or "off"]
 
 
 def preserve_literal_strings(

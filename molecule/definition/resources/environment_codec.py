@@ -33,6 +33,8 @@ def encode(environment: Environment, files: Mapping[str, str]) -> bytes:
     }
     if environment.routes:
         stored |= {"routes": environment.routes, "route_files": dict(files)}
+    if environment.record_documents:
+        stored["record_documents"] = environment.record_documents
     return orjson.dumps(stored, option=orjson.OPT_SORT_KEYS)
 
 
@@ -46,6 +48,7 @@ def decode(settings: bytes) -> Environment:
             stored["connections"],
             stored["triggers"],
             stored.get("routes", {}),
+            stored.get("record_documents", {}),
         )
     except (orjson.JSONDecodeError, KeyError, TypeError):
         raise DamagedData(

@@ -22,10 +22,11 @@ def format_environment(settings: Mapping[str, Any]) -> str:
     text: str = yaml.dump(
         parts, Dumper=PortableDumper, sort_keys=False, allow_unicode=True, width=math.inf
     )
-    if settings["triggers"]:
-        text += "triggers:\n"
-        for process, is_on in sorted(settings["triggers"].items()):
-            text += f"  {process}: {'on' if is_on else 'off'}\n"
+    for section in filter(settings.get, ("triggers", "record_documents")):
+        text += f"{section}:\n"
+        for process, is_on in sorted(settings[section].items()):
+            key = '"*"' if process == "*" else process
+            text += f"  {key}: {'on' if is_on else 'off'}\n"
     return text
 
 

@@ -95,6 +95,7 @@ class Committer:
                 tuple(updates.notes),
                 tuple(updates.dead_letters),
                 updates.answer,
+                tuple(updates.outputs.values()),
             )
         )
 
@@ -160,6 +161,7 @@ class Committer:
             waits.awaited_signals(run.paused),
             waits.gate_of(run.paused),
             updates.answer,
+            tuple(updates.outputs.values()),
         )
 
 

@@ -45,6 +45,15 @@ class StepNote:
 
 
 @dataclass(frozen=True, slots=True)
+class StepOutput:
+    """The first of the `total` documents that a step has output, to be recorded as a sample."""
+
+    step: str
+    documents: tuple[Document, ...] = ()
+    total: int = 0
+
+
+@dataclass(frozen=True, slots=True)
 class FailedDocument:
     """A document to dead-letter, as it was when the step `stood_at` received it.
 
@@ -181,6 +190,7 @@ class Commit:
     steps: tuple[StepNote, ...]
     dead_letters: tuple[FailedDocument, ...]
     answer: Answer | None = None
+    outputs: tuple[StepOutput, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -221,6 +231,7 @@ class Finish:
     awaited: tuple[Awaited, ...] = ()
     gate: str = ""
     answer: Answer | None = None
+    outputs: tuple[StepOutput, ...] = ()
 
 
 Instruction = RunStep | ReadParts | PrepareRequests | PerformRequest | Commit | StartTimer | Finish

@@ -28,6 +28,7 @@ from molecule.engine.protocol.instructions import (
     RunStep,
     StartTimer,
     StepNote,
+    StepOutput,
 )
 from molecule.engine.state.child_execution_steps import child_steps
 from molecule.engine.state.document_lists import DocumentList, Parents, in_input_order
@@ -49,6 +50,7 @@ from molecule.model.document import Document
 from molecule.model.effect import COMPENSATION_PREFIX, ErrorClass
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import DocumentId, EffectKey, ExecutionId, SignalId
+from molecule.model.runtime import document_samples
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,6 +97,7 @@ class UnsentUpdates:
     confirmations: list[Confirmed] = field(default_factory=list)
     notes: list[StepNote] = field(default_factory=list)
     dead_letters: list[FailedDocument] = field(default_factory=list)
+    outputs: dict[str, StepOutput] = field(default_factory=dict)
     consumed: list[SignalId] = field(default_factory=list)
     answer: Answer | None = None
     """The response for the HTTP caller; only an execution's first response counts."""
@@ -195,6 +198,9 @@ class Run:
         self.lost: set[DocumentId] = set()
         """In a child execution, the inputs that failed individually."""
         self.unsent = UnsentUpdates()
+        is_recording = process.environment.records_documents(process.definition.name)
+        self._sampled: set[str] | None = set() if is_recording else None
+        """The steps whose output this attempt has sampled, or None if it records no samples."""
         self.progress = Progress()
         self.sequence, self.wants_commit = 0, False
         self.note_count, self.dead_letter_count = 0, 0
@@ -289,10 +295,23 @@ class Run:
         """Complete the sequence's current step with `documents` as its output."""
         if self.observer is not None:
             self.observer.step_completed(sequence.steps[sequence.index], documents)
+        if self._sampled is not None:
+            self._sample(self._sampled, sequence.steps[sequence.index].path, documents)
         sequence.documents = documents
         sequence.index += 1
         sequence.inner = None
         self.ready.append(sequence)
+
+    def _sample(self, sampled: set[str], step: str, documents: DocumentList) -> None:
+        """Add to a step's sample until it is first sent, so that a long loop sends it only once."""
+        if step in sampled and step not in self.unsent.outputs:
+            return
+        sampled.add(step)
+        earlier = self.unsent.outputs.get(step) or StepOutput(step)
+        added = documents.items[: document_samples.DOCUMENTS_MAX - len(earlier.documents)]
+        self.unsent.outputs[step] = StepOutput(
+            step, (*earlier.documents, *added), earlier.total + len(documents)
+        )
 
     def complete_in_order(self, sequence: Sequence, documents: DocumentList) -> None:
         """Complete the sequence's current step, with its output sorted into input order."""

@@ -14,9 +14,10 @@ from molecule.model.encoding import payload
 DOCUMENTS_MAX: Final = 10
 INPUT_SIZE_MAX: Final = 256 * 1024
 """The approximate size of a sample of an execution's input, in characters."""
+OUTPUT_SIZE_MAX: Final = 16 * 1024
 HOW_TO_RECORD: Final = (
-    "This step's output was not recorded. To record samples in future executions, set "
-    "`record_documents: true` in the process file."
+    "This step's output was not recorded. To record a sample of each finished step in future "
+    "executions, add `record_documents: on` to the environment's file and apply it."
 )
 
 

@@ -51,7 +51,13 @@ class ApplyChanges:
         if (
             any(
                 self._changed(section)
-                for section in ("values", "connections", "routes", "route_files")
+                for section in (
+                    "values",
+                    "connections",
+                    "routes",
+                    "route_files",
+                    "record_documents",
+                )
             )
             or not self._before
         ):

@@ -239,5 +239,7 @@ def _flatten_settings(settings: bytes, omitted: Collection[str]) -> dict[str, An
         flat |= {
             f"routes.{route}.{name}": value for name, value in route_settings["written"].items()
         }
+    recorded = parsed.get("record_documents", {})
+    flat |= {f"record_documents.{name}": is_on for name, is_on in recorded.items()}
     switches = parsed["triggers"].items()
     return flat | {f"triggers.{name}": is_on for name, is_on in switches if name not in omitted}

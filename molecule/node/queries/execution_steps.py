@@ -7,6 +7,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model import operations
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import NotFound
+from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime import document_samples
 from molecule.node.documents.payload_store import PayloadStore
@@ -74,6 +75,9 @@ class StepQueries:
         if execution["durability"] != "durable":
             return view | _missing("not_recorded", "A volatile execution stores no documents.")
         row = await self._store.payload(name, document_samples.slot(step) if step else "input")
+        if row is None and step:
+            first_part = part_ids.make_part_id(name, 1)
+            row = await self._store.payload(first_part, document_samples.slot(step))
         if row is None and step:
             return view | _missing("not_recorded", document_samples.HOW_TO_RECORD)
         content = b"[]" if row is None else await self._payloads.read_row(row)

@@ -39,8 +39,8 @@ class StepSummary:
     def __init__(self) -> None:
         self._steps: dict[str, _Step] = {}
         self._attempts: list[dict[str, Any]] = []
-        self._sending: set[str] = set()
-        """The steps that have recorded an intent since they last finished."""
+        self._open: set[str] = set()
+        """The steps that have recorded an intent or a wait since they last finished."""
         self.parts: list[str] = []
         self.is_truncated = False
 
@@ -55,7 +55,7 @@ class StepSummary:
             elif is_part:
                 continue
             elif kind == "intent":
-                self._sending.add(self._step(event, facts["step"]).step)
+                self._open.add(self._step(event, facts["step"]).step)
             elif kind == "part_ended":
                 self.parts.append(facts["execution"])
             else:
@@ -75,7 +75,7 @@ class StepSummary:
     def _add_run(self, event: View, *, is_part: bool) -> None:
         facts = event["facts"]
         step = self._step(event, facts["step"], is_part=is_part)
-        self._sending.discard(step.step)
+        self._open.discard(step.step)
         step.type = facts["type"]
         step.runs += 1
         step.documents_in += facts["documents_in"]
@@ -90,6 +90,8 @@ class StepSummary:
 
     def _add_attempt_event(self, event: View) -> None:
         kind, facts = event["kind"], event["facts"]
+        if kind == "waiting" and facts.get("step"):
+            self._open.add(self._step(event, facts["step"]).step)
         if kind == "assigned":
             attempt = {
                 "attempt": event["attempt"],
@@ -111,7 +113,7 @@ class StepSummary:
         """Return the summary, with the steps at which `execution` stands or has stopped."""
         state = ExecutionState(execution["state"])
         unfinished = "running" if state is ExecutionState.ASSIGNED else "waiting"
-        current = dict.fromkeys(self._sending, "interrupted" if state in TERMINAL else unfinished)
+        current = dict.fromkeys(self._open, "interrupted" if state in TERMINAL else unfinished)
         for signal in awaited_signals:
             current[approval_ids.step_for_signal(signal) or ""] = "waiting"
         current |= {effect["step"]: "in_doubt" for effect in execution["doubts"]}

@@ -2351,6 +2351,31 @@ class StepRecord(_message.Message):
 Global___StepRecord: _TypeAlias = StepRecord  # noqa: Y015
 
 @_typing.final
+class StepSample(_message.Message):
+    """The first documents that a step output, if its environment records them."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    STEP_FIELD_NUMBER: _builtins.int
+    CONTENT_FIELD_NUMBER: _builtins.int
+    step: _builtins.str
+    content: _builtins.bytes
+    """JSON, as `molecule.model.runtime.document_samples` encodes it."""
+    def __init__(
+        self,
+        *,
+        step: _builtins.str = ...,
+        content: _builtins.bytes = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["content", b"content", "step", b"step"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___StepSample: _TypeAlias = StepSample  # noqa: Y015
+
+@_typing.final
 class DeadLetter(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -2406,6 +2431,7 @@ class RecordCheckpoint(_message.Message):
     CONSUMED_FIELD_NUMBER: _builtins.int
     ANSWER_FIELD_NUMBER: _builtins.int
     UNDO_FIELD_NUMBER: _builtins.int
+    SAMPLES_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     sequence: _builtins.int
@@ -2426,6 +2452,8 @@ class RecordCheckpoint(_message.Message):
     def answer(self) -> Global___HttpAnswer:
         """Response for the HTTP caller. Only the first one is used."""
 
+    @_builtins.property
+    def samples(self) -> _containers.RepeatedCompositeFieldContainer[Global___StepSample]: ...
     def __init__(
         self,
         *,
@@ -2438,10 +2466,11 @@ class RecordCheckpoint(_message.Message):
         consumed: _abc.Iterable[_builtins.str] | None = ...,
         answer: Global___HttpAnswer | None = ...,
         undo: _builtins.str = ...,
+        samples: _abc.Iterable[Global___StepSample] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "position", b"position"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "consumed", b"consumed", "dead_letters", b"dead_letters", "execution", b"execution", "position", b"position", "sequence", b"sequence", "steps", b"steps", "token", b"token", "undo", b"undo"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "consumed", b"consumed", "dead_letters", b"dead_letters", "execution", b"execution", "position", b"position", "samples", b"samples", "sequence", b"sequence", "steps", b"steps", "token", b"token", "undo", b"undo"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2602,6 +2631,7 @@ class EndAttempt(_message.Message):
     GATE_FIELD_NUMBER: _builtins.int
     ANSWER_FIELD_NUMBER: _builtins.int
     DOCUMENTS_FIELD_NUMBER: _builtins.int
+    SAMPLES_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     state: _builtins.str
@@ -2638,6 +2668,8 @@ class EndAttempt(_message.Message):
     def answer(self) -> Global___HttpAnswer:
         """Response for the HTTP caller. Only the first one is used."""
 
+    @_builtins.property
+    def samples(self) -> _containers.RepeatedCompositeFieldContainer[Global___StepSample]: ...
     def __init__(
         self,
         *,
@@ -2659,10 +2691,11 @@ class EndAttempt(_message.Message):
         gate: _builtins.str = ...,
         answer: Global___HttpAnswer | None = ...,
         documents: _builtins.int = ...,
+        samples: _abc.Iterable[Global___StepSample] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "result", b"result"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "awaited", b"awaited", "dead_letters", b"dead_letters", "documents", b"documents", "documents_failed", b"documents_failed", "error", b"error", "error_code", b"error_code", "execution", b"execution", "gate", b"gate", "reason", b"reason", "result", b"result", "state", b"state", "step", b"step", "steps", b"steps", "token", b"token", "until_released", b"until_released", "wait_ms", b"wait_ms", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "awaited", b"awaited", "dead_letters", b"dead_letters", "documents", b"documents", "documents_failed", b"documents_failed", "error", b"error", "error_code", b"error_code", "execution", b"execution", "gate", b"gate", "reason", b"reason", "result", b"result", "samples", b"samples", "state", b"state", "step", b"step", "steps", b"steps", "token", b"token", "until_released", b"until_released", "wait_ms", b"wait_ms", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -26,6 +26,7 @@ from molecule.engine.protocol.instructions import (
     Finish,
     PlannedIntent,
     StepNote,
+    StepOutput,
 )
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.encoding import payload
@@ -34,7 +35,7 @@ from molecule.model.naming.ids import SignalId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.node_client import kernel_lease
+from molecule.worker.node_client import kernel_lease, step_samples
 from molecule.worker.node_client.kernel_lease import Fenced
 from molecule.worker.security.redaction import Redactor
 
@@ -83,7 +84,9 @@ class AssignmentClient:
         await self._store(item.checkpoint.blobs)
         commands = [
             *self._confirmations(item.confirmations, item.checkpoint.sequence),
-            await self._checkpoint(item.checkpoint, item.steps, item.dead_letters, item.answer),
+            await self._checkpoint(
+                item.checkpoint, item.steps, item.dead_letters, item.answer, item.outputs
+            ),
             *self._intents(item.intents, item.checkpoint.sequence),
         ]
         sent_us = kernel_lease.boottime_us()
@@ -114,6 +117,7 @@ class AssignmentClient:
             gate=item.gate,
             answer=_answer(item.answer),
             documents=len(item.documents),
+            samples=await self._samples(item.outputs),
         )
         if item.documents:
             content = payload.encode_documents(item.documents)
@@ -149,6 +153,7 @@ class AssignmentClient:
                     last_commit.steps,
                     last_commit.dead_letters,
                     last_commit.answer,
+                    last_commit.outputs,
                 ),
             ]
         end = c.EndAttempt(
@@ -256,6 +261,7 @@ class AssignmentClient:
         steps: Sequence[StepNote],
         dead_letters: Sequence[FailedDocument],
         answer: Answer | None = None,
+        outputs: Sequence[StepOutput] = (),
     ) -> c.Command:
         return c.Command(
             version=1,
@@ -269,7 +275,16 @@ class AssignmentClient:
                 consumed=checkpoint.consumed,
                 undo=checkpoint.undo,
                 answer=_answer(answer),
+                samples=await self._samples(outputs),
             ),
+        )
+
+    async def _samples(self, outputs: Sequence[StepOutput]) -> list[c.StepSample]:
+        # Redacting a large document takes long enough to endanger the lease.
+        return (
+            await asyncio.to_thread(step_samples.encode, outputs, self._redactor, self._limits)
+            if outputs
+            else []
         )
 
     def _confirmations(self, confirmed: Sequence[Confirmed], sequence: int = 0) -> list[c.Command]:

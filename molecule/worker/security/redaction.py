@@ -156,6 +156,10 @@ class Redactor:
             else failed
         )
 
+    def documents(self, documents: Sequence[Document]) -> Sequence[Document]:
+        """Return the documents with their values and properties redacted."""
+        return [self._document(one) for one in documents] if self._replacements else documents
+
     def _document(self, document: Document) -> Document:
         return replace(
             document,
