@@ -25,7 +25,8 @@ _CONSOLES: Final = 50
 _BATCH: Final = 500
 _STEPS: Final = {
     "orders": """options: {track: {order: order}}
-steps: [{id: check, type: assert, that: n % 10 != 0, message: "order ${order} was declined"}]
+steps:
+  - {id: check, type: raise, when: n % 10 = 0, code: declined, message: "order ${order} was declined"}
 """,
     "many": "steps: [{id: shape, type: map, to: {twice: n * 2}}]\n",
     "long": """steps:

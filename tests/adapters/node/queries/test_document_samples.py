@@ -24,7 +24,7 @@ from tests.fakes.executions import Execution, a_process
 STEPS = """
 steps:
   - {id: each, type: foreach, size: 1, steps: [{id: twice, type: map, to: {n: n * 2, key: key}}]}
-  - {id: none, type: filter, keep: n < 0}
+  - {id: none, type: filter, if: n < 0}
 """
 
 
