@@ -8,6 +8,8 @@ export const CallerContext = createContext<Caller | null>(null);
 /** Return the signed-in user, or null if there is none. */
 export async function loadCaller(): Promise<Caller | null> {
   try {
+    // The browser would log the 401 that `whoami` returns without a session.
+    if (!(await request("get", "/auth/methods")).signed_in) return null;
     const caller = await request("get", "/auth/whoami");
     setCsrfToken(caller.csrf_token ?? "");
     return caller;
