@@ -37,7 +37,6 @@ class Showcase:
         return [
             web.post("/control/kill/{node}", self._kill),
             web.post("/control/start/{node}", self._start),
-            web.post("/control/restart", self._restart),
             web.post("/control/orders", self._submit_orders),
             web.get("/control/payments", self._payments),
             *self.targets.routes(),
@@ -53,12 +52,6 @@ class Showcase:
         node = self.cluster.node(request.match_info["node"])
         self.cluster.start(node)
         await self.cluster.wait_until_ready(node)
-        return web.json_response({})
-
-    async def _restart(self, _request):
-        """Restart all nodes, so that they run the checkout's current code."""
-        await local_cluster.down(self.cluster.files.folder)
-        await local_cluster.up(self.cluster.files.folder)
         return web.json_response({})
 
     async def _submit_orders(self, request):
