@@ -5,6 +5,7 @@
  */
 
 import type { Process, Slot, Step, StepList } from "@/process/model";
+import { SIDE_LISTS } from "@/process/stepLists";
 import { captionOf } from "./appearance";
 
 export const CARD_WIDTH = 216;
@@ -16,7 +17,6 @@ const FRAME_PADDING = 16;
 const MARGIN = 24;
 const RADIUS = 10;
 const ENDINGS = new Set(["stop", "return", "raise"]);
-const SIDE_LISTS = new Set(["verify", "undo", "rejected"]);
 const FRAMED_LISTS = new Set(["steps", "body"]);
 
 interface Point {

@@ -24,6 +24,8 @@ const BOOLEAN = /^(true|True|TRUE|false|False|FALSE)$/;
 const INTEGER = /^[-+]?\d+$/;
 const FLOAT = /^[-+]?(\.\d+|\d+(\.\d*)?)([eE][-+]?\d{1,3})?$/;
 const CACHED_DOCUMENTS = 6;
+/** Short files parse quickly, and would push a long one out of the cache. */
+const CACHED_LENGTH_MIN = 1000;
 const cache = new Map<string, YamlDocument>();
 
 export function isFields(value: unknown): value is Fields {
@@ -74,6 +76,7 @@ export function valueAt(data: unknown, path: KeyPath): unknown {
 
 /** Parse a file. Recent results are cached, so that an edit and its rendering share one parse. */
 export function parseYaml(text: string): YamlDocument {
+  if (text.length < CACHED_LENGTH_MIN) return read(text);
   const document = cache.get(text) ?? read(text);
   cache.delete(text);
   cache.set(text, document);

@@ -1,13 +1,16 @@
 /** Read a process file as a tree of steps. */
 
-import { isSeq } from "yaml";
+import { isMap, isSeq } from "yaml";
 import type { ParsedNode } from "yaml";
-import { isFields, nodeAt, parseYaml, valueAt } from "./document";
+import { isFields, keyOf, nodeAt, parseYaml, valueAt } from "./document";
 import type { Fields, KeyPath, YamlError } from "./document";
 import { findStepLists } from "./stepLists";
 
 /** Selects the trigger wherever a step's path selects a step. */
 export const TRIGGER = "$trigger";
+
+/** The start and end offsets in the text. */
+type Range = readonly [number, number];
 
 export interface Step {
   id: string;
@@ -17,8 +20,7 @@ export interface Step {
   /** The step's position in the file, such as `["steps", 2, "then", 0]`. */
   keyPath: KeyPath;
   data: Fields;
-  /** The start and end offsets in the text. */
-  range: readonly [number, number];
+  range: Range;
   lists: StepList[];
   /** The list that contains the step. */
   list: StepList;
@@ -41,6 +43,7 @@ export interface Process {
   name: string;
   data: Fields;
   trigger?: Fields;
+  triggerRange?: Range;
   root: StepList;
   /** Every step, each before its nested steps. */
   steps: Step[];
@@ -57,6 +60,8 @@ export function parseProcess(text: string): Process {
   const { root: document, data: content, error } = parseYaml(text);
   const data = isFields(content) ? content : {};
   const byPath = new Map<string, Step>();
+
+  const endOf = (node: ParsedNode) => node.range[1] - (text[node.range[1] - 1] === "\n" ? 1 : 0);
 
   function readList(node: ParsedNode | null, fields: Fields, at: KeyPath, owner?: Step): StepList {
     const field = String(at[0]);
@@ -92,7 +97,7 @@ export function parseProcess(text: string): Process {
       path,
       keyPath: [...list.keyPath, index],
       data: fields,
-      range: [node.range[0], node.range[1]],
+      range: [node.range[0], endOf(node)],
       lists: [],
       list,
       index,
@@ -105,12 +110,22 @@ export function parseProcess(text: string): Process {
   const root = readList(document, data, ["steps"]);
   const trigger = isFields(data.trigger) ? data.trigger : undefined;
   const steps = [...byPath.values()];
-  return { name: asText(data.process), data, trigger, root, steps, byPath, error };
+  const entry = isMap(document) && document.items.find((each) => keyOf(each) === "trigger");
+  const triggerRange: Range | undefined =
+    entry && entry.value ? [entry.key.range[0], endOf(entry.value)] : undefined;
+  return { name: asText(data.process), data, trigger, triggerRange, root, steps, byPath, error };
 }
 
-/** Return the innermost step that contains a text offset. */
-export function stepAtOffset(process: Process, offset: number): Step | undefined {
-  return process.steps.findLast(({ range }) => range[0] <= offset && offset <= range[1]);
+/** Return the text range of the step with a path, or of the trigger. */
+export function rangeOf(process: Process, path: string | undefined): Range | undefined {
+  return path === TRIGGER ? process.triggerRange : process.byPath.get(path ?? "")?.range;
+}
+
+/** Return the path of the innermost step at a text offset, or `TRIGGER`. */
+export function pathAtOffset(process: Process, offset: number): string | undefined {
+  const contains = (range?: Range) => range && range[0] <= offset && offset <= range[1];
+  if (contains(process.triggerRange)) return TRIGGER;
+  return process.steps.findLast(({ range }) => contains(range))?.path;
 }
 
 export function stepAtKeyPath(process: Process, keyPath: KeyPath): Step | undefined {

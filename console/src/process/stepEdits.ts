@@ -4,8 +4,8 @@ import { isSeq } from "yaml";
 import { isFields, nodeAt, parseYaml, valueAt } from "./document";
 import type { Fields, KeyPath } from "./document";
 import { setValue, withValue } from "./edit";
-import { parseProcess, startsWith, stepAtKeyPath } from "./model";
-import type { Slot, Step } from "./model";
+import { parseProcess, startsWith } from "./model";
+import type { Process, Slot, Step } from "./model";
 import { itemSources, printItem } from "./print";
 import { Source } from "./source";
 import { EditError, editableData, splice } from "./splice";
@@ -29,8 +29,8 @@ export function uniqueId(wanted: string, taken: ReadonlySet<string>): string {
   return `${stem}-${count}`;
 }
 
-export function stepIds(text: string): Set<string> {
-  return new Set(parseProcess(text).steps.map(({ id }) => id));
+export function stepIds(process: Process): Set<string> {
+  return new Set(process.steps.map(({ id }) => id));
 }
 
 /** Return a step as an item of a YAML list, with its comments. */
@@ -88,12 +88,20 @@ export function canMove(step: Step, slot: Slot): boolean {
 export function moveStep(text: string, step: Step, slot: Slot): string {
   if (!canMove(step, slot)) return text;
   const copied = spliceSteps(text, slotKeyPath(slot), 0, [verbatim(text, step)]);
-  // The copy shifts the original, or the block that contains it, if it is earlier in that list.
-  const depth = startsWith(step.keyPath, slot.list.keyPath) ? slot.list.keyPath.length : -1;
-  const original = step.keyPath.map((key, index) =>
-    index === depth && Number(key) >= slot.index ? Number(key) + 1 : key,
-  );
+  const original = shifted(step.keyPath, slotKeyPath(slot), 1);
   return spliceSteps(copied, original, 1, [], { removesComments: true });
+}
+
+/** Return where a step is after `moveStep`. */
+export function movedKeyPath(step: Step, slot: Slot): KeyPath {
+  return shifted(slotKeyPath(slot), shifted(step.keyPath, slotKeyPath(slot), 1), -1);
+}
+
+/** Adjust a key path for a step that was inserted (1) or removed (-1) at `change`. */
+function shifted(keyPath: KeyPath, change: KeyPath, by: number): KeyPath {
+  const depth = change.length - 1;
+  const isAfter = startsWith(keyPath, change.slice(0, -1)) && keyPath[depth]! >= change[depth]!;
+  return isAfter ? keyPath.with(depth, Number(keyPath[depth]) + by) : keyPath;
 }
 
 /** Insert steps from YAML text, which holds a list of steps or one step. Taken IDs are numbered. */
@@ -106,7 +114,7 @@ export function pasteSteps(text: string, slot: Slot, pasted: string): string {
   }
   const isBlockList = /^ *- /m.test(lines) && Array.isArray(data);
   let file = `steps:\n${isBlockList ? lines : items.map(printItem).join("")}`;
-  const taken = stepIds(text);
+  const taken = stepIds(parseProcess(text));
   let renamed: unknown = editableData(file);
   for (const step of parseProcess(file).steps) {
     const id = uniqueId(step.id || step.type, taken);
@@ -133,9 +141,4 @@ export function wrapStep(text: string, step: Step, block: Fields, listPath: KeyP
 export function unwrapStep(text: string, block: Step): string {
   const steps = block.lists.flatMap((list) => list.steps).map((step) => verbatim(text, step));
   return spliceSteps(text, block.keyPath, 1, steps);
-}
-
-/** Return the path of the step at a key path, to select it after an edit. */
-export function pathAt(text: string, keyPath: KeyPath): string | undefined {
-  return stepAtKeyPath(parseProcess(text), keyPath)?.path;
 }

@@ -21,6 +21,8 @@ const DATA_FIELDS = new Set(
   "body to set value values parameters query schema show layout columns rules".split(" "),
 );
 const COMMON_LISTS = ["verify", "undo"];
+/** Lists beside the main flow, whose documents do not rejoin it. */
+export const SIDE_LISTS = new Set([...COMMON_LISTS, "rejected"]);
 
 function looksLikeSteps(value: unknown): boolean {
   return (

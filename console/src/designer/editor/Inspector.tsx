@@ -1,0 +1,118 @@
+import { Trash2, Workflow } from "lucide-react";
+import type { ReactNode } from "react";
+import { appearanceOf } from "@/diagram/appearance";
+import type { Fields, KeyPath } from "@/process/document";
+import { startsWith, TRIGGER } from "@/process/model";
+import type { Step } from "@/process/model";
+import { Button, IconButton } from "@/ui";
+import type { Catalog } from "../forms/components";
+import { findComponent } from "../forms/sections";
+import { StepForm } from "../forms/StepForm";
+import { remove } from "./actions";
+import type { Editing } from "./actions";
+import styles from "./editor.module.css";
+import menuStyles from "./menus.module.css";
+import { PathNames } from "./PathNames";
+import type { Problem } from "./problems";
+import type { Snapshot } from "./store";
+import { hasPathSettings } from "./templates";
+
+interface Props {
+  snapshot: Snapshot;
+  editing: Editing;
+  isReadOnly: boolean;
+  environment?: string;
+  catalog?: Catalog;
+  problems: readonly Problem[];
+  stepActions?: (step: Step) => ReactNode;
+}
+
+interface Subject {
+  kind: "step" | "trigger" | "process";
+  title: string;
+  keyPath: KeyPath;
+  value: Fields;
+  step?: Step;
+}
+
+function subjectOf({ process, selected }: Snapshot): Subject {
+  const step = process.byPath.get(selected ?? "");
+  if (step)
+    return {
+      kind: "step",
+      title: step.id || "Step",
+      keyPath: step.keyPath,
+      value: step.data,
+      step,
+    };
+  if (selected !== TRIGGER)
+    return { kind: "process", title: "Process", keyPath: [], value: process.data };
+  const value = process.trigger ?? { type: "manual" };
+  return { kind: "trigger", title: "Trigger", keyPath: ["trigger"], value };
+}
+
+/** The settings of the selected step or trigger, or else of the process. */
+export function Inspector(props: Props) {
+  const { snapshot, editing, environment, catalog, stepActions } = props;
+  const { kind, title, keyPath, value, step } = subjectOf(snapshot);
+  const isLocked = props.isReadOnly || Boolean(snapshot.error);
+  const component = catalog && kind !== "process" ? findComponent(catalog, kind, value) : undefined;
+  const { icon: Icon, tone } =
+    kind === "process" ? { icon: Workflow, tone: "neutral" } : appearanceOf(String(value.type));
+  const problems = props.problems
+    .filter((each) => each.path === (kind === "process" ? undefined : snapshot.selected))
+    .filter((each) => each.severity === "error" && startsWith(each.keyPath, keyPath))
+    .map((each) => ({ path: each.keyPath.slice(keyPath.length), message: each.message }));
+  const onChange = (path: KeyPath, next: unknown) =>
+    editing.store.setField([...keyPath, ...path], next);
+  return (
+    <section className={styles.inspector} aria-label="Settings">
+      <header>
+        <span className={menuStyles.icon} data-tone={kind === "trigger" ? "success" : tone}>
+          <Icon size={16} aria-hidden />
+        </span>
+        <div>
+          <h2 className="truncate" tabIndex={-1} data-settings>
+            {title}
+          </h2>
+          <small className="truncate">
+            {kind === "process" ? snapshot.process.name : String(value.type ?? "")}
+          </small>
+        </div>
+        {kind === "trigger" && !isLocked && (
+          <Button small onClick={() => editing.open({ to: "change-trigger" })}>
+            Change trigger
+          </Button>
+        )}
+        {step && stepActions?.(step)}
+        {step && !isLocked && (
+          <IconButton
+            small
+            label="Delete step"
+            icon={Trash2}
+            onClick={() => remove(step, editing)}
+          />
+        )}
+      </header>
+      <div key={keyPath.join()} className={styles.settings} tabIndex={isLocked ? 0 : undefined}>
+        <p className="muted">
+          {kind === "process"
+            ? "Select the trigger or a step to see its settings."
+            : component?.summary.replaceAll("`", "")}
+        </p>
+        <fieldset disabled={isLocked} className="stack">
+          {component?.named_paths && !hasPathSettings(component) && (
+            <PathNames
+              paths={value[component.named_paths]}
+              onChange={(paths) => onChange([component.named_paths!], paths)}
+            />
+          )}
+          <StepForm
+            {...{ kind, value, onChange, environment, problems }}
+            next={step?.list.steps[step.index + 1]?.data}
+          />
+        </fieldset>
+      </div>
+    </section>
+  );
+}

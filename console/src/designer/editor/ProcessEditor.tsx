@@ -1,0 +1,168 @@
+import { Compartment, EditorState, StateEffect } from "@codemirror/state";
+import { useEffect, useLayoutEffect, useMemo, useRef, useState, useSyncExternalStore } from "react";
+import type { KeyboardEvent, ReactNode } from "react";
+import { flushSync } from "react-dom";
+import { findCard } from "@/diagram/ProcessDiagram";
+import type { DiagramProps } from "@/diagram/ProcessDiagram";
+import { TRIGGER } from "@/process/model";
+import type { Step } from "@/process/model";
+import { shortcutOf } from "./actions";
+import { Canvas } from "./Canvas";
+import styles from "./editor.module.css";
+import { Inspector } from "./Inspector";
+import { Palette } from "./Palette";
+import type { PaletteRequest } from "./Palette";
+import { ProblemList } from "./ProblemList";
+import { byCard, useLint } from "./problems";
+import { EditorStore } from "./store";
+import { Toolbar } from "./Toolbar";
+import type { Panes } from "./Toolbar";
+import { useVocabulary } from "./useVocabulary";
+import { yamlExtensions, YamlPane } from "./YamlPane";
+
+export interface ProcessEditorProps {
+  /** The process file. Give the editor a `key` per file, so that each has its own undo history. */
+  text: string;
+  onChange: (text: string) => void;
+  /** The environment whose connections and tables the process may use. */
+  environment?: string;
+  /** The draft's files by path, such as `connections/store.yaml`. */
+  files?: Readonly<Record<string, string>>;
+  /** The path of the edited file. The default is the first process in `files`. */
+  path?: string;
+  readOnly?: boolean;
+  /** A step's path, or `TRIGGER`. Without it, the editor keeps its own selection. */
+  selected?: string;
+  onSelect?: (path: string | undefined) => void;
+  annotate?: DiagramProps["annotate"];
+  /** Controls for the selected step, shown at the top of its settings. */
+  stepActions?: (step: Step) => ReactNode;
+  /** Further controls in the toolbar. */
+  toolbar?: ReactNode;
+  /** Shown below the canvas and the YAML. */
+  bottomPanel?: ReactNode;
+}
+
+const READ_ONLY = new Compartment();
+const WIDE_WINDOW = 1280;
+
+function createStore({ text, selected }: ProcessEditorProps): EditorStore {
+  const store = new EditorStore(text, selected);
+  store.dispatch({ effects: StateEffect.appendConfig.of([yamlExtensions(), READ_ONLY.of([])]) });
+  return store;
+}
+
+/** Edit a process on a canvas, as YAML and in forms. The editor fills a parent that is a column. */
+export function ProcessEditor(props: ProcessEditorProps) {
+  const { text, selected, onChange, onSelect, environment, files, annotate, stepActions } = props;
+  const isReadOnly = props.readOnly ?? false;
+  const root = useRef<HTMLDivElement>(null);
+  const [store] = useState(() => createStore(props));
+  const snapshot = useSyncExternalStore(store.subscribe, store.read);
+  const [request, setRequest] = useState<PaletteRequest>();
+  const [panes, setPanes] = useState<Panes>(() => ({
+    canvas: true,
+    yaml: innerWidth >= WIDE_WINDOW,
+    settings: true,
+    problems: false,
+  }));
+  const file =
+    props.path ??
+    Object.keys(files ?? {}).find((path) => path.startsWith("processes/")) ??
+    `processes/${snapshot.process.name || "process"}.yaml`;
+  const vocabulary = useVocabulary(environment, files);
+  const lint = useLint(snapshot.text, file, environment, files);
+  const cardProblems = useMemo(() => byCard(lint.problems), [lint]);
+  const shared = { snapshot, isReadOnly, editing: { store, open: setRequest } };
+  const catalog = vocabulary?.catalog;
+
+  useLayoutEffect(() => store.connect({ onChange, onSelect }), [store, onChange, onSelect]);
+  useLayoutEffect(() => store.receive(text), [store, text]);
+  useLayoutEffect(() => store.select(selected), [store, selected]);
+  useLayoutEffect(() => {
+    store.dispatch({ effects: READ_ONLY.reconfigure(EditorState.readOnly.of(isReadOnly)) });
+  }, [store, isReadOnly]);
+
+  // An edit can replace the focused card or button. The keyboard then continues at the selection.
+  useEffect(() => {
+    if (!snapshot.canUndo && !snapshot.canRedo) return;
+    const frame = requestAnimationFrame(() => {
+      const focused = document.activeElement;
+      if (focused !== document.body && !focused?.closest(`.${styles.canvas}`)) return;
+      findCard(root.current, store.read().selected ?? TRIGGER)?.focus();
+    });
+    return () => cancelAnimationFrame(frame);
+  }, [store, snapshot.text, snapshot.canUndo, snapshot.canRedo]);
+
+  function show(pane: keyof Panes) {
+    flushSync(() => setPanes({ ...panes, [pane]: true }));
+  }
+
+  function openSettings() {
+    show("settings");
+    root.current?.querySelector<HTMLElement>("[data-settings]")?.focus();
+  }
+
+  function reveal(offset: number) {
+    show("yaml");
+    store.reveal(offset);
+  }
+
+  /** Undo in the forms too, in place of each input's own history. */
+  function onKeyDownCapture(event: KeyboardEvent) {
+    const keys = shortcutOf(event);
+    const isOwn = (event.target as Element).closest(
+      `.${styles.canvas}, .${styles.inspector}, .${styles.toolbar}`,
+    );
+    if (!isOwn || !["Ctrl+Z", "Ctrl+Shift+Z", "Ctrl+Y"].includes(keys)) return;
+    event.preventDefault();
+    event.stopPropagation();
+    if (keys === "Ctrl+Z") store.undo();
+    else store.redo();
+  }
+
+  return (
+    <div ref={root} className={`card ${styles.editor}`} onKeyDownCapture={onKeyDownCapture}>
+      <Toolbar {...shared} {...{ lint, panes }} onPanesChange={setPanes}>
+        {props.toolbar}
+      </Toolbar>
+      <div className={styles.main}>
+        <div className={styles.panes}>
+          {panes.canvas && (
+            <Canvas
+              {...shared}
+              {...{ catalog, annotate }}
+              problems={cardProblems}
+              onOpenSettings={openSettings}
+              onReveal={reveal}
+            />
+          )}
+          {panes.yaml && <YamlPane {...{ store, snapshot, lint, vocabulary }} />}
+        </div>
+        {panes.problems && (
+          <ProblemList
+            lint={lint}
+            onOpen={({ path, range }) =>
+              path && !panes.yaml ? store.select(path) : range && reveal(range.from)
+            }
+          />
+        )}
+        {props.bottomPanel && <div className={styles.bottom}>{props.bottomPanel}</div>}
+      </div>
+      {panes.settings && (
+        <Inspector
+          {...shared}
+          {...{ environment, catalog, stepActions }}
+          problems={lint.problems}
+        />
+      )}
+      {request && vocabulary && (
+        <Palette
+          {...{ request, store, vocabulary }}
+          process={snapshot.process}
+          onClose={() => setRequest(undefined)}
+        />
+      )}
+    </div>
+  );
+}

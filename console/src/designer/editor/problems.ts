@@ -1,0 +1,105 @@
+/** Lint the text on the server as it changes, and locate the findings. */
+
+import { Text } from "@codemirror/state";
+import { useEffect, useState } from "react";
+import { request } from "@/api/client";
+import type { Schema } from "@/api/client";
+import { useCan } from "@/app/session";
+import type { CardProblem } from "@/diagram/ProcessDiagram";
+import type { KeyPath } from "@/process/document";
+import { parseProcess, pathAtOffset } from "@/process/model";
+
+const PAUSE_MS = 400;
+
+export interface Problem {
+  severity: "error" | "warning";
+  message: string;
+  location: string;
+  /** The offsets in the linted text. A problem in another file has none. */
+  range?: { from: number; to: number };
+  /** The path of the step, or `TRIGGER`. */
+  path?: string;
+  keyPath: KeyPath;
+}
+
+export interface LintResult {
+  /** The text that was linted, which may be older than the editor's. */
+  text?: string;
+  problems: Problem[];
+  failure?: Error;
+}
+
+function sentence(text: string): string {
+  return /[.?!]$/.test(text) ? text : `${text}.`;
+}
+
+export function locate(findings: Schema<"FindingShape">[], file: string, text: string): Problem[] {
+  const process = parseProcess(text);
+  const lines = Text.of(text.split("\n"));
+  return findings.map((finding) => {
+    const { severity } = finding;
+    const message = sentence(finding.fix ? `${finding.message}; ${finding.fix}` : finding.message);
+    if (finding.file !== file) {
+      return { severity, message, location: `${finding.file}, line ${finding.line}`, keyPath: [] };
+    }
+    const line = lines.line(Math.max(1, Math.min(finding.line, lines.lines)));
+    const from = Math.min(line.from + Math.max(0, finding.column - 1), line.to);
+    const token = /^(?:"[^"]*"|'[^']*'|.[^,}]*)/.exec(text.slice(from, line.to))?.[0] ?? "";
+    const path = pathAtOffset(process, from);
+    const id = process.byPath.get(path ?? "")?.id;
+    const keyPath = [...finding.path.matchAll(/\[(\d+)\]|[^.[]+/g)].map(([key, index]) =>
+      index ? Number(index) : key,
+    );
+    const location = `${id ? `${id}, line` : "Line"} ${line.number}`;
+    return { severity, message, location, range: { from, to: from + token.length }, path, keyPath };
+  });
+}
+
+export function byCard(problems: readonly Problem[]): Map<string, CardProblem> {
+  const cards = new Map<string, CardProblem>();
+  for (const { path, severity, message } of problems) {
+    if (!path) continue;
+    const earlier = cards.get(path);
+    cards.set(path, {
+      tone: severity === "error" ? "danger" : (earlier?.tone ?? "warning"),
+      message: earlier ? `${earlier.message}\n${message}` : message,
+    });
+  }
+  return cards;
+}
+
+/** Lint `text` as the file `path`, after a pause in the changes. */
+export function useLint(
+  text: string,
+  path: string,
+  environment: string | undefined,
+  files: Readonly<Record<string, string>> | undefined,
+): LintResult {
+  const [result, setResult] = useState<LintResult>({ problems: [] });
+  const mayLint = useCan()({ permission: "process.design", environment, anywhere: true });
+  const allFiles = JSON.stringify({ ...files, [path]: "" });
+  useEffect(() => {
+    if (!mayLint) return;
+    const controller = new AbortController();
+    const { signal } = controller;
+    const timer = setTimeout(async () => {
+      const body = { environment, files: { ...(JSON.parse(allFiles) as object), [path]: text } };
+      try {
+        const { findings } = await request("post", "/lint", { body, signal });
+        setResult({ text, problems: locate(findings, path, text) });
+      } catch (error) {
+        if (!signal.aborted) setResult({ text, problems: [], failure: error as Error });
+      }
+    }, PAUSE_MS);
+    return () => {
+      clearTimeout(timer);
+      controller.abort();
+    };
+  }, [text, path, environment, allFiles, mayLint]);
+  return mayLint ? result : NOT_PERMITTED;
+}
+
+const NOT_PERMITTED: LintResult = {
+  problems: [],
+  failure: new Error("You need the permission process.design to check a process for problems."),
+};

@@ -1,0 +1,88 @@
+/** Derive new steps, and the paths that a step can gain, from the component specs. */
+
+import { isFields, valueAt } from "@/process/document";
+import type { Fields, KeyPath } from "@/process/document";
+import type { Process, Slot, Step } from "@/process/model";
+import { stepIds, uniqueId } from "@/process/stepEdits";
+import type { Catalog, Component } from "../forms/components";
+import type { Vocabulary } from "./completion";
+
+export function stepComponents(catalog: Catalog): Component[] {
+  return catalog.items.filter(({ kind }) => kind === "step" || kind === "operation");
+}
+
+export function triggerComponents(catalog: Catalog): Component[] {
+  return catalog.items.filter(({ kind }) => kind === "trigger");
+}
+
+/** Return whether a block's named paths have settings beside their steps, as a route's do. */
+export function hasPathSettings({ fields, named_paths }: Component): boolean {
+  const path = fields.properties?.[named_paths ?? ""]?.additionalProperties;
+  return isFields(path) && path["x-kind"] !== "steps";
+}
+
+function namedList(component: Component, name: string): KeyPath {
+  return [component.named_paths!, name, ...(hasPathSettings(component) ? ["steps"] : [])];
+}
+
+/** Return the list that holds a wrapped step, if the component is a block. */
+export function mainList(component: Component): KeyPath | undefined {
+  if (component.named_paths) return namedList(component, "first");
+  const path = component.paths.find((name) => component.fields.required?.includes(name));
+  return path ? [path] : undefined;
+}
+
+/** Return a component's type, and its connection if only one fits. */
+export function newSettings(component: Component, { connections }: Vocabulary): Fields {
+  const fitting = connections.filter(({ connector }) => connector === component.connector);
+  const isClear = fitting.length === 1 && component.fields.required?.includes("connection");
+  return { type: component.type, ...(isClear && { connection: fitting[0]!.name }) };
+}
+
+export function newStep(component: Component, process: Process, vocabulary: Vocabulary): Fields {
+  const id = uniqueId(component.type, stepIds(process));
+  const step: Fields = { id, ...newSettings(component, vocabulary) };
+  for (const name of component.paths)
+    if (component.fields.required?.includes(name)) step[name] = [];
+  if (component.catch_path) step[component.catch_path] = [{ steps: [] }];
+  if (component.named_paths) {
+    step[component.named_paths] = hasPathSettings(component)
+      ? { first: { steps: [] } }
+      : { first: [], second: [] };
+  }
+  return step;
+}
+
+/** Return the first slot of each list that a step could have but that the diagram does not show. */
+export function newPaths(step: Step, component: Component): { label: string; slot: Slot }[] {
+  const { paths, named_paths: named, catch_path: catches, common_fields: common } = component;
+  const offers: [string, KeyPath][] = [];
+  if (named) {
+    const names = new Set(Object.keys(valueAt(step.data, [named]) ?? {}));
+    offers.push(["Add a path", namedList(component, uniqueId("path", names))]);
+  }
+  if (catches) {
+    const count = step.lists.filter(({ field }) => field === catches).length;
+    offers.push(["Add a catch", [catches, count, "steps"]]);
+  }
+  const effects = component.kind === "operation" && component.effect !== "pure";
+  const optional = [
+    ...paths,
+    ...(effects ? ["verify", "undo"].filter((name) => common.includes(name)) : []),
+  ];
+  for (const name of optional.filter((each) => !step.lists.some(({ field }) => field === each))) {
+    offers.push([`Add ${name} steps`, name === "verify" ? [name, "steps"] : [name]]);
+  }
+  return offers.map(([label, at]) => {
+    const field = String(at[0]);
+    const keyPath = [...step.keyPath, ...at];
+    const list = { field, name: field, keyPath, steps: [], settings: {}, owner: step };
+    return { label, slot: { list, index: 0 } };
+  });
+}
+
+export function describeSlot({ list, index }: Slot): string {
+  const previous = list.steps[index - 1];
+  if (previous) return `after ${previous.id}`;
+  return list.owner ? `at the start of ${list.name} in ${list.owner.id}` : "at the start";
+}
