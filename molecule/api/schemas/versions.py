@@ -74,7 +74,7 @@ class ApplyPlanShape(_Answer):
     left_alone: list[str]
     deleted: list[Deletion] = []
     warnings: list[str]
-    diff: str | None = None
+    diff: str = ""
 
 
 class EffectShape(_Answer):

@@ -119,7 +119,7 @@ class ApplyPlanner:
                 undeploy.deletion_view(state, deployment) for deployment in pruned
             ),
             "warnings": self._deployer.warnings(environment, reply, prune=prune),
-            **({"diff": await self._diff(processes[0], reply.versions[0])} if single else {}),
+            "diff": await self._diff(processes[0], reply.versions[0]) if single else "",
         }
 
     async def _diff(self, planned: JsonObject, built: w.BuiltVersion) -> str:
