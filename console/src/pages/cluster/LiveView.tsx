@@ -10,6 +10,7 @@ import type { Cluster } from "./health";
 import { Legend, NodeCard } from "./NodeCard";
 import { NodeMap } from "./NodeMap";
 import { Timeline } from "./Timeline";
+import { useReport } from "./useReport";
 
 const RUNNING_MAX = 200;
 
@@ -22,11 +23,7 @@ export function LiveView({ cluster, reports }: { cluster: Cluster; reports: Repo
     featured !== "" &&
     featured !== dismissed &&
     can({ permission: "postmortem.read", anywhere: true });
-  const { data } = useRead(
-    "/cluster/postmortems/{postmortem}",
-    { path: { postmortem: featured } },
-    { enabled: isFeatured },
-  );
+  const { data } = useReport(featured, isFeatured);
   const report = isFeatured ? data : undefined;
   const running = useRead(
     "/executions",

@@ -20,6 +20,7 @@ interface Tile {
 }
 
 const TILE_KINDS = {
+  free: "Free",
   running: "Running",
   resumed: "Resumed here",
   left: "Was on the lost node",
@@ -144,9 +145,9 @@ export function Tiles({
 export function Legend({ hasFailover }: { hasFailover: boolean }) {
   return (
     <div className={styles.legend}>
-      <small>Each tile is an execution.</small>
+      <small>Each tile is a worker slot.</small>
       {Object.entries(TILE_KINDS)
-        .slice(0, hasFailover ? undefined : 1)
+        .slice(0, hasFailover ? undefined : 2)
         .map(([kind, label]) => (
           <small key={kind}>
             <span className={styles.tile} data-kind={kind} />

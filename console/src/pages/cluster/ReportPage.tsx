@@ -10,6 +10,7 @@ import type { Report } from "./failover";
 import { LostTiles, NodeFrame, Tiles } from "./NodeCard";
 import { NodeMap } from "./NodeMap";
 import { Timeline } from "./Timeline";
+import { useReport } from "./useReport";
 
 const OUTCOMES: Record<string, [string, Tone]> = {
   PENDING: ["Queued for another node", "neutral"],
@@ -21,7 +22,7 @@ const OUTCOMES: Record<string, [string, Tone]> = {
 export default function ReportPage() {
   const { id = "" } = useParams();
   const can = useCan();
-  const query = useRead("/cluster/postmortems/{postmortem}", { path: { postmortem: id } });
+  const query = useReport(id);
   const enabled = can({ permission: "cluster.read", anywhere: true });
   const cluster = useRead("/cluster", {}, { enabled }).data;
   return (

@@ -61,7 +61,7 @@ function StatusTable({ triggers }: { triggers: Trigger[] }) {
         },
         { header: "Details", cell: (row) => <Details trigger={row} /> },
         { header: "Node", cell: (row) => row.node || (row.state === "listening" ? "All" : "–") },
-        { header: "Last success", cell: (row) => <Time ms={row.last_success_at_ms} /> },
+        { header: "Last healthy", cell: (row) => <Time ms={row.last_success_at_ms} /> },
         {
           header: "Lag",
           kind: "number",
@@ -81,7 +81,6 @@ function StatusTable({ triggers }: { triggers: Trigger[] }) {
 
 function Details({ trigger }: { trigger: Trigger }) {
   const { state, listener, schedule, last_error: error, last_warning: warning } = trigger;
-  if (state === "off") return <small>The environment's settings turn this trigger off.</small>;
   return (
     <>
       <div>{listener ? <code>{listener}</code> : describeSchedule(schedule)}</div>
