@@ -3,7 +3,11 @@ import { startPython } from "./startCluster";
 
 const ORDERS = 12;
 
-test("the cluster page follows a failover of the node that serves it", async ({ page, api, expectedErrors }) => {
+test("the cluster page follows a failover of the node that serves it", async ({
+  page,
+  api,
+  expectedErrors,
+}) => {
   // The browser logs the event stream that breaks, and any read that an election delays.
   expectedErrors.push(/net::ERR_.*\/api\/v1\/events/, /status of 50[34].*\/api\/v1\//);
   // The proxy sends every request to the first node, n1, until that node fails.
@@ -24,24 +28,34 @@ test("the cluster page follows a failover of the node that serves it", async ({ 
     await expect(node("n1").getByRole("link").first()).toBeVisible();
     await expect
       .poll(async () => {
-        const summaries = await Promise.all(executions.map((id) => api("GET", `/executions/${id}/steps`)));
-        return summaries.every(({ items }) => items.some(({ step }: { step: string }) => step === "book-shipment"));
+        const summaries = await Promise.all(
+          executions.map((id) => api("GET", `/executions/${id}/steps`)),
+        );
+        return summaries.every(({ items }) =>
+          items.some(({ step }: { step: string }) => step === "book-shipment"),
+        );
       })
       .toBe(true);
 
     await control("kill/n1");
     try {
       await expect(node("n1")).toContainText("Down");
-      await expect(page.getByRole("heading", { name: /n1 was lost, and its work moved/ })).toBeVisible();
+      await expect(
+        page.getByRole("heading", { name: /n1 was lost, and its work moved/ }),
+      ).toBeVisible();
       await expect(page.getByRole("img", { name: /moved from n1 to n[23]/ }).first()).toBeVisible();
-      await expect(page.getByRole("link", { name: "fulfil-order: resumed here" }).first()).toBeVisible();
+      await expect(
+        page.getByRole("link", { name: "fulfil-order: resumed here" }).first(),
+      ).toBeVisible();
       const timeline = page.getByRole("list", { name: "Failover timeline" });
       await expect(timeline).toContainText(/n[23] became leader/);
       await expect(timeline).toContainText("Nothing lost");
       await expectAccessible(page);
 
       await page.getByRole("link", { name: "Failover report", exact: true }).click();
-      await expect(page.getByRole("row", { name: /fulfil-order prod Resumed n[23]/ }).first()).toBeVisible();
+      await expect(
+        page.getByRole("row", { name: /fulfil-order prod Resumed n[23]/ }).first(),
+      ).toBeVisible();
       await expectAccessible(page);
       await page.goBack();
     } finally {

@@ -8,13 +8,17 @@ test("the overview leads a viewer to what needs attention", async ({ page, open,
   await expect(attention.getByRole("heading")).toContainText("attention");
   await expect(attention.getByRole("link", { name: /failed in the last 24 hours/ })).toBeVisible();
   await expect(page.getByRole("img", { name: /Finished executions: [1-9]/ })).toBeVisible();
-  await expect(page.getByRole("table", { name: "Busiest processes" })).toContainText("fulfil-order");
+  await expect(page.getByRole("table", { name: "Busiest processes" })).toContainText(
+    "fulfil-order",
+  );
   await expectAccessible(page);
 
   await attention.getByRole("link", { name: /approvals? waiting/ }).click();
   await page.getByRole("button", { name: "Review" }).first().click();
   await expect(page.getByRole("button", { name: "Reveal details" })).toBeDisabled();
-  await expect(page.getByRole("button", { name: "Approve" })).toHaveAccessibleDescription(/approval\.decide/);
+  await expect(page.getByRole("button", { name: "Approve" })).toHaveAccessibleDescription(
+    /approval\.decide/,
+  );
 });
 
 test("an operator reveals and decides an approval", async ({ page, open, api }) => {

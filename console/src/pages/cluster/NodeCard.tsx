@@ -66,7 +66,8 @@ export function NodeCard({ node, cluster, running, report }: Props) {
   const tiles = running
     .filter((execution) => execution.node === node.id)
     .map(({ id, process }): Tile => ({ id, process, kind: moved.has(id) ? "resumed" : "running" }))
-    .reverse();
+    .reverse()
+    .sort((a, b) => Number(b.kind === "resumed") - Number(a.kind === "resumed"));
   const ownReport = report?.node === node.id ? report : undefined;
   const details = [role, node.zone && `zone ${node.zone}`, node.software && `v${node.software}`];
   return (

@@ -81,7 +81,7 @@ function Evidence({ report }: { report: Report }) {
           Details: capitalize(report.evidence),
           "Up before the loss": formatDuration(report.at_ms - report.registered_at_ms),
           "Raft log index": report.index,
-          "Steps started again": report.steps_repeated,
+          "Steps repeated": report.steps_repeated,
           "Stale writes rejected": report.late_words_refused,
         }}
       />

@@ -2,7 +2,7 @@
 
 import type { Schema } from "@/api/client";
 import type { Tone } from "@/ui";
-import { formatList, plural } from "@/ui/format";
+import { plural } from "@/ui/format";
 
 export type Cluster = Schema<"ClusterShape">;
 export type Node = Schema<"NodeShape">;
@@ -31,7 +31,7 @@ export function nodeRole(node: Node, cluster: Cluster): string {
   return node.voter ? "Voter" : "Worker node";
 }
 
-export function describeTolerance({ may_lose_voters: spare, voters }: Cluster): string {
+function describeTolerance({ may_lose_voters: spare, voters }: Cluster): string {
   if (spare) return `The cluster can lose ${plural(spare, "voter")} and keep running.`;
   return voters.length < 3
     ? "Three voters are needed to survive the loss of one."
@@ -39,17 +39,17 @@ export function describeTolerance({ may_lose_voters: spare, voters }: Cluster): 
 }
 
 export function clusterHealth(cluster: Cluster): { title: string; text: string; tone: Tone } {
-  const down = cluster.nodes.filter(({ up }) => !up).map(({ id }) => id);
+  const count = cluster.nodes.length;
+  const down = cluster.nodes.filter(({ up }) => !up);
   if (!cluster.leader) {
     const text = "Accepted work is safe. It continues once a majority of the voters is connected.";
     return { title: "Electing a leader", text, tone: "warning" };
   }
   const text = describeTolerance(cluster);
   if (down.length) {
-    const title = `${formatList(down)} ${down.length === 1 ? "is" : "are"} down`;
+    const title = `${count - down.length} of ${count} nodes are up`;
     return { title, text, tone: "danger" };
   }
-  const count = cluster.nodes.length;
   return {
     title: count === 1 ? "The node is up" : `All ${count} nodes are up`,
     text,

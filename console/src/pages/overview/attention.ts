@@ -3,7 +3,7 @@
 import type { Result } from "@/api/client";
 import { formatCount, formatList, plural } from "@/ui/format";
 import { alertStatus } from "../alerts/alerts";
-import { describeTolerance, maintenanceOf } from "../cluster/health";
+import { maintenanceOf } from "../cluster/health";
 import type { Cluster } from "../cluster/health";
 
 /** A source is missing if the user may not read it. */
@@ -62,16 +62,17 @@ function counted({ items, next }: { items: unknown[]; next: string | null }, nou
 function* platform(cluster: Cluster): Generator<Concern> {
   const link = { kind: "cluster", action: "Open cluster", href: "/cluster" } as const;
   if (!cluster.leader) {
-    const text = "No work starts until a majority of the voters is connected.";
+    const text = "No work starts until a majority of the voters is connected";
     yield { ...link, tone: "danger", title: "The cluster has no leader", text };
   }
   const down = cluster.nodes.filter(({ up }) => !up).map(({ id }) => id);
   if (down.length) {
-    const title = `${plural(down.length, "node")} down: ${some(down)}`;
-    yield { ...link, tone: "danger", title, text: describeTolerance(cluster) };
+    const title = `${some(down)} ${down.length === 1 ? "is" : "are"} down`;
+    const text = "Start a lost node again, or remove it from the cluster";
+    yield { ...link, tone: "danger", title, text };
   }
   if (maintenanceOf(cluster).mode !== "off") {
-    const text = "No execution starts until it ends.";
+    const text = "No execution starts until it ends";
     yield { ...link, tone: "warning", title: "Maintenance mode is on", text };
   }
 }
