@@ -26,16 +26,13 @@ test("the cluster page follows a failover of the node that serves it", async ({
     executions = results.map((result: { execution: string }) => result.execution);
     await expect(page.getByRole("link", { name: "fulfil-order: running" })).toHaveCount(ORDERS);
     await expect(node("n1").getByRole("link").first()).toBeVisible();
-    await expect
-      .poll(async () => {
-        const summaries = await Promise.all(
-          executions.map((id) => api("GET", `/executions/${id}/steps`)),
-        );
-        return summaries.every(({ items }) =>
-          items.some(({ step }: { step: string }) => step === "book-shipment"),
-        );
-      })
-      .toBe(true);
+    // Once each payment is confirmed, the orders wait in a step that is safe to repeat.
+    for (const id of executions) {
+      const timeline = () => api("GET", `/executions/${id}/timeline`);
+      await expect
+        .poll(async () => (await timeline()).items)
+        .toContainEqual(expect.objectContaining({ kind: "confirmed" }));
+    }
 
     await control("kill/n1");
     try {

@@ -61,5 +61,5 @@ test("an operator pauses a schedule, which is then no longer upcoming", async ({
   await expect(row).toHaveCount(0);
   await page.getByRole("tab", { name: "Status" }).click();
   await confirm("Resume");
-  await expect(row).toContainText("Running");
+  await expect(row.getByRole("button", { name: "Pause" })).toBeVisible();
 });

@@ -32,7 +32,7 @@ function allItems({ pages }: { pages: ListPage<unknown>[] }): unknown[] {
 export function usePages<R extends Route<"get">>(
   route: R,
   target: Target<R> = {},
-  options: { enabled?: boolean } | typeof READ_ONCE = {},
+  options: { enabled?: boolean; refetchInterval?: number } | typeof READ_ONCE = {},
 ): Pages<ItemOf<R>> {
   // Checking the generic types against every route is too complex for TypeScript.
   const read = readPage as unknown as (...values: unknown[]) => Promise<ListPage<unknown>>;
@@ -57,7 +57,7 @@ export function useAll<R extends Route<"get">>(
     queryKey: [route, target, "all"] as unknown[],
     queryFn: async ({ signal }) => {
       const pages = [await read(route, target, "", signal)];
-      for (let next; (next = pages.at(-1)?.next); ) {
+      for (let next; (next = pages.at(-1)?.next);) {
         pages.push(await read(route, target, next, signal));
       }
       return allItems({ pages });

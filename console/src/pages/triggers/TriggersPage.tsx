@@ -9,6 +9,8 @@ import { TriggerAction, TriggerActions } from "./TriggerActions";
 import { describeSchedule, TRIGGER_STATES, upcoming } from "./triggers";
 import type { Trigger } from "./triggers";
 
+/** No event announces a change of a trigger's health, because the log does not record it. */
+const HEALTH_POLL_MS = 3_000;
 const TABS = [
   { id: "status", label: "Status", Table: StatusTable },
   { id: "schedules", label: "Upcoming schedules", Table: ScheduleTable },
@@ -17,7 +19,11 @@ const TABS = [
 export default function TriggersPage() {
   const [environment] = useUrlState("environment");
   const [tab, setTab] = useUrlState("tab", "status");
-  const query = usePages("/triggers", { query: { environment, limit: 500 } });
+  const query = usePages(
+    "/triggers",
+    { query: { environment, limit: 500 } },
+    { refetchInterval: HEALTH_POLL_MS },
+  );
   const tabs = TABS.map(({ id, label, Table }) => ({
     id,
     label,
