@@ -112,6 +112,8 @@ class HistoryReports:
         if order.after is not None:
             where += f" AND ({column}, h.execution) {comparison} (?, ?)"
             values += order.after
+        if order.field == "accepted" and order.descending:
+            where, values = await self._narrow_to_recent(where, values, limit)
         # Sort only the keys, so that the bodies of the other matches are never copied.
         stored = await self._scan(
             f"{sql_queries.HISTORY} WHERE h.rowid IN (SELECT h.rowid FROM history AS h "  # noqa: S608
@@ -121,6 +123,24 @@ class HistoryReports:
         rows = [*map(self._verified_row, stored)]
         rows += (row for row in buffered if order.includes(order.key(row)))
         return sorted(rows, key=order.key, reverse=order.descending)[:limit]
+
+    async def _narrow_to_recent(
+        self, where: str, values: list[Any], limit: int
+    ) -> tuple[str, list[Any]]:
+        """Return a condition that an index serves and that keeps the last accepted matches.
+
+        Only the end time has an index. If `limit` matches were accepted at or after some time, the
+        last accepted ones were too, and none of them can have ended before it.
+        """
+        recent = await self._scan(
+            f"SELECT h.submitted_at_ms, h.execution FROM history AS h WHERE {where} "  # noqa: S608
+            "ORDER BY h.ended_at_ms DESC LIMIT ?",
+            [*values, 2 * limit],
+        )
+        if len(recent) < 2 * limit:
+            names = orjson.dumps([execution for _, execution in recent]).decode()
+            return "h.execution IN (SELECT value FROM json_each(?))", [names]
+        return f"{where} AND h.ended_at_ms >= ?", [*values, sorted(recent)[-limit][0]]
 
     async def failures(self, query: HistoryQuery) -> list[FailureCount]:
         """Group the matches by process, step and error code, most recent first."""

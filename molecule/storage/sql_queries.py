@@ -124,8 +124,12 @@ def history_conditions(query: HistoryQuery, cipher: StorageCipher) -> tuple[list
 
 def body_field(name: str, cipher: StorageCipher) -> str:
     """Return the SQL for a string field in the body of `h`. A corrupt body has only empty ones."""
-    body = f"CAST({'decrypt(h.body)' if cipher.is_active else 'h.body'} AS TEXT)"
+    body = _body_text(cipher)
     return f"iif(json_valid({body}), coalesce(json_extract({body}, '$.{name}'), ''), '')"
+
+
+def _body_text(cipher: StorageCipher) -> str:
+    return f"CAST({'decrypt(h.body)' if cipher.is_active else 'h.body'} AS TEXT)"
 
 
 def _text_condition(search: TextSearch, cipher: StorageCipher) -> tuple[str, *tuple[Any, ...]]:
@@ -142,17 +146,15 @@ def _text_condition(search: TextSearch, cipher: StorageCipher) -> tuple[str, *tu
     if cipher.is_active:
         key, key_values = "value IN (?, ?)", cipher.stored_forms(search.text)
     # Parsing a body is slow. Most executions have no error, and most errors lack the text.
-    may_match, prefilter = "h.state != 'COMPLETED'", []
-    if not cipher.is_active:
-        may_match += f" AND CAST(h.body AS TEXT) {like}"
-        prefilter = [pattern.replace("\\", "%").replace('"', "%")]
+    may_match = f"h.state != 'COMPLETED' AND {_body_text(cipher)} {like}"
+    prefilter = re.sub(r'["\\\x00-\x1f]', "%", pattern)  # JSON escapes these characters.
     condition = (
         f"(h.execution {like} OR {readable} AND "  # noqa: S608
         f"h.execution IN (SELECT execution FROM history_track WHERE {key}) "
         f"OR {may_match} AND ({body_field('error_code', cipher)} {like} "
         f"OR {readable} AND {body_field('error', cipher)} {like}))"
     )
-    return condition, pattern, *processes, *key_values, *prefilter, pattern, *processes, pattern
+    return condition, pattern, *processes, *key_values, prefilter, pattern, *processes, pattern
 
 
 def matches_history_query(row: HistoryRow, query: HistoryQuery, cursor: str) -> bool:

@@ -20,13 +20,12 @@ DOCUMENTS: Final = Goal("W12", "page of an execution with 100,000 documents", "m
 TIMELINE: Final = Goal("W12", "page of an execution with 20,000 timeline rows", "ms", 1_000)
 CONSOLES: Final = Goal("W12", "throughput lost to fifty open consoles", "%", 5.0)
 
-_CALLERS: Final = 128
 _CONSOLES: Final = 50
 _BATCH: Final = 500
 _STEPS: Final = {
     "orders": """options: {track: {order: order}}
 steps:
-  - {id: check, type: raise, when: n % 10 = 0, code: declined, message: "order ${order} was declined"}
+  - {id: check, type: raise, when: n % 10 = 0, code: declined, message: "${order} was declined"}
 """,
     "many": "steps: [{id: shape, type: map, to: {twice: n * 2}}]\n",
     "long": """steps:
@@ -120,7 +119,7 @@ async def _note_console_cost(site: BenchCluster, figures: Figures, scale: Scale)
     A full measurement lasts one interval between the events of a stream, and starts after the
     burst that a new stream is allowed.
     """
-    seconds, pairs = (2.0, 1) if scale.is_quick else (14.0, 4)
+    seconds, pairs, callers = (2.0, 1, 8) if scale.is_quick else (14.0, 4, 128)
     node = await site.leader()
     login = {"user": "watcher", "password": "a benchmark password", "cookie": False}
     user = {"name": login["user"], "password": login["password"], "role": "operator"}
@@ -131,9 +130,9 @@ async def _note_console_cost(site: BenchCluster, figures: Figures, scale: Scale)
         rates = {}
         for count in sorted((0, _CONSOLES), reverse=bool(pair % 2)):
             async with open_consoles(site, count, token=token) as responses:
-                await site.load("callers", callers=_CALLERS, seconds=2.0)
+                await site.load("callers", callers=callers, seconds=2.0)
                 responses.clear()
-                rates[count] = (await site.load("callers", callers=_CALLERS, seconds=seconds)).rate
+                rates[count] = (await site.load("callers", callers=callers, seconds=seconds)).rate
                 if count:
                     reads.append(responses.total())
         lost.append(100 * (1 - rates[_CONSOLES] / rates[0]))

@@ -28,7 +28,7 @@ _PAGES: Final = (
         "/triggers": "triggers",
         "/connections": "connections",
     },
-    {"/executions?limit=50": "executions", "/processes?limit=1000": "processes"},
+    {"/executions?sort=-accepted&limit=50": "executions", "/processes?limit=1000": "processes"},
     {
         "/cluster": "executions",
         "/executions?state=ASSIGNED&limit=100": "executions",

@@ -14,13 +14,20 @@ const RETRY_MIN_MS = 250;
 const RETRY_MAX_MS = 4_000;
 /** Refreshes what no event announces, such as ages, and everything while the stream is down. */
 const FALLBACK_MS = 60_000;
+const FINAL_STATES = ["COMPLETED", "FAILED", "CANCELLED"];
 
 const awaitingRefresh = new WeakSet<Query>();
+
+/** Return whether a read describes a finished execution, which no longer changes. */
+function isFinal({ queryKey: [route], state: { data } }: Query): boolean {
+  const state = (data as { state?: string } | undefined)?.state ?? "";
+  return String(route).startsWith("/executions/") && FINAL_STATES.includes(state);
+}
 
 /** Refresh reads. One that is in flight may predate the change, so it is repeated when it ends. */
 function refresh(isStale: (route: unknown) => boolean): void {
   for (const query of queryClient.getQueryCache().getAll()) {
-    if (!isStale(query.queryKey[0]) || awaitingRefresh.has(query)) continue;
+    if (!isStale(query.queryKey[0]) || isFinal(query) || awaitingRefresh.has(query)) continue;
     const invalidate = () => {
       awaitingRefresh.delete(query);
       const filter = { queryKey: query.queryKey, exact: true };

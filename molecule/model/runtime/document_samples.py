@@ -1,9 +1,11 @@
 """Take bounded samples of documents, to show what an execution received and its steps output.
 
-A sample is a JSON object with `documents`, `total` and `truncated`. Taking one costs time in
-proportion to the sample's size, however large the documents are.
+A sample is a JSON object with `documents`, `total` and `truncated`. Copying into it stops at its
+size limit, however large the documents are.
 """
 
+import json
+import re
 from collections.abc import Iterable
 from itertools import islice
 from typing import Any, Final
@@ -19,6 +21,7 @@ HOW_TO_RECORD: Final = (
     "This step's output was not recorded. To record a sample of each finished step in future "
     "executions, add `record_documents: on` to the environment's file and apply it."
 )
+_NEXT_DOCUMENT: Final = re.compile(r"\s*[\[,]\s*(?=\{)")
 
 
 def slot(step: str) -> str:
@@ -27,9 +30,19 @@ def slot(step: str) -> str:
 
 
 def of_input(content: bytes) -> bytes:
-    """Return the sample of an execution's encoded input documents."""
-    documents = payload.decode_documents(content)
-    return take(documents, total=len(documents), size_max=INPUT_SIZE_MAX)
+    """Return the sample of an execution's encoded input documents.
+
+    The documents are scanned one at a time, so that other threads run in between.
+    """
+    text, decoder = content.decode(), json.JSONDecoder(parse_int=str, parse_float=str)
+    total, end, sample_end = 0, 0, 1
+    while start := _NEXT_DOCUMENT.match(text, end):
+        _, end = decoder.raw_decode(text, start.end())
+        total += 1
+        if total <= DOCUMENTS_MAX:
+            sample_end = end
+    documents = payload.decode_documents(f"{text[:sample_end]}]".encode())
+    return take(documents, total=total, size_max=INPUT_SIZE_MAX)
 
 
 def take(documents: Iterable[Document], *, total: int, size_max: int) -> bytes:

@@ -1,5 +1,6 @@
 """Query what each step of an execution did, and the documents that it output."""
 
+import asyncio
 from collections.abc import Callable, Mapping
 from typing import Final
 
@@ -81,7 +82,7 @@ class StepQueries:
         if row is None and step:
             return view | _missing("not_recorded", document_samples.HOW_TO_RECORD)
         content = b"[]" if row is None else await self._payloads.read_row(row)
-        sample = content if step else document_samples.of_input(content)
+        sample = content if step else await asyncio.to_thread(document_samples.of_input, content)
         return {**view, **lossless_json.loads_stored(sample), "state": "available", "hint": ""}
 
 

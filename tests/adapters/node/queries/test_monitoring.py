@@ -154,5 +154,7 @@ async def test_the_input_sample_is_bounded_and_needs_payload_read(get, gateway):
     sample = await get("executions/e1/documents")
     assert [document["value"]["n"] for document in sample["documents"]] == list(range(10))
     assert sample["total"] == 30
+    await gateway.node.submit("empty")
+    assert (await get("executions/empty/documents"))["documents"] == []
     assert (await get("executions/e1/documents", VIEWER))["documents"] == []
     assert "record_documents" in (await get("executions/e1/documents?step=send"))["hint"]
