@@ -1,16 +1,24 @@
 """Lint a request's files, including their test cases."""
 
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, Final
 
 from molecule.definition.authoring.lint import lint_parsed
 from molecule.design.task_input import TaskInput
-from molecule.model.errors import Finding
+from molecule.model.errors import Finding, InvalidInput
 from molecule.rehearsal import case_files
+
+_ENVIRONMENTS_MAX: Final = 10
+"""Every process is built once for each environment file."""
 
 
 def lint(task: TaskInput) -> dict[str, Any]:
     """Return the errors and warnings, sorted by position."""
+    environments = sum(path.startswith("environments/") for path in task.files)
+    if environments > _ENVIRONMENTS_MAX and task.deployed is None:
+        raise InvalidInput(
+            f"files: send at most {_ENVIRONMENTS_MAX} environment files, or name one `environment`"
+        )
     repository = task.repository()
     result = lint_parsed(task.files, repository, task.registry, task.limits, task.deployed)
     errors = list(result.faults)

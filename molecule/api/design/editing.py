@@ -25,7 +25,7 @@ from molecule.api.routes import repository_files
 from molecule.api.routes.processes import ProcessText
 from molecule.model.access_operations import design
 from molecule.model.access_operations.design import TaskArguments
-from molecule.model.errors import InvalidInput
+from molecule.model.errors import InvalidInput, LimitExceeded
 from molecule.model.operations import ActionOperation
 
 _BODY_LIMIT: Final = "submission_body_bytes_max"
@@ -47,6 +47,9 @@ def router(api: ApiContext) -> APIRouter:
         request: Request, operation: ActionOperation[TaskArguments], body: FilesBody
     ) -> Response:
         files = repository_files.decode(body.files, limits=api.limits)
+        size, allowed = sum(map(len, files.values())), api.limits.yaml_bytes_max
+        if size > allowed:  # Parsing cannot be interrupted, so its input is limited.
+            raise LimitExceeded(limit="yaml_bytes_max", allowed=allowed, asked=size)
         options = body.model_dump(exclude={"files", "environment"})
         arguments = TaskArguments(environment=body.environment or "", options=options)
         # An editor abandons a request when the user types on.

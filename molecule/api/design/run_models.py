@@ -94,7 +94,14 @@ class DraftRun(Shape):
     """The outcome of a draft run."""
 
     state: Literal[
-        "COMPLETED", "FAILED", "WAITING", "IN_DOUBT", "STOPPED", "NEEDS_RESPONSE", "INVALID"
+        "COMPLETED",
+        "FAILED",
+        "WAITING",
+        "IN_DOUBT",
+        "COMPENSATION_FAILED",
+        "STOPPED",
+        "NEEDS_RESPONSE",
+        "INVALID",
     ] = Field(
         description="STOPPED: `until` was reached. NEEDS_RESPONSE: see `missing_response`. "
         "INVALID: nothing ran; see `findings`, whose `file` is empty for a field of the request."

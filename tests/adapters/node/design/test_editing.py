@@ -76,6 +76,14 @@ async def test_lint_checks_test_cases_and_suggests_a_fix(api):
     assert "greet" in finding["fix"]
 
 
+async def test_lint_refuses_more_than_it_can_check_quickly(api):
+    large = {"processes/a.yaml": "#" * (api.node.limits.yaml_bytes_max + 1)}
+    many = {f"environments/e{number}.yaml": "" for number in range(11)}
+
+    assert (await api("POST lint", {"files": large}, status=413))["limit"] == "yaml_bytes_max"
+    assert "at most 10" in (await api("POST lint", {"files": many}, status=400))["detail"]
+
+
 async def test_each_expression_gets_its_own_result(api):
     await api.site.apply_files(SHARED)
     body = {
