@@ -8,7 +8,7 @@ from pathlib import Path
 import yaml
 
 PAYLOAD_MARKER = "Leave it with the neighbour"
-SECRET_MARKER = "payments-secret-marker"
+SECRET_MARKER = "k7Qz2vXw9RmT4bLp8NcY"
 USERS = {
     "owner": "admin",
     "viewer": "viewer",

@@ -36,5 +36,6 @@ export function businessKeys({ track }: Pick<Execution, "track">): string {
 
 /** Turn a lower-case message of the server into a sentence. */
 export function sentence(text: string): string {
-  return /[.!?]$/.test(text) ? capitalize(text) : `${capitalize(text)}.`;
+  const capitalized = text.replace(/^[a-z]+(?=[ ,:;]|$)/, capitalize);
+  return /[.!?]$/.test(text) ? capitalized : `${capitalized}.`;
 }

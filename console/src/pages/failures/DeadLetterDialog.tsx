@@ -35,14 +35,16 @@ export function DeadLetterDialog({ deadLetter, onClose }: Props) {
   return (
     <Dialog title={`Dead letter ${id}`} size="wide" onClose={onClose}>
       <Notice tone="danger" title={`Failed in step ${deadLetter.step}`}>
-        <Guarded text={deadLetter.error} />
+        <Guarded text={deadLetter.error} />{" "}
+        <span className="muted">
+          (error class {deadLetter.error_class}, code {deadLetter.error_code})
+        </span>
       </Notice>
       <Facts
         items={{
           State: <DeadLetterState state={deadLetter.state} />,
           Process: `${deadLetter.process} in ${deadLetter.environment}`,
           Execution: <ExecutionLink id={deadLetter.execution} />,
-          "Error class and code": `${deadLetter.error_class}, ${deadLetter.error_code}`,
           Failed: <Time ms={deadLetter.at_ms} exact />,
           Resolved: resolvedMs ? <Time ms={resolvedMs} exact /> : null,
           "Resolved by": deadLetter.settled_by,

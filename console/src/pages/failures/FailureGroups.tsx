@@ -5,6 +5,7 @@ import type { Schema } from "@/api/client";
 import { useRead } from "@/api/queries";
 import { useCan } from "@/app/session";
 import { ErrorCell, ProcessName } from "@/pages/executions/cells";
+import { RepeatWarning } from "@/pages/executions/detail/RepeatWarning";
 import { ScopeFilters, useScope } from "@/pages/executions/filters";
 import { Card, Checkbox, DataTable, EmptyState, Loaded, Notice, Time } from "@/ui";
 import { plural } from "@/ui/format";
@@ -103,6 +104,7 @@ function RetryGroup({ group, earlier }: { group: Group; earlier: Bulk | undefine
       label="Retry"
       filter={{ ...group.selection, ...(since && { since }) }}
     >
+      <GroupRepeatWarning latest={group.execution} />
       {earlier && (
         <Notice tone="warning" title="This cause was retried before">
           <p>
@@ -119,4 +121,10 @@ function RetryGroup({ group, earlier }: { group: Group; earlier: Bulk | undefine
       )}
     </BulkButton>
   );
+}
+
+/** The executions of a group stopped at the same step, so the latest one stands for them all. */
+function GroupRepeatWarning({ latest }: { latest: string }) {
+  const execution = useRead("/executions/{execution}", { path: { execution: latest } }).data;
+  return execution && <RepeatWarning execution={execution} />;
 }

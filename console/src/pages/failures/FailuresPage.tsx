@@ -1,31 +1,53 @@
+import { useRead } from "@/api/queries";
 import { useCan } from "@/app/session";
-import { Page, Tabs, useUrlState } from "@/ui";
+import { PARKED } from "@/pages/executions/execution";
+import { useScope } from "@/pages/executions/filters";
+import { Badge, Page, Tabs, useUrlState } from "@/ui";
 import { BulkActions } from "./BulkActions";
 import { DeadLetters } from "./DeadLetters";
 import { FailureGroups } from "./FailureGroups";
 import { ParkedExecutions } from "./ParkedExecutions";
 
-const TABS = [
-  {
-    id: "failures",
-    label: "Failed executions",
-    needs: "execution.list",
-    content: <FailureGroups />,
-  },
-  {
-    id: "in-doubt",
-    label: "In doubt and parked",
-    needs: "execution.list",
-    content: <ParkedExecutions />,
-  },
-  { id: "dead-letters", label: "Dead letters", needs: "deadletter.list", content: <DeadLetters /> },
-  { id: "bulk", label: "Bulk actions", needs: "bulk.list", content: <BulkActions /> },
-];
+const COUNTED_MAX = 20;
+
+function counted(label: string, page: { items: unknown[]; next: string | null } | undefined) {
+  if (!page?.items.length) return label;
+  return (
+    <>
+      {label} <Badge tone="warning">{`${page.items.length}${page.next ? "+" : ""}`}</Badge>
+    </>
+  );
+}
 
 export default function FailuresPage() {
   const can = useCan();
   const [tab, setTab] = useUrlState("tab", "failures");
-  const tabs = TABS.filter(({ needs }) => can({ permission: needs, anywhere: true }));
+  const query = { ...useScope(), limit: COUNTED_MAX };
+  const listsDeadLetters = can({ permission: "deadletter.list", anywhere: true });
+  const parked = useRead("/executions", { query: { ...query, state: PARKED.join() } });
+  const open = useRead(
+    "/deadletters",
+    { query: { ...query, state: "open" } },
+    { enabled: listsDeadLetters },
+  );
+  const tabs = [
+    { id: "failures", label: "Failed executions", content: <FailureGroups /> },
+    {
+      id: "in-doubt",
+      label: counted("In doubt and parked", parked.data),
+      content: <ParkedExecutions />,
+    },
+    listsDeadLetters && {
+      id: "dead-letters",
+      label: counted("Dead letters", open.data),
+      content: <DeadLetters />,
+    },
+    can({ permission: "bulk.list", anywhere: true }) && {
+      id: "bulk",
+      label: "Bulk actions",
+      content: <BulkActions />,
+    },
+  ].filter((each) => each !== false);
   return (
     <Page title="Failures" description="Find out what went wrong, and repair it.">
       <Tabs label="Failures" tabs={tabs} value={tab} onChange={setTab} />

@@ -50,7 +50,7 @@ export function ResolveButton({ execution, doubts }: Props) {
         need={needs("execution.resolve", execution)}
         onClick={() => setOpened(doubts)}
       >
-        {doubts.length > 1 ? `Resolve all ${doubts.length} alike` : "Resolve"}
+        {doubts.length > 1 ? `Resolve all ${doubts.length} with one answer` : "Resolve"}
       </Button>
       {opened && (
         <ResolveDialog execution={execution} doubts={opened} onClose={() => setOpened(undefined)} />

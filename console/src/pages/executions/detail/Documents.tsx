@@ -57,7 +57,7 @@ function RevealedSample({ execution, step }: SampleProps) {
             {truncated && <small>Long values were shortened.</small>}
           </>
         ) : (
-          <p className="muted">{hint}</p>
+          <p className="muted">{hint.replaceAll("`", "")}</p>
         )
       }
     </Loaded>

@@ -5,12 +5,12 @@ import { request } from "@/api/client";
 import { parseJson } from "@/api/json";
 import { useCan } from "@/app/session";
 import { ParkedActions } from "@/pages/failures/ParkedActions";
-import { ActionButton, ActionDialog, Button, LinkButton, Notice, TextField } from "@/ui";
+import { ActionButton, ActionDialog, Button, LinkButton, TextField } from "@/ui";
 import { JsonField } from "@/ui/JsonField";
 import { needs, UNFINISHED } from "../execution";
 import type { Execution } from "../execution";
 import { executionHref, processHref } from "../links";
-import { useSteps, useVersion } from "./reads";
+import { RepeatWarning } from "./RepeatWarning";
 
 interface DialogProps {
   execution: Execution;
@@ -97,10 +97,6 @@ function CancelButton({ execution }: { execution: Execution }) {
 function RetryDialog({ execution, onClose }: DialogProps) {
   const [, navigate] = useLocation();
   const [key] = useState(() => crypto.randomUUID());
-  const steps = useSteps(execution).data?.items ?? [];
-  const repeated = (useVersion(execution).data?.effects ?? [])
-    .filter(({ effect, step }) => effect === "once" && steps.some((each) => each.step === step))
-    .map(({ step }) => step);
   async function retry(reason: string) {
     const submitted = await request("post", "/executions/{execution}/retry", {
       path: { execution: execution.id },
@@ -122,13 +118,7 @@ function RetryDialog({ execution, onClose }: DialogProps) {
         A new execution runs the active version with the same input. It repeats every request with
         the same effect key, so only a target that honours those keys ignores the duplicates.
       </p>
-      {repeated.length > 0 && (
-        <Notice tone="warning" title="A retry can duplicate an effect">
-          These run-once steps have already run, and would run again: {repeated.join(", ")}.
-          {execution.dead_letters > 0 &&
-            " To continue from the failed step instead, redrive the dead letter."}
-        </Notice>
-      )}
+      <RepeatWarning execution={execution} />
     </ActionDialog>
   );
 }

@@ -1,7 +1,7 @@
 import { Link } from "wouter";
 import type { Schema } from "@/api/client";
 import { ErrorNotice, LinkButton, Notice } from "@/ui";
-import { plural } from "@/ui/format";
+import { formatInstant, plural } from "@/ui/format";
 import { Guarded } from "../cells";
 import { sentence } from "../execution";
 import type { Execution } from "../execution";
@@ -14,6 +14,7 @@ const ANSWERS_MAX = 5;
 const CURRENT = ["no_leader", "pending", "waiting", "request", "parked", "ended"];
 /** The CLI's advice to run a command, which the page offers as a control. */
 const COMMAND = /(; \d+ dead letters?)?: (see )?`molecule [^`]*`/;
+const INSTANT = /\d{4}-\d\d-\d\dT[\d:.]+Z/g;
 
 function headline(execution: Execution): [string, "info" | "warning" | "danger"] {
   switch (execution.state) {
@@ -71,7 +72,8 @@ export function Explanation({ execution }: { execution: Execution }) {
     <Notice {...{ title, tone, action }}>
       {error && (
         <p>
-          <Guarded text={error} /> <code className="muted">{execution.error_code}</code>
+          <Guarded text={error} />{" "}
+          <span className="muted">(error code {execution.error_code})</span>
         </p>
       )}
       {state === "IN_DOUBT" && (
@@ -108,7 +110,10 @@ export function Explanation({ execution }: { execution: Execution }) {
 
 function AnswerText({ answer }: { answer: Answer }) {
   const report = answer.facts.postmortem;
-  const text = answer.text.replace(COMMAND, "").replace(/; failover report \S+$/, "");
+  const text = answer.text
+    .replace(COMMAND, "")
+    .replace(/^waiting: |; failover report \S+$/g, "")
+    .replace(INSTANT, (instant) => formatInstant(Date.parse(instant) || 0));
   const subject = ["here", "moved"].includes(answer.question) && /^(is|was|moved) /.test(text);
   return (
     <>

@@ -17,6 +17,7 @@ import { useSteps, useVersion } from "./reads";
 
 type Totals = Schema<"StepTotals">;
 
+const COMPACT = new Intl.NumberFormat("en", { notation: "compact" });
 const STEP_STATES: Record<Totals["state"], { status: string; tone: Tone }> = {
   completed: { status: "Completed", tone: "success" },
   failed: { status: "Failed", tone: "danger" },
@@ -37,8 +38,16 @@ function figuresOf(step: Totals): string[] {
   return [documents, formatDuration(step.duration_us / 1000)];
 }
 
+/** A card has room for about 28 characters, so its words and counts are shortened. */
 function annotation(step: Totals | undefined): Annotation {
-  return step ? { ...stateOf(step), figures: figuresOf(step) } : { dimmed: true };
+  if (!step) return { dimmed: true };
+  const { status, tone } = stateOf(step);
+  const documents = [step.documents_in, step.documents_out].map(COMPACT.format).join(" → ");
+  return {
+    tone,
+    status: { Completed: "Done", "Some failed": "Errors" }[status] ?? status,
+    figures: step.runs ? [documents, formatDuration(step.duration_us / 1000)] : [],
+  };
 }
 
 function StepBadge({ step }: { step: Totals }) {
@@ -149,7 +158,7 @@ function StepPanel(props: { execution: Execution; selected: string; step: Totals
   return (
     <Card title={selected} actions={<StepBadge step={step} />}>
       {step.failures > 0 && (
-        <Notice tone="danger" title={step.error_code}>
+        <Notice tone="danger" title={`Error code ${step.error_code}`}>
           {step.failures > 1 && `The latest of ${plural(step.failures, "error")}: `}
           <Guarded text={step.error} />
         </Notice>

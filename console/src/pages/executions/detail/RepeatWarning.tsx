@@ -1,0 +1,21 @@
+import { Notice } from "@/ui";
+import { formatList } from "@/ui/format";
+import type { Execution } from "../execution";
+import { useSteps, useVersion } from "./reads";
+
+/** Name the `once` steps that a retry of this execution would run again. */
+export function RepeatWarning({ execution }: { execution: Execution }) {
+  const steps = useSteps(execution).data?.items ?? [];
+  const repeated = (useVersion(execution).data?.effects ?? [])
+    .filter(({ effect, step }) => effect === "once" && steps.some((each) => each.step === step))
+    .map(({ step }) => step);
+  if (!repeated.length) return null;
+  return (
+    <Notice tone="danger" title={`A retry runs ${formatList(repeated)} again`}>
+      A step marked once is protected within one execution, but a retry is a new execution. Retry
+      only if repeating the request does no harm.
+      {execution.dead_letters > 0 &&
+        " To continue from the failed step instead, redrive the dead letter."}
+    </Notice>
+  );
+}
