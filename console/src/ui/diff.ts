@@ -14,6 +14,10 @@ export interface DiffFile {
 
 const HUNK = /^@@ -(\d+)(?:,(\d+))? \+(\d+)(?:,(\d+))? @@/;
 
+function fileName(header: string): string {
+  return header.slice(4).replace(/^(before|after)\//, "");
+}
+
 export function parseDiff(diff: string): DiffFile[] {
   const files: DiffFile[] = [];
   let [before, after, beforeEnd, afterEnd] = [0, 0, 0, 0];
@@ -35,9 +39,9 @@ export function parseDiff(diff: string): DiffFile[] {
     else if (isInHunk && line.startsWith("+")) add({ kind: "added", text, after: after++ });
     else if (isInHunk && line.startsWith("-")) add({ kind: "removed", text, before: before++ });
     else if (isInHunk) add({ kind: "context", text, before: before++, after: after++ });
-    else if (line.startsWith("--- ")) files.push({ name: line.slice(4), lines: [] });
+    else if (line.startsWith("--- ")) files.push({ name: fileName(line), lines: [] });
     else if (line.startsWith("+++ ") && file) {
-      if (line !== "+++ /dev/null") file.name = line.slice(4);
+      if (line !== "+++ /dev/null") file.name = fileName(line);
     } else if (line) add({ kind: "gap", text: line });
   }
   return files;

@@ -141,3 +141,11 @@ steps:
     (effect,) = description.of_package(built.package, REGISTRY, LIMITS).effects
     assert (effect.step, effect.type) == ("inner/keep", "table.put")
     assert isinstance(effect, EffectStep)
+
+
+def test_each_connection_lists_the_steps_that_use_it() -> None:
+    assert described().steps_by_connection == {
+        "inbox": ["trigger"],
+        "warehouse": ["late/store"],
+        "airline-desk": ["late/tell"],
+    }

@@ -4,8 +4,9 @@ import { useSearchParams } from "wouter";
 import type { Schema } from "@/api/client";
 import { usePages } from "@/api/paging";
 import { useAction } from "@/api/queries";
-import { Button, Card, DataTable, EmptyState, EnvironmentSelect, ErrorNotice } from "@/ui";
+import { Button, Card, DataTable, EmptyState, ErrorNotice } from "@/ui";
 import { Page, Select, TextField, Time, useUrlState } from "@/ui";
+import { EnvironmentFilter } from "@/ui/EnvironmentFilter";
 import { DialogButton } from "@/ui/DialogButton";
 import { download } from "@/ui/download";
 import { Paged } from "@/ui/Paged";
@@ -27,7 +28,7 @@ const TEXT_FILTERS = [
 
 export default function AuditPage() {
   const [search] = useSearchParams();
-  const [environment, setEnvironment] = useUrlState("environment");
+  const [environment] = useUrlState("environment");
   const [outcome, setOutcome] = useUrlState("outcome");
   const filters = TEXT_FILTERS.map(({ name, type }) => {
     const text = search.get(name)?.trim() ?? "";
@@ -66,7 +67,7 @@ export default function AuditPage() {
         {TEXT_FILTERS.map((filter) => (
           <Filter key={filter.name} {...filter} />
         ))}
-        <EnvironmentSelect allowsAll value={environment} onChange={setEnvironment} />
+        <EnvironmentFilter />
         <Select
           label="Outcome"
           value={outcome}

@@ -30,6 +30,7 @@ export default function ConnectionPage() {
     <Page
       title={name}
       parent={{ label: "Connections", href: "/connections" }}
+      description={uses[0]?.address && <code>{uses[0].address}</code>}
       status={query.data && <ConnectionState connection={query.data} />}
       actions={query.data && <Actions connection={query.data} />}
     >
@@ -47,7 +48,6 @@ export default function ConnectionPage() {
                 items={{
                   Environment: environment,
                   Type: uses[0]?.connector,
-                  Address: uses[0]?.address && <code>{uses[0].address}</code>,
                   Credentials: credentials.length > 0 && (
                     <Link href={`/credentials?environment=${environment}`}>
                       {credentials.join(", ")}

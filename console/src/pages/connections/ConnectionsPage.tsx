@@ -1,8 +1,9 @@
 import { Plug } from "lucide-react";
 import { Link } from "wouter";
 import { useAll } from "@/api/paging";
-import { Card, DataTable, EmptyState, EnvironmentSelect, ErrorNotice } from "@/ui";
+import { Card, DataTable, EmptyState, ErrorNotice } from "@/ui";
 import { Loaded, Page, useUrlState } from "@/ui";
+import { EnvironmentFilter } from "@/ui/EnvironmentFilter";
 import { formatCount } from "@/ui/format";
 import { ProcessLinks, useDependencies } from "./dependencies";
 import { ConnectionState, describeRate } from "./status";
@@ -11,13 +12,13 @@ import { TestButton } from "./TestButton";
 const NONE = <span className="muted">–</span>;
 
 export default function ConnectionsPage() {
-  const [environment, setEnvironment] = useUrlState("environment");
+  const [environment] = useUrlState("environment");
   const query = useAll("/connections", { query: { environment } });
   const { uses, error } = useDependencies(environment);
   return (
     <Page title="Connections" description="The systems that your deployed processes talk to.">
       <div className="filters">
-        <EnvironmentSelect allowsAll value={environment} onChange={setEnvironment} />
+        <EnvironmentFilter />
       </div>
       <ErrorNotice error={error} />
       <Card flush>

@@ -4,8 +4,9 @@ import { request } from "@/api/client";
 import type { Schema } from "@/api/client";
 import { useRead } from "@/api/queries";
 import { useDependencies } from "@/pages/connections/dependencies";
-import { ActionButton, Badge, Card, DataTable, EmptyState, EnvironmentSelect } from "@/ui";
+import { ActionButton, Badge, Card, DataTable, EmptyState } from "@/ui";
 import { ErrorNotice, Loaded, Notice, Page, Time, useUrlState } from "@/ui";
+import { EnvironmentFilter } from "@/ui/EnvironmentFilter";
 import { DialogButton } from "@/ui/DialogButton";
 import { plural } from "@/ui/format";
 import { Subject } from "@/ui/Subject";
@@ -38,7 +39,7 @@ function toRows(
 }
 
 export default function CredentialsPage() {
-  const [environment, setEnvironment] = useUrlState("environment");
+  const [environment] = useUrlState("environment");
   const query = useRead("/credentials", { query: { environment } });
   const { uses, error } = useDependencies(environment);
   const rows = query.data ? toRows(query.data.items, uses) : [];
@@ -59,13 +60,12 @@ export default function CredentialsPage() {
       }
     >
       <div className="filters">
-        <EnvironmentSelect allowsAll value={environment} onChange={setEnvironment} />
+        <EnvironmentFilter />
       </div>
       <ErrorNotice error={error} />
       {missing > 0 && (
         <Notice tone="warning">
-          Deployed processes need {plural(missing, "credential")} without a value. Their steps fail
-          until you set it.
+          {plural(missing, "credential is", "credentials are")} missing. Steps fail until their credential has a value.
         </Notice>
       )}
       <Card flush>

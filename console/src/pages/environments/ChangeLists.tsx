@@ -3,8 +3,9 @@ import { useState } from "react";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
 import { useAll } from "@/api/paging";
-import { Button, Card, Checkbox, DataTable, EmptyState, EnvironmentSelect } from "@/ui";
+import { Button, Card, Checkbox, DataTable, EmptyState } from "@/ui";
 import { Loaded, Time, useUrlState } from "@/ui";
+import { EnvironmentFilter } from "@/ui/EnvironmentFilter";
 import { Subject } from "@/ui/Subject";
 import { ChangeStatus, describeChange, VersionChange } from "./changes";
 import type { Change } from "./changes";
@@ -35,7 +36,7 @@ export function Requests() {
 }
 
 export function History() {
-  const [environment, setEnvironment] = useUrlState("environment");
+  const [environment] = useUrlState("environment");
   const query = useAll("/deployments", { query: { environment } });
   const empty = (
     <EmptyState icon={HistoryIcon} title="Nothing has been deployed">
@@ -45,7 +46,7 @@ export function History() {
   return (
     <>
       <div className="filters">
-        <EnvironmentSelect allowsAll value={environment} onChange={setEnvironment} />
+        <EnvironmentFilter />
       </div>
       <Loaded query={query}>
         {(items) => <ChangeTable label="Deployment history" items={items} empty={empty} />}

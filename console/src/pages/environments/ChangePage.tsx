@@ -19,7 +19,7 @@ export default function ChangePage() {
   const tab = change?.status === "deployed" ? "history" : "requests";
   return (
     <Page
-      title={change ? `${describeChange(change)} in ${change.environment}` : "Change"}
+      title={change ? `${change.environment}: ${describeChange(change)}` : "Change"}
       parent={{ label: "Environments", href: `/environments?tab=${tab}` }}
       status={change && <ChangeStatus status={change.status} />}
       actions={change && OPEN.includes(change.status) && <Decisions change={change} />}

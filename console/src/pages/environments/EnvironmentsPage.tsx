@@ -1,4 +1,4 @@
-import { ChevronRight, Layers } from "lucide-react";
+import { ChevronRight, Boxes } from "lucide-react";
 import { Link } from "wouter";
 import { useAll } from "@/api/paging";
 import { useCan } from "@/app/session";
@@ -65,7 +65,7 @@ export default function EnvironmentsPage() {
             </>
           ) : (
             <Card>
-              <EmptyState icon={Layers} title="There are no environments yet">
+              <EmptyState icon={Boxes} title="There are no environments yet">
                 An environment, such as dev or prod, has its own addresses and credentials. The
                 first deployment creates it: <code>molecule apply --environment dev</code>
               </EmptyState>

@@ -8,7 +8,7 @@ import type { Environment } from "./stages";
 
 function quotasOf({ rate_per_ms }: Environment) {
   const count = { format: formatCount, unit: 1, suffix: "" };
-  const period = formatDuration(rate_per_ms || 1000);
+  const period = rate_per_ms && rate_per_ms !== 1000 ? formatDuration(rate_per_ms) : "second";
   return [
     { ...count, key: "running", label: "Running executions", hint: "Further executions wait." },
     { ...count, key: "backlog", label: "Unfinished executions", hint: "" },

@@ -46,8 +46,8 @@ export function VersionMatrix({ environments, requests }: Props) {
   const [opened, setOpened] = useState<Opened>();
   const columns: Column<Row>[] = [
     { header: "Process", cell: (row) => <strong>{row.process}</strong> },
-    ...environments.map((_, column) => ({
-      header: `In ${environments[column]?.environment}`,
+    ...environments.map(({ environment }, column) => ({
+      header: environment,
       cell: (row: Row) => (
         <Cell
           {...{ row, column, environments, requests }}

@@ -1,4 +1,4 @@
-import { Layers } from "lucide-react";
+import { Boxes } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -7,7 +7,7 @@ export const pages: PageDefinition[] = [
     path: "/environments",
     component: lazy(() => import("./EnvironmentsPage")),
     permission: "environment.list",
-    navigation: { section: "Govern", label: "Environments", icon: Layers, order: 210 },
+    navigation: { section: "Govern", label: "Environments", icon: Boxes, order: 210 },
   },
   {
     path: "/environments/changes/:id",

@@ -36,6 +36,7 @@ export function ReplaceDialog({ environment, path, onClose }: Props) {
     const [was, becomes] = [before[path] ?? "", text].map((each) => parseCsv(each).length - 1);
     return { before, files, rule, plan, was: was ?? 0, becomes: becomes ?? 0 };
   });
+  const isAboutTable = (warning: string) => warning.includes(path);
   const title = `Replace ${path} in ${environment}`;
   if (!planning.data || planning.data.plan?.changes === false) {
     return (
@@ -69,12 +70,13 @@ export function ReplaceDialog({ environment, path, onClose }: Props) {
         if (JSON.stringify(await activeFiles()) !== JSON.stringify(before)) {
           throw new Error(`Someone deployed to ${environment} after this plan. Start again.`);
         }
-        return request("post", "/apply", {
+        const { warnings } = await request("post", "/apply", {
           query,
           body: { files: { ...files, ...tests } },
           reason,
         });
-      }}
+ return { warnings: warnings.filter(isAboutTable) };
+ }}
     >
       <p>
         The table changes from {plural(was, "row")} to {plural(becomes, "row")}. Each process that
@@ -91,7 +93,7 @@ export function ReplaceDialog({ environment, path, onClose }: Props) {
       </div>
       <Notice tone="warning">
         Update this file in your repository too, or its next deployment restores the old table.
-        {plan?.warnings.map((warning) => `\n${warning}`)}
+        {plan?.warnings.filter(isAboutTable).map((warning) => `\n${warning}`)}
       </Notice>
     </DeployDialog>
   );

@@ -2,19 +2,20 @@ import { FileSpreadsheet, Table2 } from "lucide-react";
 import { Link } from "wouter";
 import { useAll } from "@/api/paging";
 import { ProcessLinks, useDependencies } from "@/pages/connections/dependencies";
-import { Card, DataTable, EmptyState, EnvironmentSelect, ErrorNotice } from "@/ui";
+import { Card, DataTable, EmptyState, ErrorNotice } from "@/ui";
 import { Loaded, Loading, Page, useUrlState } from "@/ui";
+import { EnvironmentFilter } from "@/ui/EnvironmentFilter";
 import { formatCount } from "@/ui/format";
 
 export default function TablesPage() {
-  const [environment, setEnvironment] = useUrlState("environment");
+  const [environment] = useUrlState("environment");
   return (
     <Page
       title="Tables"
       description="Processes write key tables as they run. Lookup tables are CSV files that are deployed with them."
     >
       <div className="filters">
-        <EnvironmentSelect allowsAll value={environment} onChange={setEnvironment} />
+        <EnvironmentFilter />
       </div>
       <div className="columns">
         <KeyTables environment={environment} />

@@ -1,0 +1,76 @@
+import { expect, loaded, showcase, test, unique } from "./fixtures";
+
+test("a viewer sees no payload or secret, and learns which permissions are missing", async ({
+  page,
+  open,
+  api,
+}) => {
+  const seen: Promise<string>[] = [];
+  page.on("requestfinished", (request) => {
+    if (request.resourceType() !== "fetch") return;
+    const body = request.response().then((response) => response?.text());
+    // The browser discards a body when the page is replaced.
+    seen.push(body.then(String, () => ""));
+  });
+  const record = async () => {
+    await loaded(page);
+    seen.push(Promise.resolve(await page.content()));
+  };
+  await open("viewer", "/");
+  const navigation = page.getByRole("navigation", { name: "Main" });
+  await expect(navigation.getByRole("link", { name: "Audit log" })).toHaveCount(0);
+  for (const link of await navigation.getByRole("link").all()) {
+    await link.click();
+    await expect(link).toHaveAttribute("aria-current", "page");
+    await record();
+  }
+
+  const { items } = await api("GET", "/executions?process=import-customers&environment=prod");
+  const missing = [
+    ["/failures?tab=dead-letters"],
+    [`/executions/${items.at(-1).id}`, /^Reveal/, "payload.read in prod"],
+    ["/tables/keys/prod/shipments", "Reveal rows", "payload.read in prod"],
+    ["/connections/prod/payments", "Pause", "connection.override in prod"],
+    ["/credentials?environment=prod", "Replace", "credential.set in prod"],
+    ["/environments/prod", "Edit rule", "environment.set_promotion_rule for the whole cluster"],
+  ] as const;
+  for (const [path, name, permission] of missing) {
+    // Unlike `goto`, this keeps the responses that are still being read.
+    await page.evaluate((path) => history.pushState(null, "", path), path);
+    await record();
+    if (!name) continue;
+    const button = page.getByRole("button", { name }).first();
+    await expect(button).toBeDisabled();
+    await expect(button).toHaveAccessibleDescription(new RegExp(`permission ${permission}`));
+  }
+
+  const texts = await Promise.all(seen);
+  const containing = (marker: string) => texts.filter((text) => text.includes(marker));
+  expect(containing("[redacted: needs payload.read]")).not.toEqual([]);
+  expect(containing(showcase.payloadMarker)).toEqual([]);
+  expect(containing(showcase.secretMarker)).toEqual([]);
+});
+
+test("an operator reveals and edits a row, and the audit log records the view", async ({
+  page,
+  open,
+  api,
+}) => {
+  const table = unique("notes");
+  const path = `/tables/dev/${table}/first`;
+  await api("PUT", path, { value: showcase.payloadMarker });
+  const views = async () =>
+    (await api("GET", `/audit?action=payload.read&actor=operator&target=*${table}*&fresh=true`))
+      .items;
+  await open("operator", `/tables/keys/dev/${table}`);
+  expect(await views()).toEqual([]);
+  await page.getByRole("button", { name: "Reveal rows" }).click();
+  await expect(page.getByText(showcase.payloadMarker)).toBeVisible();
+  expect(await views()).toMatchObject([{ actor: "user:operator", outcome: "succeeded" }]);
+
+  await page.getByRole("button", { name: "Edit" }).click();
+  await page.getByLabel("Value (JSON)").fill('{"id": 12345678901234567890}');
+  await page.getByRole("button", { name: "Save" }).click();
+  await expect(page.getByRole("cell", { name: '{"id":12345678901234567890}' })).toBeVisible();
+  await api("DELETE", path);
+});
