@@ -26,9 +26,12 @@ test("a viewer sees no payload or secret, and learns which permissions are missi
   }
 
   const { items } = await api("GET", "/executions?process=import-customers&environment=prod");
+  const execution = `/executions/${items.at(-1).id}`;
   const missing = [
     ["/failures?tab=dead-letters"],
-    [`/executions/${items.at(-1).id}`, /^Reveal/, "payload.read in prod"],
+    [execution],
+    [`${execution}?tab=timeline`],
+    [`${execution}?tab=data`, "Reveal input", "payload.read in prod"],
     ["/tables/keys/prod/shipments", "Reveal rows", "payload.read in prod"],
     ["/connections/prod/payments", "Pause", "connection.override in prod"],
     ["/credentials?environment=prod", "Replace", "credential.set in prod"],

@@ -2,7 +2,14 @@ import { expect, test } from "vitest";
 import { parseDiff } from "./diff";
 
 test("numbers lines, and does not take a removed SQL comment for a file header", () => {
-  const diff = ["--- before/a.sql", "+++ after/a.sql", "@@ -4,2 +4,2 @@", " select 1", "--- old", "+-- new"];
+  const diff = [
+    "--- before/a.sql",
+    "+++ after/a.sql",
+    "@@ -4,2 +4,2 @@",
+    " select 1",
+    "--- old",
+    "+-- new",
+  ];
   const deleted = ["--- b.csv", "+++ /dev/null", "@@ -1 +0,0 @@", "-x"];
   expect(parseDiff([...diff, ...deleted, ""].join("\n"))).toEqual([
     {

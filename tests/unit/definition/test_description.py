@@ -147,5 +147,5 @@ def test_each_connection_lists_the_steps_that_use_it() -> None:
     assert described().steps_by_connection == {
         "inbox": ["trigger"],
         "warehouse": ["late/store"],
-        "airline-desk": ["late/tell"],
+        "airline-desk": ["late/tell", "late/tell/ask"],
     }

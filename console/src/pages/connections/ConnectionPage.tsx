@@ -99,7 +99,7 @@ function Limits({ connection }: { connection: Connection }) {
             <Facts
               items={{
                 "Stays open for": formatDuration(breaker.open_ms),
-                Opened: plural(breaker.opened_times, "time"),
+                "Opened by failures": plural(breaker.opened_times, "time"),
                 "Next trial call": connection.breaker_state === "open" &&
                   breaker.open_until_ms > 0 && <Time ms={breaker.open_until_ms} />,
               }}

@@ -65,7 +65,8 @@ export default function CredentialsPage() {
       <ErrorNotice error={error} />
       {missing > 0 && (
         <Notice tone="warning">
-          {plural(missing, "credential is", "credentials are")} missing. Steps fail until their credential has a value.
+          {plural(missing, "credential is", "credentials are")} missing. Steps fail until their
+          credential has a value.
         </Notice>
       )}
       <Card flush>

@@ -45,7 +45,7 @@ export function VersionMatrix({ environments, requests }: Props) {
   const [only, setOnly] = useUrlState("only");
   const [opened, setOpened] = useState<Opened>();
   const columns: Column<Row>[] = [
-    { header: "Process", cell: (row) => <strong>{row.process}</strong> },
+    { header: "Process", cell: (row) => <strong className={styles.cell}>{row.process}</strong> },
     ...environments.map(({ environment }, column) => ({
       header: environment,
       cell: (row: Row) => (
@@ -59,11 +59,11 @@ export function VersionMatrix({ environments, requests }: Props) {
       header: "Comparison",
       kind: "actions",
       cell: (row) => (
-        <div className={`${styles.cell} row end`}>
+        <div className={styles.comparison}>
           <small data-tone={row.versions.length > 1 ? "warning" : undefined}>
             {row.versions.length > 1
               ? `${row.versions.length} versions`
-              : !differs(row) && "Same everywhere"}
+              : !differs(row) && "In sync"}
           </small>
           <IconButton
             small
@@ -155,9 +155,11 @@ function Cell(props: Props & { row: Row; column: number; open: (kind: Opened["ki
           <span className="mono">{shortVersion(version)}</span>
         </Badge>
       </Link>
-      <small>
-        <Time ms={deployment.activated_at_ms} />
-      </small>
+      {request ?? (
+        <small>
+          <Time ms={deployment.activated_at_ms} />
+        </small>
+      )}
       {next && (
         <Button
           small
@@ -178,7 +180,6 @@ function Cell(props: Props & { row: Row; column: number; open: (kind: Opened["ki
           onClick={() => open("rollback")}
         />
       )}
-      {request}
     </div>
   );
 }

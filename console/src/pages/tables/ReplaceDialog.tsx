@@ -75,8 +75,8 @@ export function ReplaceDialog({ environment, path, onClose }: Props) {
           body: { files: { ...files, ...tests } },
           reason,
         });
- return { warnings: warnings.filter(isAboutTable) };
- }}
+        return { warnings: warnings.filter(isAboutTable) };
+      }}
     >
       <p>
         The table changes from {plural(was, "row")} to {plural(becomes, "row")}. Each process that
