@@ -65,6 +65,7 @@ async def _deploy(call, environment, targets_url, database, duty):
                 "warehouse": {"url": f"sqlite:///{database}"},
             },
             "triggers": dict.fromkeys(triggered, "on"),
+            "record_documents": {"fulfil-order": "on"} if environment == "prod" else "on",
         }
     )
     await call("PUT", f"/credentials/{environment}/payments-token", {"value": SECRET_MARKER})
