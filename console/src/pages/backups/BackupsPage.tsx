@@ -62,7 +62,7 @@ function LastBackup() {
                   Size: formatBytes(backup.size_bytes),
                   "Written by": backup.node,
                   "Restorable up to": (
-                    <Time exact ms={backup.log_archived_until_ms || backup.made_at_ms} />
+                    <Time exact ms={Math.max(backup.log_archived_until_ms, backup.made_at_ms)} />
                   ),
                 }}
               />
