@@ -98,10 +98,14 @@ async def test_a_schedule_fires_by_hand_and_a_closed_cluster_says_until_when(
             return any("/by-hand/" in key for key in keys) or None
 
         await poll_until(fired, what="the execution that was asked for", within_s=120)
+
+        async def has_next_time() -> bool | None:
+            return (await cluster.read("triggers/fired/ticks"))["next_at_ms"] > 0 or None
+
+        await poll_until(has_next_time, what="the schedule's next time", within_s=120)
         result = await pull(cluster, "triggers/fired/ticks/pause")
         assert result["state"] == "paused"
         assert result["schedule"].startswith(("every ", "cron "))
-        assert result["next_at_ms"] > 0
 
         closing = {"mode": "refuse", "for_ms": 600_000, "reason": "new switches"}
         await pull(cluster, "cluster/maintenance", **closing)

@@ -1,11 +1,11 @@
 import { UserCheck } from "lucide-react";
 import { useState } from "react";
-import { Link } from "wouter";
 import { usePages } from "@/api/paging";
 import { Button, Card, DataTable, EmptyState, Page, Time, useUrlState } from "@/ui";
 import { EnvironmentFilter } from "@/ui/EnvironmentFilter";
 import { Paged } from "@/ui/Paged";
 import { ProcessLink } from "@/ui/ProcessLink";
+import { ExecutionLink } from "../executions/cells";
 import { DecisionDialog, Deadline } from "./DecisionDialog";
 import type { Approval } from "./DecisionDialog";
 
@@ -36,11 +36,7 @@ export default function ApprovalsPage() {
                 { header: "Step", cell: (row) => row.step },
                 {
                   header: "Execution",
-                  cell: ({ execution }) => (
-                    <Link className="mono" href={`/executions/${encodeURIComponent(execution)}`}>
-                      {execution}
-                    </Link>
-                  ),
+                  cell: ({ execution }) => <ExecutionLink id={execution} />,
                 },
                 { header: "Asked", cell: (row) => <Time ms={row.asked_at_ms} /> },
                 { header: "Without a decision", cell: (row) => <Deadline approval={row} /> },

@@ -1,10 +1,11 @@
-import { Link, useParams } from "wouter";
+import { useParams } from "wouter";
 import { useRead } from "@/api/queries";
 import { useCan } from "@/app/session";
 import { Badge, Card, DataTable, Facts, Loaded, Page, Time } from "@/ui";
 import type { Tone } from "@/ui";
 import { capitalize, formatDuration, plural } from "@/ui/format";
 import { Verdict } from "@/ui/Verdict";
+import { ExecutionLink } from "../executions/cells";
 import { describeCause, destinations, headline } from "./failover";
 import type { Report } from "./failover";
 import { LostTiles, NodeFrame, Tiles } from "./NodeCard";
@@ -100,11 +101,7 @@ function MovedExecutions({ report }: { report: Report }) {
         columns={[
           {
             header: "Execution",
-            cell: ({ execution }) => (
-              <Link className="mono" href={`/executions/${encodeURIComponent(execution)}`}>
-                {execution}
-              </Link>
-            ),
+            cell: ({ execution }) => <ExecutionLink id={execution} />,
           },
           { header: "Process", cell: (row) => row.process },
           { header: "Environment", cell: (row) => row.environment },

@@ -52,7 +52,7 @@ export function ChangeTable() {
           rows={changes}
           rowKey={({ id }) => id}
           columns={[
-            { header: "When", cell: (row) => <Time ms={row.last_at_ms} /> },
+            { header: "When", cell: (row) => <Time ms={row.at_ms} /> },
             {
               header: "Kind",
               cell: ({ kind }) => <Badge>{capitalize(kind === "lever" ? "override" : kind)}</Badge>,

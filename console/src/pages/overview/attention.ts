@@ -68,7 +68,7 @@ function* platform(cluster: Cluster): Generator<Concern> {
   const down = cluster.nodes.filter(({ up }) => !up).map(({ id }) => id);
   if (down.length) {
     const title = `${some(down)} ${down.length === 1 ? "is" : "are"} down`;
-    const text = "Start a lost node again, or remove it from the cluster";
+    const text = "A lost node rejoins by itself when it starts again";
     yield { ...link, tone: "danger", title, text };
   }
   if (maintenanceOf(cluster).mode !== "off") {

@@ -1,4 +1,4 @@
-import { Layers } from "lucide-react";
+import { ListOrdered } from "lucide-react";
 import { useState } from "react";
 import { request } from "@/api/client";
 import type { Schema } from "@/api/client";
@@ -44,7 +44,7 @@ export default function QueuesPage() {
                 },
               ]}
               empty={
-                <EmptyState icon={Layers} title="All queues are empty">
+                <EmptyState icon={ListOrdered} title="All queues are empty">
                   One process puts documents on a queue, and another consumes them with a{" "}
                   <code>queue</code> trigger. A queue appears here while it holds items.
                 </EmptyState>
@@ -110,11 +110,11 @@ function Actions({ queue, onOpen }: { queue: Queue; onOpen: () => void }) {
       {!queue.collects && (
         <>
           {paused ? (
-            <ActionButton {...action("resume", "Resume")} done={`${name} is resumed.`}>
+            <ActionButton {...action("resume", "Resume")} done={`The queue ${name} is resumed.`}>
               <p>Consumers receive the items again, in order.</p>
             </ActionButton>
           ) : (
-            <ActionButton {...action("pause", "Pause")} done={`${name} is paused.`}>
+            <ActionButton {...action("pause", "Pause")} done={`The queue ${name} is paused.`}>
               <p>Consumers see the queue as empty. Producers can still add items.</p>
             </ActionButton>
           )}

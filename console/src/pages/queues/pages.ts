@@ -1,4 +1,4 @@
-import { Layers } from "lucide-react";
+import { ListOrdered } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
@@ -7,6 +7,6 @@ export const pages: PageDefinition[] = [
     path: "/queues",
     component: lazy(() => import("./QueuesPage")),
     permission: "queue.list",
-    navigation: { section: "Monitor", label: "Queues", icon: Layers, order: 70 },
+    navigation: { section: "Monitor", label: "Queues", icon: ListOrdered, order: 70 },
   },
 ];
