@@ -56,6 +56,8 @@ def of_steps_and_answers() -> Iterable[TimelineRow]:
     undone = wire.StepRecord(step="it/no", detail=f"{TAKES_BACK}it")
     token = replica.start("e2", origin="e1")
     yield from replica.end("e2", token, "FAILED", steps=[undone]).changes.timeline
+    token = replica.start("e3")
+    yield from replica.end("e3", token, "WAITING", step="nap", wait_ms=1).changes.timeline
 
 
 def of_ends_without_room() -> Iterable[TimelineRow]:
