@@ -44,19 +44,6 @@ from molecule.wire.v1.door_pb2 import AwaitReply, AwaitRequest, Submission
 _KEY_HEADER: Final = "Idempotency-Key"
 _FRESH: Final = (query_parameters.FRESH,)
 _FILTERS: Final = (
-    Parameter(
-        "q",
-        "Text to find in the id, the error code, the error or a business key. Errors and business "
-        "keys are searched only where the caller has `payload.read`.",
-    ),
-    Parameter(
-        "sort",
-        "`accepted`, `ended`, `duration`, `process`, `environment` or `state`, with a leading `-` "
-        "for descending order. By default, unfinished executions come first, then the most "
-        "recently finished.",
-    ),
-    Parameter("step", "Path of the step at which the execution failed, or `-` for none."),
-    Parameter("error_code", "Error code with which the execution ended, or `-` for none."),
     Parameter("process", "Name of the process."),
     Parameter("state", "One or more execution states, separated by commas.", "state"),
     Parameter("environment", "Name of the environment."),
@@ -79,6 +66,19 @@ _FILTERS: Final = (
         "milliseconds).",
         "instant",
     ),
+    Parameter(
+        "q",
+        "Text to find in the id, the error code, the error or a business key. Errors and business "
+        "keys are searched only where the caller has `payload.read`.",
+    ),
+    Parameter(
+        "sort",
+        "`accepted`, `ended`, `duration`, `process`, `environment` or `state`, with a leading `-` "
+        "for descending order. By default, unfinished executions come first, then the most "
+        "recently finished.",
+    ),
+    Parameter("step", "Path of the step at which the execution failed, or `-` for none."),
+    Parameter("error_code", "Error code with which the execution ended, or `-` for none."),
     *PAGE,
 )
 ExecutionName = Annotated[

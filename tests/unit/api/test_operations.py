@@ -59,6 +59,7 @@ async def test_every_operation_has_a_route(sent: list[Any]) -> None:
     """Listeners are undocumented routes; tests/unit/api/ingress covers their two operations."""
     reads = {call.resource for call in sent if isinstance(call, ReadRequest)}
     actions = {call.action for call in sent if isinstance(call, ActRequest)}
+    reads.add(operations.GET_CHANGE_FEED.name)  # Only an open event stream sends it.
     assert reads | {operations.LIST_LISTENERS.name, "csrf_check"} == set(READS)
     assert actions | {operations.AUTHENTICATE_LISTENER_REQUEST.name} == set(ACTIONS)
 
