@@ -37,6 +37,7 @@ export function CodeInput(props: CodeInputProps) {
       extensions: [
         EditorView.cspNonce.of(nonce),
         EditorView.lineWrapping,
+        EditorView.contentAttributes.of({ tabindex: "0" }),
         history(),
         // A disabled fieldset does not disable editable content by itself.
         EditorState.changeFilter.of(

@@ -76,6 +76,7 @@ function FormSection({ section, ...form }: StepFormProps & { section: Section })
       isRequired={isRequired}
     />
   ));
+  if (section.isRow) return <div className={styles.pair}>{controls}</div>;
   if (!title) return controls;
   const count = fields.filter(({ key }) => valueAt(values, [key]) !== undefined).length;
   const hasProblem = !!form.problems?.some(({ path }) =>

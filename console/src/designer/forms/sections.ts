@@ -19,6 +19,8 @@ export interface Section {
   title?: string;
   /** The key of the map that holds the fields, if it is not the value itself. */
   under?: string;
+  /** Whether the fields are side by side. */
+  isRow?: boolean;
   fields: FormField[];
 }
 
@@ -30,16 +32,16 @@ const COMMON_SECTIONS = {
 const IDENTITY = ["id", "label"];
 const STRUCTURE = ["type", "connection", "connector", "molecule", "trigger", "steps", "options"];
 
-/** Return the fields of an object's schema, required ones first. */
+/** Return the fields of an object's schema, required ones first and a block's paths last. */
 export function fieldsOf(schema: FieldSchema, value: unknown): FormField[] {
   const fields = Object.entries(schema.properties ?? {}).map(([name, field]) => {
     const former = field["x-former-name"];
     const key = former && isRecord(value) && Object.hasOwn(value, former) ? former : name;
     return { key, name, schema: field, isRequired: schema.required?.includes(name) ?? false };
   });
-  return fields
-    .filter((field) => !holdsSteps(field.schema))
-    .sort((a, b) => Number(b.isRequired) - Number(a.isRequired));
+  const rank = ({ schema, isRequired }: FormField) =>
+    schema["x-kind"] === "paths" ? 2 : isRequired ? 0 : 1;
+  return fields.filter((field) => !holdsSteps(field.schema)).sort((a, b) => rank(a) - rank(b));
 }
 
 /** Return the keys that a schema does not declare, so that the user can see and remove them. */
@@ -71,6 +73,10 @@ function fold(fields: FormField[], pinned: readonly string[]): [FormField[], For
   return [fields.filter((field) => !folded.includes(field)), folded];
 }
 
+function withoutHint(field: FormField): FormField {
+  return { ...field, schema: { ...field.schema, description: undefined } };
+}
+
 export function componentSections(
   catalog: Catalog,
   component: Component,
@@ -88,7 +94,7 @@ export function componentSections(
   const grouped = [...IDENTITY, ...Object.values(COMMON_SECTIONS).flat()];
   const known = [...STRUCTURE, ...component.common_fields];
   return [
-    { fields: named(IDENTITY) },
+    { isRow: true, fields: named(IDENTITY).map(withoutHint) },
     { fields: [...main, ...unknownFields(value, [component.fields], known)] },
     { title: "More settings", fields: more },
     ...Object.entries(COMMON_SECTIONS).map(([title, names]) => ({ title, fields: named(names) })),

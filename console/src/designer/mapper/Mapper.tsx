@@ -8,11 +8,12 @@ import { DocumentPager } from "../samples/DocumentPager";
 import { SamplePanel } from "../samples/SamplePanel";
 import { useStepSample } from "../samples/SampleProvider";
 import { findField, preview, shapeOfSamples } from "../samples/shape";
-import { checkRequired, expressionAt } from "./edits";
+import { checkRequired, expressionAt, listsAround } from "./edits";
 import { FieldTree, useTree } from "./FieldTree";
 import { Lines } from "./Lines";
 import type { Line } from "./Lines";
 import styles from "./mapper.module.css";
+import { writeMapping } from "./mapping";
 import type { Target } from "./mapping";
 import { FieldValue, MappingResult } from "./results";
 import type { Row } from "./rows";
@@ -24,8 +25,6 @@ import { Toolbar } from "./Toolbar";
 import { useDrag } from "./useDrag";
 import { useMapper } from "./useMapper";
 import type { History } from "./useMapper";
-
-const WHOLE_EXPRESSION = "One expression produces the whole output. Disconnect Output first.";
 
 interface Props {
   history: History;
@@ -60,7 +59,6 @@ export function Mapper({ history, stepId, to, merge, children }: Props) {
   const kept = new Set(merge ? shape.children.map(({ name }) => name) : []);
   const { required, missing } = checkRequired(root, kept);
   const missingKeys = keysOf(missing);
-  const isWholeExpression = !root.children.length && !!root.expression.trim();
 
   const current = links.filter(({ target }) => selected && pathKey(target) === pathKey(selected));
   const offered = suggestions.filter((each) => each.isChosen);
@@ -108,7 +106,13 @@ export function Mapper({ history, stepId, to, merge, children }: Props) {
         )
       );
     if (expression.trim())
-      return <FieldValue {...{ expression, document }} source={expressionAt(root, path)} />;
+      return (
+        <FieldValue
+          {...{ expression, document }}
+          source={expressionAt(root, path)}
+          isPerItem={!field.isList && listsAround(root, path).length > 0}
+        />
+      );
     if (missingKeys.has(key)) return <span data-tone="warning">Not mapped</span>;
     return path.length === 1 && kept.has(field.name) && <i>kept from input</i>;
   }
@@ -173,7 +177,7 @@ export function Mapper({ history, stepId, to, merge, children }: Props) {
               <Button
                 small
                 icon={FileInput}
-                disabledReason={isWholeExpression ? WHOLE_EXPRESSION : undefined}
+
                 onClick={() => setDialog("import")}
               >
                 Import fields
@@ -181,7 +185,7 @@ export function Mapper({ history, stepId, to, merge, children }: Props) {
               <Button
                 small
                 icon={Plus}
-                disabledReason={isWholeExpression ? WHOLE_EXPRESSION : undefined}
+
                 onClick={() => {
                   targetTree.showAll();
                   mapper.add();
@@ -192,7 +196,7 @@ export function Mapper({ history, stepId, to, merge, children }: Props) {
             </>
           }
         >
-          {!root.children.length && !isWholeExpression && (
+          {!root.children.length && !root.expression && (
             <EmptyState icon={Waypoints} title="No target fields">
               Import a JSON Schema or an example, add fields by hand, or drag source fields onto
               Output.
@@ -222,7 +226,9 @@ export function Mapper({ history, stepId, to, merge, children }: Props) {
             )
           )}
           <MappingResult
-            {...{ to, merge, document }}
+            {...{ merge, document }}
+            title={offered.length ? "Result with suggestions" : "Result"}
+            to={offered.length ? writeMapping(connectAll(sources, root, offered)) : to}
             actions={<DocumentPager index={index} count={documents.length} />}
           />
         </div>

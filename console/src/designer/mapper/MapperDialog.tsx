@@ -1,9 +1,11 @@
 import { useState } from "react";
 import { Button, Checkbox, Dialog } from "@/ui";
+import { useSamples } from "../samples/SampleProvider";
 import { shapeOfSchema } from "../samples/shape";
 import { Mapper } from "./Mapper";
 import type { MapStep } from "./MapperLauncher";
 import { readMapping, updateMapping, withShape } from "./mapping";
+import type { Target } from "./mapping";
 import { useHistory } from "./useHistory";
 
 /** Edit a copy of a `map` step, and change the step only when the user applies the result. */
@@ -13,11 +15,14 @@ export default function MapperDialog({
   onChange,
   onClose,
 }: MapStep & { onClose: () => void }) {
-  const history = useHistory(() => {
-    const root = readMapping(step.to);
-    const shape = shapeOfSchema(next?.schema);
-    return shape.children.length ? withShape(root, shape) : root;
-  });
+  const stepId = String(step.id);
+  const { targets } = useSamples();
+  const history = useHistory(() =>
+    [targets.get(stepId), shapeOfSchema(next?.schema)].reduce<Target>(
+      (root, shape) => (shape?.children.length ? withShape(root, shape) : root),
+      readMapping(step.to),
+    ),
+  );
   const [merge, setMerge] = useState(step.merge === true);
   const [isConfirming, setConfirming] = useState(false);
   const to = updateMapping(step.to, history.value);
@@ -25,13 +30,14 @@ export default function MapperDialog({
   const isChanged = isMergeChanged || JSON.stringify(to) !== JSON.stringify(step.to);
   const close = () => (isChanged ? setConfirming(true) : onClose());
   const apply = () => {
+    targets.set(stepId, history.value);
     if (isMergeChanged) onChange([], { ...step, to, merge: merge || undefined });
     else if (isChanged) onChange(["to"], to);
     onClose();
   };
   return (
     <Dialog title={`Map data: ${String(step.label ?? step.id ?? "")}`} size="full" onClose={close}>
-      <Mapper history={history} stepId={String(step.id)} to={to} merge={merge}>
+      <Mapper history={history} stepId={stepId} to={to} merge={merge}>
         <Checkbox label="Keep unmapped input fields" checked={merge} onChange={setMerge} />
         <Button onClick={close}>Cancel</Button>
         <Button variant="primary" onClick={apply}>

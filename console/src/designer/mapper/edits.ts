@@ -4,7 +4,7 @@ import { findReferences, moveToScopes, pathKey, startsWith, writePath } from "..
 import type { Path } from "../expressions/paths";
 import { findField, listFields } from "../samples/shape";
 import type { Shape } from "../samples/shape";
-import { forEach, isMapped, newTarget, writeExpression } from "./mapping";
+import { forEach, hasWholeValue, isMapped, newTarget, writeExpression } from "./mapping";
 import type { Target } from "./mapping";
 
 export interface Link {
@@ -39,6 +39,7 @@ export function addField(root: Target, parent: Path, field: Target): [Target, Pa
   const tree = updateField(root, parent, (each) => ({
     ...each,
     type: "object",
+    expression: hasWholeValue(each) ? "" : each.expression,
     children: [...each.children, { ...field, name }],
   }));
   return [tree, [...parent, name]];
@@ -157,7 +158,11 @@ export function connect(sources: Shape, original: Target, link: Link): Target {
 /** Add a copy of a source field, with its children, to a target object. */
 export function copyField(sources: Shape, root: Target, link: Link): [Target, Path] {
   const { name, type, isList, children } = findField(sources, link.source)!;
-  const [added, target] = addField(root, link.target, newTarget(name || "document", { isList }));
+  const [added, target] = addField(
+    root,
+    link.target,
+    newTarget(link.source.length ? name : "document", { isList }),
+  );
   const leaf = () => connect(sources, added, { source: link.source, target });
   const tree = children.reduce<Target>(
     (each, child) => copyField(sources, each, { source: [...link.source, child.name], target })[0],

@@ -72,7 +72,12 @@ export function readMapping(to: unknown): Target {
 }
 
 export function isMapped(field: Target): boolean {
-  return field.children.some(isMapped) || (!field.children.length && !!field.expression.trim());
+  return field.children.some(isMapped) || hasWholeValue(field);
+}
+
+/** Return whether one expression produces the field's whole value. */
+export function hasWholeValue(field: Target): boolean {
+  return !field.children.length && !!field.expression.trim();
 }
 
 /** Return the expression that evaluates `inner` for each value of `source`. */
@@ -145,7 +150,7 @@ export function withShape(field: Target, shape: Shape): Target {
   const { name, expression } = field;
   const { type, isRequired, description } = shape;
   // Children would turn the expression for a whole value into their source.
-  if (isMapped(field) && !field.children.length) return { ...field, type, isRequired, description };
+  if (hasWholeValue(field)) return { ...field, type, isRequired, description };
   const known = new Map(field.children.map((child) => [child.name, child]));
   const described = shape.children.map((child) =>
     withShape(known.get(child.name) ?? newTarget(child.name), child),

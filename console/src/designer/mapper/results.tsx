@@ -13,13 +13,20 @@ interface ValueProps {
   /** The field's own expression, and the one that evaluates it against the document. */
   expression: string;
   source: string;
+  /** Whether the result has one value for each item of a list. */
+  isPerItem: boolean;
   document: SampleDocument | undefined;
 }
 
-export function FieldValue({ expression, source, document }: ValueProps) {
+export function FieldValue({ expression, source, isPerItem, document }: ValueProps) {
   const result = useEvaluation({ source }, document);
   const isComputed = tokenize(expression).some(({ kind, text }) => kind !== "name" && text !== ".");
-  const value = result?.value === undefined ? result && <i>no value</i> : preview(result.value, 60);
+  const values = isPerItem && Array.isArray(result?.value) ? result.value : [result?.value];
+  const text = values
+    .slice(0, 8)
+    .map((each) => preview(each, 60))
+    .join(", ");
+  const value = result?.value === undefined ? result && <i>no value</i> : text;
   return (
     <>
       {result?.error ? (
@@ -35,13 +42,14 @@ export function FieldValue({ expression, source, document }: ValueProps) {
 }
 
 interface ResultProps {
+  title: string;
   to: unknown;
   merge: boolean;
   document: SampleDocument | undefined;
   actions: ReactNode;
 }
 
-export function MappingResult({ to, merge, document, actions }: ResultProps) {
+export function MappingResult({ title, to, merge, document, actions }: ResultProps) {
   const result = useEvaluation(to === undefined ? undefined : { to, merge }, document);
   let content;
   if (!document) content = <p className="muted">Add sample data to see the result as you map.</p>;
@@ -52,7 +60,7 @@ export function MappingResult({ to, merge, document, actions }: ResultProps) {
   return (
     <section className={styles.result} aria-label="Result">
       <div className="row spread">
-        <h3>Result</h3>
+        <h3>{title}</h3>
         {actions}
       </div>
       {content}

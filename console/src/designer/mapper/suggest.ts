@@ -78,7 +78,9 @@ function isConvertible({ type, example }: Shape, to: Shape): boolean {
 }
 
 function score(from: Leaf, to: Leaf): number {
-  if (from.lists > to.lists || !isConvertible(from.field, to.field)) return 0;
+  const isRelated =
+    from.spelling === to.spelling || from.words.some((word) => to.words.includes(word));
+  if (!isRelated || from.lists > to.lists || !isConvertible(from.field, to.field)) return 0;
   const name = Math.max(
     from.spelling === to.spelling ? 1 : 0.85 * overlap(from.words, to.words),
     // `customer.name` and `customer_name` are the same field.
@@ -142,9 +144,10 @@ export function drawLink(sources: Shape, root: Target, link: Link): [Target, Pat
       copyField(sources, tree, { source: [name], target: [] })[0];
     return [from.children.reduce(copy, clearField(root)), []];
   }
-  const isContainer = to.children.length > 0 || (isRoot && link.source.length > 0);
+  const isEmptyObject = to.type === "object" && !isMapped(to) && from.type !== "object";
+  const isContainer = to.children.length > 0 || isEmptyObject || (isRoot && link.source.length > 0);
   if (!isContainer) return [connect(sources, root, link), link.target];
-  if (from.isList && to.isList) {
+  if (from.isList && to.isList && to.children.length) {
     const iterating = connect(sources, root, link);
     return [connectAll(sources, iterating, suggestLinks(sources, iterating, link)), link.target];
   }

@@ -8,7 +8,7 @@ import { findField } from "../samples/shape";
 import type { Shape } from "../samples/shape";
 import { addField, clearField, findLinks, updateField, withFields } from "./edits";
 import type { Link } from "./edits";
-import { isMapped, newTarget, withShape } from "./mapping";
+import { hasWholeValue, isMapped, newTarget, withShape } from "./mapping";
 import type { Target } from "./mapping";
 import { nameOf } from "./rows";
 import { connectAll, drawLink, suggestLinks } from "./suggest";
@@ -53,6 +53,8 @@ export function useMapper(history: History, sample: Shape) {
   const [message, setMessage] = useState<Message>();
   const selected = chosen && findField(root, chosen) ? chosen : undefined;
   const suggestions = suggested?.root === root ? suggested.items : [];
+
+  const replacesOutput = hasWholeValue(root) ? ` The output is no longer ${root.expression}.` : "";
 
   function change(next: Target, path: Path | undefined, text = "", combined?: Target) {
     history.set(next);
@@ -111,11 +113,13 @@ export function useMapper(history: History, sample: Shape) {
       const isEmptyObject = field && !isMapped(field) && (field.type === "object" || field.isList);
       const parent = field?.children.length || isEmptyObject ? selected : selected?.slice(0, -1);
       const [next, path] = addField(root, parent ?? [], newTarget("field"));
-      change(next, path);
+      change(next, path, `Added a field.${replacesOutput}`);
       setAdded({ path, count: (added?.count ?? 0) + 1 });
     },
-    importShape: (shape: Shape) =>
-      change(withShape(root, shape), undefined, "Imported the fields."),
+    importShape(shape: Shape) {
+      const base = hasWholeValue(root) ? clearField(root) : root;
+      change(withShape(base, shape), undefined, `Imported the fields.${replacesOutput}`);
+    },
     suggest() {
       const items = suggestLinks(sources, root).map((link) => ({ ...link, isChosen: true }));
       const none = "No unmapped target field resembles a source field.";

@@ -1,6 +1,7 @@
 import { createContext, useContext, useMemo, useState } from "react";
 import type { ReactNode } from "react";
 import { shapeOfSamples } from "./shape";
+import type { Shape } from "./shape";
 
 export interface SampleDocument {
   value: unknown;
@@ -26,6 +27,8 @@ interface Samples extends Scope, Sample {
   /** The position of the document for which results are shown. */
   index: number;
   setIndex: (index: number) => void;
+  /** The target fields last applied in the mapper, by step ID. A step stores only mapped ones. */
+  targets: Map<string, Shape>;
 }
 
 export const NO_SAMPLE: Sample = { origin: "", documents: [] };
@@ -34,6 +37,7 @@ const SampleContext = createContext<Samples>({
   index: 0,
   setSample: () => {},
   setIndex: () => {},
+  targets: new Map(),
 });
 
 interface Props extends Scope {
@@ -47,14 +51,15 @@ export function SampleProvider(props: Props) {
   const { environment, process, stepInputs, initial = NO_SAMPLE, onChange, children } = props;
   const [sample, setStored] = useState(initial);
   const [index, setIndex] = useState(0);
+  const [targets] = useState(() => new Map<string, Shape>());
   const samples = useMemo(() => {
     const setSample = (next: Sample) => {
       setStored(next);
       setIndex(0);
       onChange?.(next);
     };
-    return { ...sample, environment, process, stepInputs, setSample, index, setIndex };
-  }, [sample, environment, process, stepInputs, index, onChange]);
+    return { ...sample, environment, process, stepInputs, setSample, index, setIndex, targets };
+  }, [sample, environment, process, stepInputs, index, targets, onChange]);
   return <SampleContext value={samples}>{children}</SampleContext>;
 }
 
@@ -70,6 +75,8 @@ export function useStepSample(step: string | undefined) {
   const documents = fromRun?.length ? fromRun : samples.documents;
   const shape = useMemo(() => shapeOfSamples(documents.map(({ value }) => value)), [documents]);
   const index = Math.max(0, Math.min(samples.index, documents.length - 1));
-  const origin = fromRun?.length ? "This step’s input in the last run" : samples.origin;
+  const origin = fromRun?.length
+    ? "This step’s input in the last run"
+    : `${samples.origin}. Run the draft to see what earlier steps make of it.`;
   return { documents, document: documents[index], index, shape, origin };
 }

@@ -1,0 +1,53 @@
+import { expect, test, vi } from "vitest";
+import type { FieldSchema } from "./components";
+import { changeKey, fits, fromText, modesOf } from "./editors";
+import { fieldsOf, unknownFields } from "./sections";
+
+test.each<[FieldSchema, unknown, string]>([
+  [{ type: "integer" }, 3, "number"],
+  [{ type: "integer" }, "three", "yaml"],
+  [{ "x-kind": "texts" }, "one", "list"],
+  [{ "x-kind": "template" }, "a ${b}", "template"],
+  [{ "x-kind": "template" }, { a: 1 }, "map"],
+  [{ "x-kind": "template" }, [1], "yaml"],
+  [{ anyOf: [{ enum: ["keep"] }, { type: "object", properties: {} }] }, { into: "a" }, "object"],
+  [{}, undefined, "yaml"],
+])("the schema %j shows %j in the %s editor", (schema, value, expected) => {
+  expect(modesOf(schema, value).find(({ editor }) => fits(editor, value))?.editor.is).toBe(
+    expected,
+  );
+});
+
+test("typed digits become a number only where that loses nothing", () => {
+  const typed = ["201", "007", "1.50", "12345678901234567890", ""];
+  expect(typed.map((text) => fromText(text, { "x-kind": "template" }))).toEqual([
+    201,
+    "007",
+    "1.50",
+    "12345678901234567890",
+    undefined,
+  ]);
+  expect(fromText("201", { type: "string" })).toBe("201");
+});
+
+test("a map is created with its first key and removed with its last", () => {
+  const onChange = vi.fn();
+  changeKey(undefined, "max", onChange)([], 3);
+  changeKey({ max: 3, cap: "1m" }, "cap", onChange)([], undefined);
+  changeKey({ max: 3 }, "max", onChange)([], undefined);
+  expect(onChange.mock.calls).toEqual([
+    [[], { max: 3 }],
+    [["cap"], undefined],
+    [[], undefined],
+  ]);
+});
+
+test("required fields come first, former names are kept, and unknown keys are shown", () => {
+  const schema: FieldSchema = {
+    properties: { delay: { "x-former-name": "pause" }, then: { "x-kind": "steps" }, until: {} },
+    required: ["until"],
+  };
+  const value = { pause: "1s", then: [], untl: "a" };
+  expect(fieldsOf(schema, value).map(({ key }) => key)).toEqual(["until", "pause"]);
+  expect(unknownFields(value, [schema]).map(({ key }) => key)).toEqual(["untl"]);
+});
