@@ -5,7 +5,103 @@ import { findLinks } from "../src/designer/mapper/edits";
 import { readMapping, withShape, writeMapping } from "../src/designer/mapper/mapping";
 import { drawLink } from "../src/designer/mapper/suggest";
 import { shapeOfSamples } from "../src/designer/samples/shape";
-import { expect, test } from "./fixtures";
+import { expect, expectAccessible, test, unique } from "./fixtures";
+
+const STEPS = `steps:
+  - id: order
+    type: map
+    to:
+      number: id # from the shop
+  - id: check
+    type: validate
+    schema:
+      required: [number, total, lines]
+      properties:
+        total: {type: number}
+        lines: {items: {required: [article], properties: {quantity: {type: number}}}}
+  - {id: send, type: http.request, connection: crm, path: /orders, method: POST}
+`;
+const ORDER = {
+  id: "A-1",
+  "grand total": "59.97",
+  shop: "Berlin",
+  items: [{ code: "X-1", qty: "3" }],
+};
+
+const draftTest = test.extend<{ draft: void }>({
+  draft: [
+    async ({ api, open, page }, use) => {
+      const process = unique("map");
+      const files = { [`processes/${process}.yaml`]: `molecule: 1\nprocess: ${process}\n${STEPS}` };
+      const { id } = await api("POST", "/drafts", { environment: "dev", process, files });
+      await open("designer", `/drafts/${id}`);
+      await use();
+      await page.close();
+      await api("DELETE", `/drafts/${id}`);
+    },
+    { auto: true },
+  ],
+});
+
+draftTest(
+  "maps a sample by suggestion, drag, click and keyboard, and edits a form",
+  async ({ page }) => {
+    const button = (name: string) => page.getByRole("button", { name, exact: true });
+    const tree = (side: string) => page.getByRole("tree", { name: `${side} fields` });
+    const field = (side: string, name: string) =>
+      tree(side).getByRole("treeitem", { name: new RegExp(`^${name}\\b`) });
+    const press = async (...keys: string[]) => {
+      for (const key of keys) await page.keyboard.press(key);
+    };
+    const yaml = page.getByRole("textbox", { name: "Process YAML" });
+
+    await page.locator('[data-step="order"]').click();
+    await button("Open data mapper").click();
+    const mapper = page.getByRole("dialog", { name: "Map data" });
+    await mapper.getByRole("button", { name: "Sample data" }).click();
+    await page
+      .getByRole("dialog", { name: "Sample data" })
+      .locator("input[type=file]")
+      .setInputFiles({
+        name: "order.json",
+        mimeType: "application/json",
+        buffer: Buffer.from(JSON.stringify(ORDER)),
+      });
+    await expect(field("Target", "number")).toContainText('"A-1"');
+    await expect(button("2 of 3 required fields unmapped")).toBeVisible();
+
+    await button("Suggest mappings").click();
+    await button("Accept 1 suggestion").click();
+    await field("Source", "code").dragTo(field("Target", "article"));
+    await field("Source", "grand total").click();
+    await field("Target", "total").click();
+    await button("Add field").click();
+    await page.keyboard.type("origin");
+    await tree("Source").focus();
+    await press("End", "Enter", "End", "Enter");
+    await expect(mapper).toContainText("3 of 3 required fields mapped");
+    await expect(page.getByLabel("Mapped document")).toContainText('"origin": "Berlin"');
+    expect(JSON.parse(await page.getByLabel("Mapped document").innerText())).toEqual({
+      number: "A-1",
+      total: 59.97,
+      lines: [{ article: "X-1", quantity: 3 }],
+      origin: "Berlin",
+    });
+    await expectAccessible(page);
+    await button("Apply mapping").click();
+    await expect(yaml).toContainText("number: id # from the shop");
+    await expect(yaml).toContainText("total: $number(`grand total`)");
+    await expect(yaml).toContainText('items.{"quantity": $number(qty), "article": code}');
+
+    await page.locator('[data-step="send"]').click();
+    const settings = page.getByRole("region", { name: "Settings" });
+    await settings.getByRole("textbox", { name: "Path", exact: true }).clear();
+    await page.keyboard.type("/orders/${$lowercase('A-2')}");
+    await expect(settings).toContainText('"/orders/a-2"');
+    await expect(yaml).toContainText(`path: "/orders/\${$lowercase('A-2')}", method: POST}`);
+    await expectAccessible(page);
+  },
+);
 
 test("every component yields a form, with YAML only for free-form fields", async ({ api }) => {
   const catalog: Catalog = await api("GET", "/components");

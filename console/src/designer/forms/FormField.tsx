@@ -1,4 +1,4 @@
-import { useContext, useId, useState } from "react";
+import { useContext, useId, useRef, useState } from "react";
 import { valueAt } from "@/process/document";
 import { ListControl, MapControl, ObjectControl } from "./collections";
 import { FormContext } from "./context";
@@ -17,6 +17,8 @@ import {
   TextControl,
   YamlControl,
 } from "./scalars";
+
+const TEXT_EDITORS: Editor["is"][] = ["text", "expression", "template", "code", "picker"];
 
 function Control({ editor, ...props }: ControlProps & { editor: Editor }) {
   switch (editor.is) {
@@ -73,8 +75,20 @@ export function FormField({ hideLabel, ...props }: ControlProps & { hideLabel?: 
     ) ?? modes.find((each) => fits(each.editor, value))!;
   const problems = useProblems(path, mode.editor, value);
   const hint = schema.description;
+  // Emptied text is removed only when the focus leaves, so that retyping keeps its place in the file.
+  const isEmptied = useRef(false);
+  function change(below: KeyPath, next: unknown) {
+    // Emptying the field must not switch to another editor while the user is typing.
+    if (modes.length > 1 && !chosen) setChosen({ label: mode.label, over: "" });
+    isEmptied.current = next === undefined && TEXT_EDITORS.includes(mode.editor.is);
+    props.onChange(below, isEmptied.current ? "" : next);
+  }
+  function removeIfEmptied() {
+    if (isEmptied.current && value === "") props.onChange([], undefined);
+    isEmptied.current = false;
+  }
   return (
-    <div className={styles.field} data-bare={hideLabel || undefined}>
+    <div className={styles.field} data-bare={hideLabel || undefined} onBlur={removeIfEmptied}>
       {!hideLabel && mode.editor.is !== "boolean" && (
         <span className={styles.label} aria-hidden>
           {label}
@@ -98,11 +112,7 @@ export function FormField({ hideLabel, ...props }: ControlProps & { hideLabel?: 
         key={mode.label}
         editor={mode.editor}
         value={fits(mode.editor, value) ? value : undefined}
-        onChange={(below, next) => {
-          // Emptying the field must not switch to another editor while the user is typing.
-          if (modes.length > 1 && !chosen) setChosen({ label: mode.label, over: "" });
-          props.onChange(below, next);
-        }}
+        onChange={change}
         describedBy={hint ? hintId : undefined}
         isInvalid={problems.length > 0}
       />

@@ -150,7 +150,7 @@ export function Mapper({ history, stepId, to, merge, children }: Props) {
         >
           {!document && (
             <EmptyState icon={FlaskConical} title="No sample data">
-              Add sample data from a file, a past execution or JSON to see the source’s fields.
+              Choose Sample data to load a file, a past execution or JSON. Its fields appear here.
             </EmptyState>
           )}
         </FieldTree>

@@ -77,6 +77,6 @@ export function useStepSample(step: string | undefined) {
   const index = Math.max(0, Math.min(samples.index, documents.length - 1));
   const origin = fromRun?.length
     ? "This step’s input in the last run"
-    : `${samples.origin}. Run the draft to see what earlier steps make of it.`;
+    : `${samples.origin}, as the process’s input. Run the draft to see what reaches this step.`;
   return { documents, document: documents[index], index, shape, origin };
 }

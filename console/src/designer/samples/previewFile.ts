@@ -27,7 +27,7 @@ export async function previewFile(file: File): Promise<Sample> {
   const [first] = rejected;
   const skipped = first
     ? [
-        `Skipped ${plural(rejected.length, "invalid record")}, first at ${first.position}: ${first.reason}`,
+        `Skipped ${plural(rejected.length, "invalid record")}, first at position ${first.position}: ${first.reason}`,
       ]
     : [];
   if (!records.length) throw new Error(`${name} contains no valid records. ${skipped.join()}`);

@@ -100,17 +100,15 @@ export function PasteJson({ onLoad, isOneValue }: Props & { isOneValue?: boolean
 }
 
 async function readInput(execution: string): Promise<Sample> {
-  const { outcome, documents } = await request("get", "/executions/{execution}/input", {
+  const { documents, hint, truncated } = await request("get", "/executions/{execution}/documents", {
     path: { execution },
   });
-  if (outcome === "too_large")
-    throw new Error("This input is over 4 MB. Choose another execution.");
-  if (!documents.length) throw new Error("This execution has no stored input. Choose another one.");
+  if (!documents.length)
+    throw new Error(hint || "This execution had no input. Choose another one.");
   return {
     origin: `Execution ${execution}`,
-    documents: documents
-      .slice(0, DOCUMENTS_MAX)
-      .map(({ value, properties }) => ({ value, properties })),
+    documents: documents.map(({ value, properties }) => ({ value, properties })),
+    warnings: truncated ? ["Long values were shortened."] : [],
   };
 }
 
@@ -121,7 +119,7 @@ export function ExecutionPicker({ onLoad }: Props) {
   const mayList = can({ permission: "execution.list", anywhere: true });
   const executions = useRead(
     "/executions",
-    { query: { process: isAll ? "" : process, limit: EXECUTIONS_SHOWN } },
+    { query: { process: isAll ? "" : process, sort: "-accepted", limit: EXECUTIONS_SHOWN } },
     // The list must not move while the user is choosing.
     { enabled: mayList, staleTime: "static", gcTime: 0, refetchInterval: false },
   );
