@@ -1,12 +1,13 @@
-import { useEffect, useMemo, useRef } from "react";
+import { useEffect, useMemo, useRef, useState } from "react";
 import type { KeyboardEvent, ReactNode, SyntheticEvent } from "react";
+import { flushSync } from "react-dom";
 import { parseProcess, TRIGGER } from "@/process/model";
 import type { Process, Step } from "@/process/model";
 import { Notice } from "@/ui";
 import type { Tone } from "@/ui";
 import { detailOf, runsOnce } from "./appearance";
 import styles from "./diagram.module.css";
-import { layOut } from "./layout";
+import { crop, layOut } from "./layout";
 import type { Layout } from "./layout";
 import { neighbour } from "./navigation";
 import { StepCard } from "./StepCard";
@@ -14,6 +15,8 @@ import { Viewport } from "./Viewport";
 
 const CARD_HEIGHT = 50;
 const ANNOTATED_CARD_HEIGHT = 66;
+/** With more steps, only those near the viewport are drawn, which keeps edits fast. */
+const STEPS_DRAWN_MAX = 40;
 
 /** What a run adds to a step's card. */
 export interface Annotation {
@@ -77,6 +80,8 @@ export function Diagram(props: Props) {
   );
   const height = hasFigures ? ANNOTATED_CARD_HEIGHT : CARD_HEIGHT;
   const layout = useMemo(() => layOut(process, height), [process, height]);
+  const isLong = process.steps.length > STEPS_DRAWN_MAX;
+  const [focused, setFocused] = useState<string>();
   const tabStop = selected && process.byPath.has(selected) ? selected : TRIGGER;
 
   useEffect(() => {
@@ -89,6 +94,7 @@ export function Diagram(props: Props) {
     const to = neighbour(layout, from, event.key);
     if (!to) return;
     event.preventDefault();
+    flushSync(() => setFocused(to));
     findCard(container.current, to)?.focus();
     onSelect?.(to);
   }
@@ -101,6 +107,41 @@ export function Diagram(props: Props) {
     problem: problems?.get(path)?.message,
     problemTone: problems?.get(path)?.tone,
   });
+  const draw = (shown: Layout) => (
+    <>
+      <Connections layout={shown} />
+      <StepCard
+        {...common(TRIGGER)}
+        {...shown.trigger}
+        isTrigger
+        title="Trigger"
+        type={String(process.trigger?.type ?? "manual")}
+        detail={detailOf(process.trigger ?? {})}
+      />
+      {shown.cards.map(({ step, x, y }) => {
+        const annotation = annotations.get(step);
+        const { owner, name } = step.list;
+        return (
+          <StepCard
+            key={step.path}
+            {...common(step.path)}
+            {...{ x, y, isDraggable }}
+            title={String(step.data.label || step.id || "Step without an ID")}
+            type={step.type}
+            detail={detailOf(step.data)}
+            position={owner && `In ${name} of ${owner.id}`}
+            isOnce={runsOnce(step.data)}
+            condition={step.data.when == null ? undefined : String(step.data.when)}
+            tone={annotation?.tone}
+            status={annotation?.status}
+            figures={annotation?.figures?.join(" · ")}
+            isDimmed={annotation?.dimmed}
+          />
+        );
+      })}
+      {overlay?.(shown)}
+    </>
+  );
   return (
     <div
       ref={container}
@@ -117,37 +158,7 @@ export function Diagram(props: Props) {
         axis={layout.trigger.x}
         onBackgroundClick={() => onSelect?.(undefined)}
       >
-        <Connections layout={layout} />
-        <StepCard
-          {...common(TRIGGER)}
-          {...layout.trigger}
-          isTrigger
-          title="Trigger"
-          type={String(process.trigger?.type ?? "manual")}
-          detail={detailOf(process.trigger ?? {})}
-        />
-        {layout.cards.map(({ step, x, y }) => {
-          const annotation = annotations.get(step);
-          const { owner, name } = step.list;
-          return (
-            <StepCard
-              key={step.path}
-              {...common(step.path)}
-              {...{ x, y, isDraggable }}
-              title={String(step.data.label || step.id || "Step without an ID")}
-              type={step.type}
-              detail={detailOf(step.data)}
-              position={owner && `In ${name} of ${owner.id}`}
-              isOnce={runsOnce(step.data)}
-              condition={step.data.when == null ? undefined : String(step.data.when)}
-              tone={annotation?.tone}
-              status={annotation?.status}
-              figures={annotation?.figures?.join(" · ")}
-              isDimmed={annotation?.dimmed}
-            />
-          );
-        })}
-        {overlay?.(layout)}
+        {(top, bottom) => draw(isLong ? crop(layout, top, bottom, [selected, focused]) : layout)}
       </Viewport>
     </div>
   );

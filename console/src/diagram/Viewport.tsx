@@ -1,6 +1,6 @@
 import { Scan, ZoomIn, ZoomOut } from "lucide-react";
 import { useEffect, useLayoutEffect, useRef, useState } from "react";
-import type { PointerEvent, ReactNode } from "react";
+import type { CSSProperties, PointerEvent, ReactNode } from "react";
 import { IconButton } from "@/ui";
 import styles from "./diagram.module.css";
 
@@ -8,7 +8,10 @@ const ZOOM_MIN = 0.2;
 const ZOOM_MAX = 1.6;
 const ZOOM_STEP = 1.2;
 /** The automatic zoom stops here and lets the diagram scroll, so that text stays readable. */
-const READABLE_ZOOM = 0.7;
+const READABLE_ZOOM = 0.75;
+
+/** Scrolling draws the content again each time it passes this many pixels. */
+const BAND = 400;
 
 function clamp(zoom: number, min = ZOOM_MIN, max = ZOOM_MAX): number {
   return Math.min(max, Math.max(min, zoom));
@@ -20,7 +23,8 @@ interface Props {
   /** The x to centre at first if the content is too wide. */
   axis: number;
   onBackgroundClick: () => void;
-  children: ReactNode;
+  /** Draws the content between two heights, which include a margin around what is visible. */
+  children: (top: number, bottom: number) => ReactNode;
 }
 
 /** Scroll, pan and zoom content of a known size. It fits the width until the user zooms. */
@@ -28,6 +32,7 @@ export function Viewport({ width, height, axis, onBackgroundClick, children }: P
   const scroller = useRef<HTMLDivElement>(null);
   const panned = useRef<number | null>(null);
   const [available, setAvailable] = useState(0);
+  const [band, setBand] = useState(0);
   const [chosenZoom, setChosenZoom] = useState<number>();
   const zoom = chosenZoom ?? (available ? clamp(available / width, READABLE_ZOOM, 1) : 1);
   const shownZoom = useRef<number>(undefined);
@@ -94,14 +99,18 @@ export function Viewport({ width, height, axis, onBackgroundClick, children }: P
       <div
         ref={scroller}
         className={styles.scroller}
+        onScroll={({ currentTarget }) => setBand(Math.floor(currentTarget.scrollTop / BAND))}
         onPointerDown={startPan}
         onPointerMove={pan}
         onPointerUp={endPan}
       >
         <div className={styles.ground}>
           <div style={{ width: Math.floor(width * zoom), height: Math.floor(height * zoom) }}>
-            <div className={styles.sheet} style={{ width, height, scale: String(zoom) }}>
-              {children}
+            <div
+              className={styles.sheet}
+              style={{ width, height, "--zoom": zoom } as CSSProperties}
+            >
+              {children(((band - 1) * BAND) / zoom, ((band + 2) * BAND + innerHeight) / zoom)}
             </div>
           </div>
         </div>

@@ -15,6 +15,8 @@ const FORK = 18;
 const CAPTION = 30;
 const FRAME_PADDING = 16;
 const MARGIN = 24;
+/** Leaves room for a control beside the rightmost card. */
+const SIDE_MARGIN = 40;
 const RADIUS = 10;
 const ENDINGS = new Set(["stop", "return", "raise"]);
 const FRAMED_LISTS = new Set(["steps", "body"]);
@@ -131,14 +133,10 @@ class LayoutBuilder {
     const paths = step.lists.filter(({ field }) => !SIDE_LISTS.has(field));
     const sides = step.lists.filter(({ field }) => SIDE_LISTS.has(field));
     const boxes = [paths.length ? this.block(card, paths) : card];
-    if (sides.length) {
+    for (const list of sides) {
       const main = { caption: step.type === "validate" ? "valid" : "", box: this.edge(0) };
-      const lanes = sides.map((list) => ({
-        caption: list.name,
-        box: this.close(this.sequence(list)),
-        isDashed: true,
-      }));
-      boxes.push(this.fork([main, ...lanes], "first"));
+      const side = { caption: list.name, box: this.close(this.sequence(list)), isDashed: true };
+      boxes.push(this.fork([main, side], "first"));
     }
     return stack(boxes);
   }
@@ -219,15 +217,26 @@ class LayoutBuilder {
   }
 }
 
+/** Return the part of a layout between two heights, and the cards with the paths in `kept`. */
+export function crop(layout: Layout, top: number, bottom: number, kept: unknown[]): Layout {
+  const isInside = ({ y }: Point) => top <= y && y <= bottom;
+  return {
+    ...layout,
+    cards: layout.cards.filter((card) => isInside(card) || kept.includes(card.step.path)),
+    slots: layout.slots.filter(isInside),
+    captions: layout.captions.filter(isInside),
+  };
+}
+
 export function layOut(process: Process, cardHeight: number): Layout {
   const builder = new LayoutBuilder(cardHeight);
   const body = builder.close(builder.sequence(process.root));
-  const x = MARGIN + Math.max(body.left, CARD_WIDTH / 2);
+  const x = SIDE_MARGIN + Math.max(body.left, CARD_WIDTH / 2);
   body.draw(x, MARGIN + cardHeight);
   return {
     ...builder.parts,
     trigger: { x, y: MARGIN },
-    width: x + Math.max(body.right, CARD_WIDTH / 2) + MARGIN,
+    width: x + Math.max(body.right, CARD_WIDTH / 2) + SIDE_MARGIN,
     height: body.height + cardHeight + 2 * MARGIN,
   };
 }

@@ -122,9 +122,10 @@ class Splicer {
 
   /** Rewrite a flow list as a block list, keeping the text of its items. */
   private unfold(item: Item, list: Collection, before: unknown[], after: unknown[]): void {
-    const lines = after.map((each) =>
-      before.includes(each) ? this.source.itemText(list, before.indexOf(each)) : printItem(each),
-    );
+    const lines = after.map((each) => {
+      const index = sourceOf(each) ? -1 : before.findIndex((old) => same(old, each));
+      return index < 0 ? printItem(each) : this.source.itemText(list, index);
+    });
     this.replaceInBlock(item, "", lines.join(""));
   }
 

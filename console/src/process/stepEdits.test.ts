@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { parseProcess } from "./model";
-import { insertStep, moveStep, pasteSteps, removeStep } from "./stepEdits";
+import { canMove, insertStep, movedKeyPath, moveStep, pasteSteps, removeStep } from "./stepEdits";
 
 const TEXT = `steps:
   # Explains a.
@@ -43,6 +43,22 @@ test("moves a step with its comments into a flow list", () => {
       - id: a  # first
         type: http.request
 `);
+});
+
+test("predicts where a moved step is", () => {
+  const lists = [root, ...[...byPath.values()].flatMap((each) => each.lists)];
+  for (const slot of lists.flatMap((list) =>
+    [0, list.steps.length].map((index) => ({ list, index })),
+  )) {
+    for (const moved of [step("a/ask"), step("b"), step("d/f")].filter((each) =>
+      canMove(each, slot),
+    )) {
+      const result = parseProcess(moveStep(TEXT, moved, slot)).steps.find(
+        ({ id }) => id === moved.id,
+      );
+      expect(result?.keyPath).toEqual(movedKeyPath(moved, slot));
+    }
+  }
 });
 
 test("does not move a block into itself", () => {

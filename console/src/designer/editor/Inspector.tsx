@@ -6,6 +6,7 @@ import { startsWith, TRIGGER } from "@/process/model";
 import type { Step } from "@/process/model";
 import { Button, IconButton } from "@/ui";
 import type { Catalog } from "../forms/components";
+import { Prose } from "../forms/Hint";
 import { findComponent } from "../forms/sections";
 import { StepForm } from "../forms/StepForm";
 import { remove } from "./actions";
@@ -96,9 +97,11 @@ export function Inspector(props: Props) {
       </header>
       <div key={keyPath.join()} className={styles.settings} tabIndex={isLocked ? 0 : undefined}>
         <p className="muted">
-          {kind === "process"
-            ? "Select the trigger or a step to see its settings."
-            : component?.summary.replaceAll("`", "")}
+          {kind === "process" ? (
+            "Select the trigger or a step to see its settings."
+          ) : (
+            <Prose text={component?.summary ?? ""} />
+          )}
         </p>
         <fieldset disabled={isLocked} className="stack">
           {component?.named_paths && !hasPathSettings(component) && (

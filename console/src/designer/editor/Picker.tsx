@@ -12,6 +12,7 @@ import {
 } from "react-aria-components";
 import { Badge, Dialog } from "@/ui";
 import type { Tone } from "@/ui";
+import { Prose } from "../forms/Hint";
 import styles from "./menus.module.css";
 
 export interface Choice {
@@ -66,42 +67,45 @@ export function Picker({ title, placeholder, choices, onClose }: Props) {
         <TextField className="field" aria-label="Search" autoFocus>
           <Input placeholder={placeholder} />
         </TextField>
-        <Menu
-          className={styles.choices}
-          aria-label={title}
-          escapeKeyBehavior="none"
-          renderEmptyState={() => <p className="empty muted">Nothing matches. Try another word.</p>}
-        >
-          {groups.map(([group, members]) => (
-            <MenuSection key={group} id={group}>
-              <Header>{group}</Header>
-              {members.map(({ name, description, icon: Icon, tone, note, choose }) => (
-                <MenuItem
-                  key={name}
-                  id={`${group}/${name}`}
-                  textValue={name}
-                  onAction={() => {
-                    onClose();
-                    choose();
-                  }}
-                >
-                  <span className={styles.icon} data-tone={tone}>
-                    <Icon size={16} aria-hidden />
-                  </span>
-                  <span className={styles.choice}>
-                    <Text slot="label">{name}</Text>
-                    {description && (
-                      <Text slot="description" elementType="small">
-                        {description.replaceAll("`", "")}
-                      </Text>
-                    )}
-                  </span>
-                  {note && <Badge tone="warning">{note}</Badge>}
-                </MenuItem>
-              ))}
-            </MenuSection>
-          ))}
-        </Menu>
+        <div className={styles.choices} tabIndex={0}>
+          <Menu
+            aria-label={title}
+            escapeKeyBehavior="none"
+            renderEmptyState={() => (
+              <p className="empty muted">Nothing matches. Try another word.</p>
+            )}
+          >
+            {groups.map(([group, members]) => (
+              <MenuSection key={group} id={group}>
+                <Header>{group}</Header>
+                {members.map(({ name, description, icon: Icon, tone, note, choose }) => (
+                  <MenuItem
+                    key={name}
+                    id={`${group}/${name}`}
+                    textValue={name}
+                    onAction={() => {
+                      onClose();
+                      choose();
+                    }}
+                  >
+                    <span className={styles.icon} data-tone={tone}>
+                      <Icon size={16} aria-hidden />
+                    </span>
+                    <span className={styles.choice}>
+                      <Text slot="label">{name}</Text>
+                      {description && (
+                        <Text slot="description" elementType="small">
+                          <Prose text={description} />
+                        </Text>
+                      )}
+                    </span>
+                    {note && <Badge tone="warning">{note}</Badge>}
+                  </MenuItem>
+                ))}
+              </MenuSection>
+            ))}
+          </Menu>
+        </div>
       </Autocomplete>
     </Dialog>
   );

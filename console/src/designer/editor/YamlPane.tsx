@@ -12,6 +12,7 @@ import { rangeOf } from "@/process/model";
 import { completeAt } from "./completion";
 import type { Vocabulary } from "./completion";
 import styles from "./editor.module.css";
+import { hangingIndent } from "./hangingIndent";
 import type { LintResult } from "./problems";
 import type { EditorStore, Snapshot } from "./store";
 import { yamlTheme } from "./yamlTheme";
@@ -44,6 +45,7 @@ export function yamlExtensions(): Extension {
     EditorView.clipboardInputFilter.of((text) => text.replaceAll("\r\n", "\n")),
     tooltips({ position: "fixed" }),
     lineNumbers(),
+    hangingIndent,
     yaml(),
     yamlTheme,
     selectedLines,

@@ -52,6 +52,8 @@ export class EditorStore {
   private encode: (text: string) => string;
   /** Files that were reported but that the owner has not yet passed back. */
   private reported: string[] = [];
+  /** The last field that a form cleared, with the text before and after that. */
+  private cleared?: { field: string; before: string; after: string };
   private readonly listeners = new Set<() => void>();
   private owner?: { onChange: (file: string) => void; onSelect?: (path?: string) => void };
 
@@ -143,8 +145,15 @@ export class EditorStore {
 
   /** Set a field from a form. Changes in quick succession are undone together, as typing is. */
   setField(keyPath: KeyPath, value: unknown): void {
-    const text = this.attempt((before) => setValue(before, keyPath, value));
+    const [field, current] = [JSON.stringify(keyPath), this.snapshot.text];
+    // A field that is cleared and typed again returns to its old place, with its comment.
+    const isRetyped = this.cleared?.field === field && this.cleared.after === current;
+    const text = this.attempt(() =>
+      setValue(isRetyped ? this.cleared!.before : current, keyPath, value),
+    );
     if (text === undefined) return;
+    const isCleared = value === undefined && typeof keyPath.at(-1) === "string";
+    this.cleared = isCleared ? { field, before: current, after: text } : undefined;
     // A changed ID changes the path, so the selection follows the step's position.
     const { process, selected: previous } = this.snapshot;
     const step = process.byPath.get(previous ?? "");
