@@ -40,8 +40,18 @@ def missing(released: Surface, current: Surface) -> list[str]:
             if kept is None:
                 lost.append(f"{category}: {item}")
             else:
+                kept = {*kept, *_objects_with_a_named_schema(kept, current)}
                 lost += [f"{category}: {item}: {name}" for name in details if name not in kept]
     return lost
+
+
+def _objects_with_a_named_schema(details: list[str], current: Surface) -> list[str]:
+    """Return `FIELD <object>` for each field that refers to the schema of an object."""
+    references = (detail.partition(" -> ") for detail in details)
+    schemas = current.get("API schema", {})
+    return [
+        f"{field} <object>" for field, _, name in references if "<object>" in schemas.get(name, ())
+    ]
 
 
 def to_json(surface: Surface) -> str:

@@ -25,6 +25,7 @@ SAMPLES: dict[str, Any] = {
     "submissions": [],
     "priority": 0,
     "expires": "",
+    "base64": "",
 }
 """Values for the body fields that a route inspects before it calls the node."""
 
