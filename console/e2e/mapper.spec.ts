@@ -24,8 +24,8 @@ const STEPS = `steps:
 const ORDER = {
   id: "A-1",
   "grand total": "59.97",
-  shop: "Berlin",
   items: [{ code: "X-1", qty: "3" }],
+shop: "Berlin",
 };
 
 const draftTest = test.extend<{ draft: void }>({
@@ -128,7 +128,7 @@ test("the runtime evaluates what the mapper writes for odd names and nested list
   const odd = { "first name": 1, "a.b": 2, "x`y": 3, größe: 4, and: 5, 'q"\\': 6, $ref: 7, "": 8 };
   const document = {
     ...odd,
-    "the lines": [{ ...odd, "a`b": [{ "c d": [1] }] }],
+    "the lines": [{ ...odd, "a b": [{ "c`d": [1] }] }],
     one: { "n[]": 9 },
   };
   const sources = shapeOfSamples([document]);
@@ -140,7 +140,7 @@ test("the runtime evaluates what the mapper writes for odd names and nested list
   expect(findLinks(readMapping(writeMapping(copy)))).toEqual(findLinks(copy));
 
   const links = [
-    { source: ["the lines", "a`b", "c d"], target: ["rows", "cells", "inner"] },
+    { source: ["the lines", "a b", "c`d"], target: ["rows", "cells", "inner"] },
     { source: ["the lines", "a.b"], target: ["rows", "cells", "middle"] },
     { source: ["x`y"], target: ["rows", "cells", "outer"] },
   ];
