@@ -108,7 +108,7 @@ function RetryGroup({ group, earlier }: { group: Group; earlier: Bulk | undefine
       {earlier && (
         <Notice tone="warning" title="This cause was retried before">
           <p>
-            {earlier.actor} retried {plural(earlier.done ?? 0, "execution")}{" "}
+            {earlier.actor} retried {earlier.done} of {plural(earlier.items, "execution")}{" "}
             <Time ms={earlier.begun_at_ms} />. Only later failures are selected, so that nothing
             runs twice by mistake.
           </p>

@@ -5,7 +5,7 @@ import { ActionButton } from "@/ui";
 
 const RELEASE_RISKS: Partial<Record<Execution["state"], string>> = {
   QUARANTINED: "Its crash count is reset. If the cause remains, it will crash workers again.",
-  HELD: "It may continue on any node, without files that exist only on its previous one.",
+  HELD: "It no longer waits for its lost node, and may continue on any other.",
   COMPENSATION_FAILED: "The undo that failed runs again, so fix its cause first.",
 };
 

@@ -52,8 +52,7 @@ export function Attempts({ attempts }: { attempts: Attempt[] }) {
               </small>
               {hasMoved && (
                 <p className={styles.failover}>
-                  Failover: {next.node} continued from the last checkpoint{" "}
-                  {formatDuration(next.started_at_ms - attempt.ended_at_ms)} later.
+                  Failover: {next.node} took over from {attempt.node}.
                 </p>
               )}
             </li>

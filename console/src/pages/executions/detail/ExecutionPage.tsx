@@ -1,14 +1,14 @@
-import { useParams } from "wouter";
+import { Link, useParams } from "wouter";
 import { useRead } from "@/api/queries";
 import { useCan } from "@/app/session";
 import { DeadLetterTable } from "@/pages/failures/DeadLetterTable";
 import { InDoubtEffects } from "@/pages/failures/InDoubtEffects";
 import { Badge, Card, Facts, Loaded, Page, StateBadge, Tabs, Time, useUrlState } from "@/ui";
 import { formatCount } from "@/ui/format";
-import { ProcessLink } from "@/ui/ProcessLink";
 import { Duration, ExecutionLink, Guarded } from "../cells";
 import { businessKeys, needs } from "../execution";
 import type { Execution } from "../execution";
+import { processHref } from "../links";
 import { Children } from "./Children";
 import { ExecutionActions } from "./ExecutionActions";
 import { Explanation } from "./Explanation";
@@ -26,7 +26,12 @@ export default function ExecutionPage() {
       title={execution?.process ?? "Execution"}
       parent={{ label: "Executions", href: "/executions" }}
       status={execution && <StateBadge state={execution.state} />}
-      description={<span className="mono">{id}</span>}
+      description={
+        <>
+          <span className="mono">{id}</span>
+          {execution && ` in ${execution.environment}`}
+        </>
+      }
       actions={execution && <ExecutionActions execution={execution} />}
     >
       <Loaded query={query}>{(loaded) => <Details execution={loaded} />}</Loaded>
@@ -85,7 +90,7 @@ function Summary({ execution }: { execution: Execution }) {
   return (
     <Facts
       items={{
-        Process: <ProcessLink {...execution} />,
+        Process: <Link href={processHref(execution)}>{execution.process}</Link>,
         Version: <code title={execution.version}>{execution.version.slice(0, 12)}</code>,
         Accepted: <Time ms={execution.accepted_at_ms} exact />,
         Duration: <Duration execution={execution} />,

@@ -29,7 +29,7 @@ function headline(execution: Execution): [string, "info" | "warning" | "danger"]
     case "QUARANTINED":
       return ["Quarantined, because it keeps crashing workers", "warning"];
     case "HELD":
-      return ["Held, so that it does not continue on another node by itself", "warning"];
+      return [execution.held_for ? `Held until ${execution.held_for} is back` : "Held", "warning"];
     case "COMPENSATION_FAILED":
       return ["An earlier step could not be undone", "danger"];
     case "FAILED":
@@ -39,7 +39,7 @@ function headline(execution: Execution): [string, "info" | "warning" | "danger"]
     case "COMPLETED":
       return execution.dead_letters
         ? [`Completed with ${plural(execution.dead_letters, "dead letter")}`, "warning"]
-        : ["Completed after moving to another node", "info"];
+        : ["Completed after a failover", "info"];
   }
 }
 
@@ -113,6 +113,7 @@ function AnswerText({ answer }: { answer: Answer }) {
   const text = answer.text
     .replace(COMMAND, "")
     .replace(/^waiting: |; failover report \S+$/g, "")
+    .replace(/ \((fencing token|life) \w+\)/g, "")
     .replace(INSTANT, (instant) => formatInstant(Date.parse(instant) || 0));
   const subject = ["here", "moved"].includes(answer.question) && /^(is|was|moved) /.test(text);
   return (

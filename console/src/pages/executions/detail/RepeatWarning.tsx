@@ -11,7 +11,10 @@ export function RepeatWarning({ execution }: { execution: Execution }) {
     .map(({ step }) => step);
   if (!repeated.length) return null;
   return (
-    <Notice tone="danger" title={`A retry runs ${formatList(repeated)} again`}>
+    <Notice
+      tone="danger"
+      title={`A retry repeats ${repeated.length > 1 ? "steps" : "step"} ${formatList(repeated)}`}
+    >
       A step marked once is protected within one execution, but a retry is a new execution. Retry
       only if repeating the request does no harm.
       {execution.dead_letters > 0 &&

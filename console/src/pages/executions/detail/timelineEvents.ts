@@ -43,6 +43,16 @@ const FACT_NAMES: Record<string, string> = {
   alone: "dedicated worker",
   sequence: "number",
 };
+const REASONS = new Map([
+  ["hint", "started at once on the accepting node"],
+  ["least_loaded", "the node had the lowest load"],
+  ["returned", "continues an earlier attempt"],
+  ["lease_expired", "the node stopped responding"],
+  ["node_dead", "the node died"],
+  ["higher_incarnation", "the node restarted"],
+  ["at_once", "the connection is at its concurrency limit"],
+  ["breaker", "the circuit breaker is open"],
+]);
 const HIDDEN_FACTS = ["execution", "effect", "hint", "class", "at_ms", "charged"];
 const CODE_FACTS = ["reason", "how", "answer", "state"];
 
@@ -51,6 +61,8 @@ function words(code: string): string {
 }
 
 function describeFact(name: string, value: unknown): string {
+  const reason = name === "reason" && REASONS.get(String(value));
+  if (reason) return reason;
   if (name === "until_ms") return `until ${formatInstant(Number(value))}`;
   if (name === "after_ms") return `after ${formatDuration(Number(value))}`;
   const values = [value].flat().map((each) => {
