@@ -18,7 +18,7 @@ export interface Outcome {
 interface Job {
   subject: Subject;
   document: SampleDocument;
-  environment?: string;
+  scope: Pick<Schema<"EvaluateBody">, "environment" | "files">;
   signal: AbortSignal;
   resolve: (outcome: Outcome) => void;
   reject: (error: unknown) => void;
@@ -44,11 +44,11 @@ function toOutcome({ outcome, value, error }: Schema<"Evaluation">): Outcome {
 
 async function send(jobs: Job[], mapJob: Job | undefined): Promise<void> {
   const all = mapJob ? [...jobs, mapJob] : jobs;
-  const { document, environment } = all[0]!;
+  const { document, scope } = all[0]!;
   try {
     const { results, map } = await request("post", "/expressions/evaluate", {
       body: {
-        environment,
+        ...scope,
         document: document.value,
         variables: { properties: document.properties },
         expressions: jobs.map(({ subject }) => subject as Schema<"ExpressionBody">),
@@ -67,10 +67,8 @@ function flush(): void {
   let jobs = waiting.filter(({ signal }) => !signal.aborted);
   waiting = [];
   while (jobs.length) {
-    const { document, environment } = jobs[0]!;
-    const alike = jobs.filter(
-      (job) => job.document === document && job.environment === environment,
-    );
+    const { document } = jobs[0]!;
+    const alike = jobs.filter((job) => job.document === document);
     const expressions = alike.filter(({ subject }) => "source" in subject).slice(0, BATCH_MAX);
     const map = alike.find(({ subject }) => "to" in subject);
     void send(expressions, map);
@@ -83,17 +81,19 @@ export function useEvaluation(
   subject: Subject | undefined,
   document: SampleDocument | undefined,
 ): Outcome | undefined {
-  const { environment } = useSamples();
+  const { environment, files = {} } = useSamples();
+  const functions = Object.entries(files).filter(([path]) => path.startsWith("functions/"));
+  const scope = { environment, files: Object.fromEntries(functions) };
   const isAllowed = useCan()({ permission: "process.design", environment, anywhere: true });
   const { data, error } = useQuery({
-    queryKey: ["evaluation", environment, document && idOf(document), JSON.stringify(subject)],
+    queryKey: ["evaluation", scope, document && idOf(document), JSON.stringify(subject)],
     // Typing on aborts the previous query, which is then never sent.
     queryFn: ({ signal }) =>
       new Promise<Outcome>((resolve, reject) => {
         waiting.push({
           subject: subject!,
           document: document!,
-          environment,
+          scope,
           signal,
           resolve,
           reject,

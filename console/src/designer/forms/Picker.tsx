@@ -4,6 +4,7 @@ import { Button, ComboBox, Input, ListBox, ListBoxItem, Popover } from "react-ar
 import { useRead } from "@/api/queries";
 import { useCan } from "@/app/session";
 import { parseYaml, valueAt } from "@/process/document";
+import { useSamples } from "../samples/SampleProvider";
 import { FormContext } from "./context";
 import type { ControlProps } from "./context";
 import styles from "./forms.module.css";
@@ -24,6 +25,7 @@ function namesInFiles(files: Record<string, string>, of: Resource, connector?: s
 /** Return the names that the environment has, as far as the user may list them. */
 function useNames(of: Resource, connector?: string | null): string[] {
   const { environment = "" } = useContext(FormContext);
+  const own = useSamples().files;
   const can = useCan();
   const may = (permission: string) => !!environment && can({ permission, environment });
   const exists = useRead("/environments").data?.items.some((e) => e.environment === environment);
@@ -47,8 +49,11 @@ function useNames(of: Resource, connector?: string | null): string[] {
   ).data?.items;
   if (of === "process") return processes?.map((item) => item.process) ?? [];
   if (of === "credential") return credentials?.map((item) => item.credential) ?? [];
-  if (readsFiles) return namesInFiles(files ?? {}, of, connector);
-  return of === "connection" ? (connections?.map((item) => item.connection) ?? []) : [];
+  const listed = of === "connection" && !readsFiles ? (connections ?? []) : [];
+  return [
+    ...namesInFiles({ ...files, ...own }, of, connector),
+    ...listed.map((item) => item.connection),
+  ];
 }
 
 /** Choose a resource of the environment, or type the name of one that does not exist yet. */

@@ -2,12 +2,13 @@ import { FileInput, FlaskConical, Plus, Waypoints } from "lucide-react";
 import { useState } from "react";
 import type { KeyboardEvent, ReactNode } from "react";
 import { Button, Dialog, EmptyState } from "@/ui";
+import { formatCount } from "@/ui/format";
 import { pathKey } from "../expressions/paths";
 import type { Path } from "../expressions/paths";
 import { DocumentPager } from "../samples/DocumentPager";
 import { SamplePanel } from "../samples/SamplePanel";
 import { useStepSample } from "../samples/SampleProvider";
-import { findField, preview, shapeOfSamples } from "../samples/shape";
+import { FIELDS_MAX, findField, listFields, preview, shapeOfSamples } from "../samples/shape";
 import { checkRequired, expressionAt, listsAround } from "./edits";
 import { FieldTree, useTree } from "./FieldTree";
 import { Lines } from "./Lines";
@@ -70,6 +71,12 @@ export function Mapper({ history, stepId, to, merge, children }: Props) {
     ...current.map((link) => ({ ...link, kind: "selected" as const })),
   ];
 
+  function selectTarget(path: Path) {
+    mapper.select(path);
+    // Moving the source's cursor scrolls the other end of the line into view.
+    const link = links.find(({ target }) => pathKey(target) === pathKey(path));
+    if (link && !pending) setCursor(link.source);
+  }
   function activateSource(path: Path, isKeyboard: boolean) {
     setCursor(path);
     mapper.setPending(pending && pathKey(pending) === pathKey(path) ? undefined : path);
@@ -77,7 +84,7 @@ export function Mapper({ history, stepId, to, merge, children }: Props) {
   }
   function activateTarget(target: Path, isKeyboard: boolean) {
     if (pending) mapper.draw({ source: pending, target });
-    else mapper.select(target);
+    else selectTarget(target);
     if (isKeyboard && pending) focusIn(left, '[role="tree"]');
     else if (isKeyboard)
       focusIn(right?.closest('[role="dialog"]'), '[data-expression] [role="textbox"]');
@@ -148,6 +155,12 @@ export function Mapper({ history, stepId, to, merge, children }: Props) {
             </Button>
           }
         >
+          {listFields(shape).length > FIELDS_MAX && (
+            <p className={styles.note}>
+              Only the first {formatCount(FIELDS_MAX)} fields are shown. Type others in an
+              expression.
+            </p>
+          )}
           {!document && (
             <EmptyState icon={FlaskConical} title="No sample data">
               Choose Sample data to load a file, a past execution or JSON. Its fields appear here.
@@ -159,7 +172,7 @@ export function Mapper({ history, stepId, to, merge, children }: Props) {
           source={{ rows: sourceTree.rows, scroller: left }}
           target={{ rows: targetTree.rows, scroller: right }}
           dragged={drag.dragged}
-          onSelect={mapper.select}
+          onSelect={selectTarget}
         />
         <FieldTree
           side="target"
@@ -169,7 +182,7 @@ export function Mapper({ history, stepId, to, merge, children }: Props) {
           linked={keysOf(links.map(({ target }) => target))}
           highlighted={keysOf([selected])}
           detail={targetDetail}
-          onSelect={mapper.select}
+          onSelect={selectTarget}
           onActivate={activateTarget}
           onDelete={mapper.disconnect}
           actions={

@@ -127,7 +127,7 @@ export function TargetEditor(props: Props) {
           <Checkbox label="List" checked={field.isList} onChange={(isList) => update({ isList })} />
         </div>
       )}
-      <div className="field" data-expression>
+      <div key={pathKey(path)} className="field" data-expression>
         <label aria-hidden>{label}</label>
         <ExpressionInput
           attributes={{ "aria-label": label }}

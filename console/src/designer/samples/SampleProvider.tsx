@@ -18,6 +18,8 @@ export interface Sample {
 interface Scope {
   environment?: string;
   process?: string;
+  /** The draft's files by path, which may add functions, connections and tables. */
+  files?: Readonly<Record<string, string>>;
   /** The documents that reached each step in the last run, by step ID. */
   stepInputs?: Readonly<Record<string, readonly SampleDocument[]>>;
 }
@@ -48,7 +50,15 @@ interface Props extends Scope {
 
 /** Hold the sample documents against which the forms and the mapper evaluate expressions. */
 export function SampleProvider(props: Props) {
-  const { environment, process, stepInputs, initial = NO_SAMPLE, onChange, children } = props;
+  const {
+    environment,
+    process,
+    files,
+    stepInputs,
+    initial = NO_SAMPLE,
+    onChange,
+    children,
+  } = props;
   const [sample, setStored] = useState(initial);
   const [index, setIndex] = useState(0);
   const [targets] = useState(() => new Map<string, Shape>());
@@ -58,8 +68,18 @@ export function SampleProvider(props: Props) {
       setIndex(0);
       onChange?.(next);
     };
-    return { ...sample, environment, process, stepInputs, setSample, index, setIndex, targets };
-  }, [sample, environment, process, stepInputs, index, targets, onChange]);
+    return {
+      ...sample,
+      environment,
+      process,
+      files,
+      stepInputs,
+      setSample,
+      index,
+      setIndex,
+      targets,
+    };
+  }, [sample, environment, process, files, stepInputs, index, targets, onChange]);
   return <SampleContext value={samples}>{children}</SampleContext>;
 }
 
