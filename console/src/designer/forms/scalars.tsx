@@ -142,7 +142,7 @@ export function ExpressionControl(props: ControlProps & { isTemplate: boolean })
         fields={readsInput ? shape : undefined}
         placeholder={asText(schema.default) || (isTemplate ? "Text, or ${field}" : "Expression")}
       />
-      {readsInput && isComputed && (
+      {readsInput && isComputed && !props.isInvalid && (
         <LiveResult source={text} isTemplate={isTemplate} document={document} />
       )}
     </>

@@ -24,7 +24,7 @@ export interface Section {
   fields: FormField[];
 }
 
-const OPTIONAL_FIELDS_SHOWN = 4;
+const OPTIONAL_FIELDS_SHOWN = 5;
 const COMMON_SECTIONS = {
   "Condition and output": ["when", "when_empty", "output"],
   "Error handling": ["timeout", "retry", "on_error"],
