@@ -1,7 +1,7 @@
 import { useEffect, useMemo, useRef, useState } from "react";
 import type { KeyboardEvent, ReactNode, SyntheticEvent } from "react";
 import { flushSync } from "react-dom";
-import { parseProcess, TRIGGER } from "@/process/model";
+import { isLong, parseProcess, TRIGGER } from "@/process/model";
 import type { Process, Step } from "@/process/model";
 import { Notice } from "@/ui";
 import type { Tone } from "@/ui";
@@ -15,8 +15,7 @@ import { Viewport } from "./Viewport";
 
 const CARD_HEIGHT = 50;
 const ANNOTATED_CARD_HEIGHT = 66;
-/** With more steps, only those near the viewport are drawn, which keeps edits fast. */
-const STEPS_DRAWN_MAX = 40;
+
 
 /** What a run adds to a step's card. */
 export interface Annotation {
@@ -80,7 +79,7 @@ export function Diagram(props: Props) {
   );
   const height = hasFigures ? ANNOTATED_CARD_HEIGHT : CARD_HEIGHT;
   const layout = useMemo(() => layOut(process, height), [process, height]);
-  const isLong = process.steps.length > STEPS_DRAWN_MAX;
+  
   const [focused, setFocused] = useState<string>();
   const tabStop = selected && process.byPath.has(selected) ? selected : TRIGGER;
 
@@ -158,7 +157,7 @@ export function Diagram(props: Props) {
         axis={layout.trigger.x}
         onBackgroundClick={() => onSelect?.(undefined)}
       >
-        {(top, bottom) => draw(isLong ? crop(layout, top, bottom, [selected, focused]) : layout)}
+        {(top, bottom) => draw(isLong(process) ? crop(layout, top, bottom, [selected, focused]) : layout)}
       </Viewport>
     </div>
   );

@@ -128,6 +128,11 @@ export function pathAtOffset(process: Process, offset: number): string | undefin
   return process.steps.findLast(({ range }) => contains(range))?.path;
 }
 
+/** Return whether a process has so many steps that views must limit their work to stay fast. */
+export function isLong(process: Process): boolean {
+  return process.steps.length > 40;
+}
+
 export function stepAtKeyPath(process: Process, keyPath: KeyPath): Step | undefined {
   return process.steps.findLast((step) => startsWith(keyPath, step.keyPath));
 }

@@ -1,10 +1,11 @@
 import { Trash2, Workflow } from "lucide-react";
+import { useDeferredValue } from "react";
 import type { ReactNode } from "react";
 import { appearanceOf } from "@/diagram/appearance";
 import type { Fields, KeyPath } from "@/process/document";
-import { startsWith, TRIGGER } from "@/process/model";
+import { isLong, startsWith, TRIGGER } from "@/process/model";
 import type { Step } from "@/process/model";
-import { Button, IconButton } from "@/ui";
+import { Button, IconButton, Notice } from "@/ui";
 import type { Catalog } from "../forms/components";
 import { Prose } from "../forms/Hint";
 import { findComponent } from "../forms/sections";
@@ -17,6 +18,8 @@ import { PathNames } from "./PathNames";
 import type { Problem } from "./problems";
 import type { Snapshot } from "./store";
 import { hasPathSettings } from "./templates";
+
+const NOTICES_MAX = 2;
 
 interface Props {
   snapshot: Snapshot;
@@ -56,13 +59,17 @@ function subjectOf({ process, selected }: Snapshot): Subject {
 export function Inspector(props: Props) {
   const { snapshot, editing, environment, catalog, stepActions } = props;
   const { kind, title, keyPath, value, step } = subjectOf(snapshot);
+  // In a long process, the canvas shows an edit first, and a new form follows in the next frame.
+  const isPending = useDeferredValue(snapshot.selectionKey) !== snapshot.selectionKey && isLong(snapshot.process);
   const isLocked = props.isReadOnly || Boolean(snapshot.error);
   const component = catalog && kind !== "process" ? findComponent(catalog, kind, value) : undefined;
   const { icon: Icon, tone } =
     kind === "process" ? { icon: Workflow, tone: "neutral" } : appearanceOf(String(value.type));
-  const problems = props.problems
-    .filter((each) => each.path === (kind === "process" ? undefined : snapshot.selected))
-    .filter((each) => each.severity === "error" && startsWith(each.keyPath, keyPath))
+  const own = props.problems.filter(({ path }) => path === (kind === "process" ? undefined : snapshot.selected));
+  const isAtField = (each: Problem) =>
+    each.severity === "error" && each.keyPath.length > keyPath.length && startsWith(each.keyPath, keyPath);
+  const notices = own.filter((each) => !isAtField(each)).slice(0, NOTICES_MAX);
+  const problems = own.filter(isAtField)
     .map((each) => ({ path: each.keyPath.slice(keyPath.length), message: each.message }));
   const onChange = (path: KeyPath, next: unknown) =>
     editing.store.setField([...keyPath, ...path], next);
@@ -95,7 +102,7 @@ export function Inspector(props: Props) {
           />
         )}
       </header>
-      <div key={keyPath.join()} className={styles.settings} tabIndex={isLocked ? 0 : undefined}>
+      <div key={snapshot.selectionKey} className={styles.settings} tabIndex={isLocked ? 0 : undefined}>
         <p className="muted">
           {kind === "process" ? (
             "Select the trigger or a step to see its settings."
@@ -110,12 +117,13 @@ export function Inspector(props: Props) {
               onChange={(paths) => onChange([component.named_paths!], paths)}
             />
           )}
-          <StepForm
+          {!isPending && <StepForm
             {...{ kind, value, onChange, environment, problems }}
-            next={step?.list.steps[step.index + 1]?.data}
-          />
+            next={step?.list.steps[step.index + 1]?.data} />}
         </fieldset>
       </div>
-    </section>
+{notices.length > 0 && (<footer>{notices.map(({ severity, message }, index) => (
+<Notice key={index} tone={severity === "error" ? "danger" : "warning"}><Prose text={message} /></Notice>))}</footer>)}
+</section>
   );
 }

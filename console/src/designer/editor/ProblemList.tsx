@@ -1,5 +1,6 @@
 import { CircleAlert, TriangleAlert } from "lucide-react";
 import { ErrorNotice } from "@/ui";
+import { Prose } from "../forms/Hint";
 import styles from "./editor.module.css";
 import type { LintResult, Problem } from "./problems";
 
@@ -25,7 +26,7 @@ export function ProblemList({
             onClick={() => onOpen(problem)}
           >
             <Icon size={14} role="img" aria-label={isError ? "Error" : "Warning"} />
-            <span>{problem.message}</span>
+            <span><Prose text={problem.message} /></span>
             <small>{problem.location}</small>
           </button>
         );

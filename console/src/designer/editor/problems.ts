@@ -29,7 +29,10 @@ export interface LintResult {
   failure?: Error;
 }
 
-function sentence(text: string): string {
+function describe({ message, fix, path }: Schema<"FindingShape">): string {
+  // Some messages have the field as their subject.
+  const subject = /^(must|needs|is|has) /.test(message) ? `${path.split(".").at(-1)} ` : "";
+  const text = subject + (fix ? `${message}; ${fix}` : message);
   return /[.?!]$/.test(text) ? text : `${text}.`;
 }
 
@@ -38,7 +41,7 @@ export function locate(findings: Schema<"FindingShape">[], file: string, text: s
   const lines = Text.of(text.split("\n"));
   return findings.map((finding) => {
     const { severity } = finding;
-    const message = sentence(finding.fix ? `${finding.message}; ${finding.fix}` : finding.message);
+    const message = describe(finding);
     if (finding.file !== file) {
       return { severity, message, location: `${finding.file}, line ${finding.line}`, keyPath: [] };
     }

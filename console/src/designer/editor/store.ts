@@ -21,7 +21,9 @@ export interface Snapshot {
   process: Process;
   error?: YamlError;
   selected?: string;
-  canUndo: boolean;
+  /** Changes when another step is selected, but not when the selected one is renamed or moved. */
+ selectionKey: number;
+ canUndo: boolean;
   canRedo: boolean;
 }
 
@@ -67,7 +69,7 @@ export class EditorStore {
       extensions: [EditorState.lineSeparator.of("\n"), history({ joinToEvent: () => true })],
     });
     const { error } = process;
-    this.snapshot = { text, process, error, selected, canUndo: false, canRedo: false };
+    this.snapshot = { text, process, error, selected, selectionKey: 0, canUndo: false, canRedo: false };
   }
 
   readonly read = (): Snapshot => this.snapshot;
@@ -206,11 +208,15 @@ export class EditorStore {
       const { head } = state.selection.main;
       const line = state.doc.lineAt(head);
       // A cursor in the indentation or on the dash belongs to the step on that line.
-      selected = pathAtOffset(process, Math.max(head, line.from + line.text.search(/[^ -]|$/)));
+      const offset = Math.max(head, line.from + line.text.search(/[^ -]|$/));
+ if (line.text.trim()) selected = pathAtOffset(process, offset);
     }
     if (!isChanged && selected === before.selected) return;
     const [canUndo, canRedo] = [undoDepth(state) > 0, redoDepth(state) > 0];
-    this.snapshot = { text, process, error, selected, canUndo, canRedo };
+    const position = process.byPath.get(selected ?? "")?.keyPath.join();
+    const isRenamed = position && position === before.process.byPath.get(before.selected ?? "")?.keyPath.join();
+    const selectionKey = before.selectionKey + Number(selected !== before.selected && !isRenamed);
+    this.snapshot = { text, process, error, selected, selectionKey, canUndo, canRedo };
     for (const listener of this.listeners) listener();
     if (isChanged && !choice?.isSilent) {
       const file = this.encode(text);
