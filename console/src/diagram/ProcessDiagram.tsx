@@ -16,7 +16,6 @@ import { Viewport } from "./Viewport";
 const CARD_HEIGHT = 50;
 const ANNOTATED_CARD_HEIGHT = 66;
 
-
 /** What a run adds to a step's card. */
 export interface Annotation {
   tone?: Tone;
@@ -79,7 +78,7 @@ export function Diagram(props: Props) {
   );
   const height = hasFigures ? ANNOTATED_CARD_HEIGHT : CARD_HEIGHT;
   const layout = useMemo(() => layOut(process, height), [process, height]);
-  
+
   const [focused, setFocused] = useState<string>();
   const tabStop = selected && process.byPath.has(selected) ? selected : TRIGGER;
 
@@ -157,7 +156,9 @@ export function Diagram(props: Props) {
         axis={layout.trigger.x}
         onBackgroundClick={() => onSelect?.(undefined)}
       >
-        {(top, bottom) => draw(isLong(process) ? crop(layout, top, bottom, [selected, focused]) : layout)}
+        {(top, bottom) =>
+          draw(isLong(process) ? crop(layout, top, bottom, [selected, focused]) : layout)
+        }
       </Viewport>
     </div>
   );

@@ -60,16 +60,22 @@ export function Inspector(props: Props) {
   const { snapshot, editing, environment, catalog, stepActions } = props;
   const { kind, title, keyPath, value, step } = subjectOf(snapshot);
   // In a long process, the canvas shows an edit first, and a new form follows in the next frame.
-  const isPending = useDeferredValue(snapshot.selectionKey) !== snapshot.selectionKey && isLong(snapshot.process);
+  const isPending =
+    useDeferredValue(snapshot.selectionKey) !== snapshot.selectionKey && isLong(snapshot.process);
   const isLocked = props.isReadOnly || Boolean(snapshot.error);
   const component = catalog && kind !== "process" ? findComponent(catalog, kind, value) : undefined;
   const { icon: Icon, tone } =
     kind === "process" ? { icon: Workflow, tone: "neutral" } : appearanceOf(String(value.type));
-  const own = props.problems.filter(({ path }) => path === (kind === "process" ? undefined : snapshot.selected));
+  const own = props.problems.filter(
+    ({ path }) => path === (kind === "process" ? undefined : snapshot.selected),
+  );
   const isAtField = (each: Problem) =>
-    each.severity === "error" && each.keyPath.length > keyPath.length && startsWith(each.keyPath, keyPath);
+    each.severity === "error" &&
+    each.keyPath.length > keyPath.length &&
+    startsWith(each.keyPath, keyPath);
   const notices = own.filter((each) => !isAtField(each)).slice(0, NOTICES_MAX);
-  const problems = own.filter(isAtField)
+  const problems = own
+    .filter(isAtField)
     .map((each) => ({ path: each.keyPath.slice(keyPath.length), message: each.message }));
   const onChange = (path: KeyPath, next: unknown) =>
     editing.store.setField([...keyPath, ...path], next);
@@ -102,7 +108,11 @@ export function Inspector(props: Props) {
           />
         )}
       </header>
-      <div key={snapshot.selectionKey} className={styles.settings} tabIndex={isLocked ? 0 : undefined}>
+      <div
+        key={snapshot.selectionKey}
+        className={styles.settings}
+        tabIndex={isLocked ? 0 : undefined}
+      >
         <p className="muted">
           {kind === "process" ? (
             "Select the trigger or a step to see its settings."
@@ -117,13 +127,23 @@ export function Inspector(props: Props) {
               onChange={(paths) => onChange([component.named_paths!], paths)}
             />
           )}
-          {!isPending && <StepForm
-            {...{ kind, value, onChange, environment, problems }}
-            next={step?.list.steps[step.index + 1]?.data} />}
+          {!isPending && (
+            <StepForm
+              {...{ kind, value, onChange, environment, problems }}
+              next={step?.list.steps[step.index + 1]?.data}
+            />
+          )}
         </fieldset>
       </div>
-{notices.length > 0 && (<footer>{notices.map(({ severity, message }, index) => (
-<Notice key={index} tone={severity === "error" ? "danger" : "warning"}><Prose text={message} /></Notice>))}</footer>)}
-</section>
+      {notices.length > 0 && (
+        <footer>
+          {notices.map(({ severity, message }, index) => (
+            <Notice key={index} tone={severity === "error" ? "danger" : "warning"}>
+              <Prose text={message} />
+            </Notice>
+          ))}
+        </footer>
+      )}
+    </section>
   );
 }

@@ -26,7 +26,9 @@ export function ProblemList({
             onClick={() => onOpen(problem)}
           >
             <Icon size={14} role="img" aria-label={isError ? "Error" : "Warning"} />
-            <span><Prose text={problem.message} /></span>
+            <span>
+              <Prose text={problem.message} />
+            </span>
             <small>{problem.location}</small>
           </button>
         );

@@ -22,8 +22,8 @@ export interface Snapshot {
   error?: YamlError;
   selected?: string;
   /** Changes when another step is selected, but not when the selected one is renamed or moved. */
- selectionKey: number;
- canUndo: boolean;
+  selectionKey: number;
+  canUndo: boolean;
   canRedo: boolean;
 }
 
@@ -69,7 +69,15 @@ export class EditorStore {
       extensions: [EditorState.lineSeparator.of("\n"), history({ joinToEvent: () => true })],
     });
     const { error } = process;
-    this.snapshot = { text, process, error, selected, selectionKey: 0, canUndo: false, canRedo: false };
+    this.snapshot = {
+      text,
+      process,
+      error,
+      selected,
+      selectionKey: 0,
+      canUndo: false,
+      canRedo: false,
+    };
   }
 
   readonly read = (): Snapshot => this.snapshot;
@@ -209,12 +217,13 @@ export class EditorStore {
       const line = state.doc.lineAt(head);
       // A cursor in the indentation or on the dash belongs to the step on that line.
       const offset = Math.max(head, line.from + line.text.search(/[^ -]|$/));
- if (line.text.trim()) selected = pathAtOffset(process, offset);
+      if (line.text.trim()) selected = pathAtOffset(process, offset);
     }
     if (!isChanged && selected === before.selected) return;
     const [canUndo, canRedo] = [undoDepth(state) > 0, redoDepth(state) > 0];
     const position = process.byPath.get(selected ?? "")?.keyPath.join();
-    const isRenamed = position && position === before.process.byPath.get(before.selected ?? "")?.keyPath.join();
+    const isRenamed =
+      position && position === before.process.byPath.get(before.selected ?? "")?.keyPath.join();
     const selectionKey = before.selectionKey + Number(selected !== before.selected && !isRenamed);
     this.snapshot = { text, process, error, selected, selectionKey, canUndo, canRedo };
     for (const listener of this.listeners) listener();
