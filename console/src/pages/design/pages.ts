@@ -1,6 +1,22 @@
+import { Workflow } from "lucide-react";
 import { lazy } from "react";
 import type { PageDefinition } from "@/app/pages";
 
 export const pages: PageDefinition[] = [
-  { path: "/drafts/:id", component: lazy(() => import("./DraftPage")), permission: "draft.read" },
+  {
+    path: "/processes",
+    component: lazy(() => import("./processes/ProcessesPage")),
+    permission: "process.list",
+    navigation: { section: "Design", label: "Processes", icon: Workflow, order: 110 },
+  },
+  {
+    path: "/processes/:environment/:name",
+    component: lazy(() => import("./processes/ProcessPage")),
+    permission: "process.read",
+  },
+  {
+    path: "/drafts/:id",
+    component: lazy(() => import("./draft/DraftPage")),
+    permission: "draft.read",
+  },
 ];

@@ -14,6 +14,7 @@ interface Props {
   rule: readonly string[];
   /** Whether the change may skip the rule, as a rollback to an approved version does. */
   maySkipRule?: boolean;
+  isBlocked?: boolean;
   run: (reason: string, tests: Files) => Promise<{ warnings: string[] }>;
   onClose: () => void;
   children: ReactNode;

@@ -1,0 +1,25 @@
+import type { ReactNode } from "react";
+import type { Schema } from "@/api/client";
+import { Notice } from "@/ui";
+import { capitalize } from "@/ui/format";
+
+export type Finding = Pick<Schema<"FindingShape">, "file" | "line" | "path" | "message" | "fix">;
+
+/** List the errors that prevent a run or a deployment. */
+export function Findings(props: {
+  title: string;
+  findings: readonly Finding[];
+  action?: ReactNode;
+}) {
+  if (!props.findings.length) return null;
+  return (
+    <Notice tone="danger" title={props.title} action={props.action}>
+      {props.findings.map(({ file, line, path, message, fix }, index) => (
+        <p key={index}>
+          {capitalize(message)}
+          {fix && `; ${fix}`} <small>{file ? `${file}, line ${line}` : path}</small>
+        </p>
+      ))}
+    </Notice>
+  );
+}

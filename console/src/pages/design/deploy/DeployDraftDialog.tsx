@@ -1,0 +1,122 @@
+import { keepPreviousData, useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+import { ApiError, request } from "@/api/client";
+import { DeployDialog } from "@/pages/environments/DeployDialog";
+import { shortVersion } from "@/pages/environments/stages";
+import { Button, Checkbox, Dialog, Loaded, Notice } from "@/ui";
+import type { Workspace } from "../draft/workspace";
+import { FilesWarning } from "../FilesWarning";
+import { Findings } from "../Findings";
+import type { Finding } from "../Findings";
+import { Plan } from "./Plan";
+
+interface Props {
+  workspace: Workspace;
+  isFromFiles: boolean;
+  onOpenConnections: () => void;
+  onClose: () => void;
+}
+
+interface RawFinding {
+  file: string;
+  line: number;
+  where: string;
+  what: string;
+  hint: string;
+}
+
+function findingsOf(error: Error | null): Finding[] {
+  const problem = error instanceof ApiError ? (error.problem as { findings?: RawFinding[] }) : {};
+  return (problem.findings ?? []).map(({ file, line, where, what, hint }) => ({
+    ...{ file, line },
+    ...{ path: where, message: what, fix: hint },
+  }));
+}
+
+/** Review the plan, and deploy only if the active version is still the one that it compared with. */
+export function DeployDraftDialog({ workspace, isFromFiles, onOpenConnections, onClose }: Props) {
+  const { environment, process, files, base_version: base, sample_data: data, edit } = workspace;
+  const [triggerOn, setTriggerOn] = useState<boolean>();
+  const [replaced, setReplaced] = useState<string>();
+  const query = { environment, process, trigger_on: triggerOn };
+  const planning = useQuery({
+    queryKey: ["deployment plan", query, files],
+    queryFn: ({ signal }) => request("post", "/apply/plan", { query, body: { files }, signal }),
+    placeholderData: keepPreviousData,
+    refetchOnWindowFocus: false,
+    gcTime: 0,
+  });
+  const title = `Deploy ${process} to ${environment}`;
+  const plan = planning.data;
+  const planned = plan?.processes[0];
+
+  if (!plan || !planned) {
+    const findings = findingsOf(planning.error);
+    const isAboutConnections = findings.some(({ file }) =>
+      /^(connections|environments)/.test(file),
+    );
+    const action = isAboutConnections && (
+      <Button small onClick={onOpenConnections}>
+        Edit connections
+      </Button>
+    );
+    return (
+      <Dialog title={title} size="wide" onClose={onClose}>
+        <Findings title="Fix these errors before you deploy" {...{ findings, action }} />
+        {!findings.length && <Loaded query={planning}>{() => null}</Loaded>}
+        <div className="row end">
+          <Button onClick={onClose}>Back to the draft</Button>
+        </div>
+      </Dialog>
+    );
+  }
+
+  const { version, active_version: active } = planned;
+  const isOvertaken = ![base, version, data.requestedVersion, ""].includes(active);
+
+  async function deploy(reason: string) {
+    if (plan?.needs_approval) {
+      edit(({ sample_data }) => ({ sample_data: { ...sample_data, requestedVersion: version } }));
+    }
+    const expecting = { ...query, instead_of: active || "none" };
+    await request("post", "/apply", { query: expecting, body: { files }, reason });
+    edit(() => ({ base_version: version }));
+    // The plan has already shown the warnings.
+    return { warnings: [] };
+  }
+
+  return (
+    <DeployDialog
+      {...{ title, onClose }}
+      label="Deploy"
+      done={`${process} is deployed in ${environment}.`}
+      rule={plan.needs_approval ? ["approval"] : []}
+      isBlocked={planning.isFetching || !plan.changes || (isOvertaken && replaced !== active)}
+      run={deploy}
+    >
+      {!plan.changes && <Notice tone="success">This draft is already deployed.</Notice>}
+      {isOvertaken && (
+        <Notice tone="warning" title="The active version has changed">
+          Version {shortVersion(active)} was deployed after this draft was started. Deploying undoes
+          its changes, as the diff shows.
+        </Notice>
+      )}
+      {isFromFiles && <FilesWarning />}
+      <Plan {...{ workspace, plan, planned }} />
+      {planned.has_trigger && (
+        <Checkbox
+          label="Switch the trigger on, so that it starts executions"
+          checked={triggerOn ?? planned.trigger_on}
+          onChange={setTriggerOn}
+        />
+      )}
+      {isOvertaken && (
+        <Checkbox
+          label={`Replace version ${shortVersion(active)} anyway`}
+          checked={replaced === active}
+          onChange={(checked) => setReplaced(checked ? active : undefined)}
+        />
+      )}
+    </DeployDialog>
+  );
+}

@@ -1,0 +1,90 @@
+import type { Schema } from "@/api/client";
+import { VersionChange } from "@/pages/environments/changes";
+import { Badge, Card, DataTable, Facts, Notice } from "@/ui";
+import { DiffView } from "@/ui/DiffView";
+import { capitalize } from "@/ui/format";
+import type { Workspace } from "../draft/workspace";
+import { useTests } from "../run/useTests";
+
+function describeSetting(value: unknown) {
+  if (value == null) return <span className="muted">Not set</span>;
+  return <code>{typeof value === "string" ? value : JSON.stringify(value)}</code>;
+}
+
+function TestSummary({ workspace }: { workspace: Workspace }) {
+  const { data, error, isLoading } = useTests(workspace, workspace.files);
+  if (isLoading) return "Running…";
+  if (error || data?.findings.length) return <Badge tone="danger">Could not run</Badge>;
+  if (!data?.cases.length) return "None";
+  const passed = data.cases.filter((each) => each.passed).length;
+  return (
+    <Badge tone={passed === data.cases.length ? "success" : "danger"}>
+      {passed} of {data.cases.length} passed
+    </Badge>
+  );
+}
+
+interface Props {
+  workspace: Workspace;
+  plan: Schema<"ApplyPlanShape">;
+  planned: Schema<"PlannedProcess">;
+}
+
+/** Show what deploying would change, and what the process would then send. */
+export function Plan({ workspace, plan, planned }: Props) {
+  const problems = [...planned.missing, ...plan.warnings];
+  return (
+    <>
+      <Facts
+        items={{
+          Environment: `${plan.environment}${plan.is_new ? " (will be created)" : ""}`,
+          Version: <VersionChange {...planned} previous_version={planned.active_version} />,
+          Listener: planned.listener && <code>{planned.listener}</code>,
+          "Test cases": <TestSummary workspace={workspace} />,
+        }}
+      />
+      {problems.length > 0 && (
+        <Notice tone="warning" title="You can deploy, but check these first">
+          {problems.map((problem) => (
+            <p key={problem}>{capitalize(problem)}</p>
+          ))}
+        </Notice>
+      )}
+      {plan.settings.length > 0 && (
+        <Card flush>
+          <DataTable
+            label="Changed settings"
+            rows={plan.settings}
+            rowKey={(row) => row.name}
+            empty={null}
+            columns={[
+              { header: "Setting", cell: (row) => row.name },
+              { header: "Now", cell: (row) => describeSetting(row.was) },
+              { header: "After deploying", cell: (row) => describeSetting(row.becomes) },
+            ]}
+          />
+        </Card>
+      )}
+      {planned.effects.length > 0 && (
+        <Card flush>
+          <DataTable
+            label="Effects"
+            rows={planned.effects}
+            rowKey={(row) => row.step}
+            empty={null}
+            columns={[
+              { header: "Step with an effect", cell: (row) => row.step },
+              { header: "Type", cell: (row) => row.type },
+              { header: "Target", cell: (row) => <code>{row.address || row.connection}</code> },
+              {
+                header: "After a failure",
+                cell: (row) => (row.effect === "once" ? "Never repeated" : "Safe to repeat"),
+              },
+            ]}
+          />
+        </Card>
+      )}
+      <DiffView diff={plan.diff ?? ""} empty="The files are those of the active version." />
+    </>
+  );
+}

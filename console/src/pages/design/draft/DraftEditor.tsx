@@ -1,0 +1,73 @@
+import { useMemo, useState } from "react";
+import { useCan } from "@/app/session";
+import { ProcessEditor } from "@/designer/editor/ProcessEditor";
+import { DraftFilesContext } from "@/designer/forms/context";
+import { SampleProvider } from "@/designer/samples/SampleProvider";
+import type { Sample } from "@/designer/samples/SampleProvider";
+import { parseProcess } from "@/process/model";
+import { toast } from "@/ui";
+import { findFile, NAME, pathsIn } from "../files";
+import { annotate, stepInputs } from "../run/outcome";
+import { RunPanel } from "../run/RunPanel";
+import { StepActions } from "../run/StepActions";
+import { useRunner } from "../run/useRunner";
+import { withTestsRenamed } from "../testCases";
+import type { Workspace } from "./workspace";
+
+/** Half of the server's limit for sample data, which leaves room for pinned responses. */
+const SAVED_SAMPLE_BYTES_MAX = 512 * 1024;
+
+/** Join the editor, the sample data and the run panel. */
+export function DraftEditor({ workspace }: { workspace: Workspace }) {
+  const { environment, process, files, edit } = workspace;
+  const can = useCan();
+  const [path] = useState(
+    () =>
+      findFile(files, "processes", process) ??
+      pathsIn(files, "processes")[0] ??
+      `processes/${process}.yaml`,
+  );
+  const text = files[path] ?? "";
+  const model = useMemo(() => parseProcess(text), [text]);
+  const [selected, setSelected] = useState<string>();
+  const [sample, setSample] = useState(workspace.sample_data.sample);
+  const runner = useRunner(workspace, model, sample);
+  const inputs = useMemo(() => stepInputs(model, runner.lastSteps), [model, runner.lastSteps]);
+  const maySave = (name: string) => can({ permission: "draft.save", environment, process: name });
+  const outcome = runner.isCurrent ? runner.run?.outcome : undefined;
+
+  function changeText(next: string) {
+    edit((content) => {
+      const { name } = parseProcess(next);
+      const renamed = NAME.test(name) && maySave(name) ? name : content.process;
+      const all = withTestsRenamed({ ...content.files, [path]: next }, content.process, renamed);
+      return { files: all, process: renamed };
+    });
+  }
+
+  function changeSample(next: Sample) {
+    setSample(next);
+    const fits = new Blob([JSON.stringify(next)]).size <= SAVED_SAMPLE_BYTES_MAX;
+    if (!fits) toast("This sample is over 512 kB, so it is used but not saved with the draft.");
+    runner.remember({ sample: fits ? next : undefined });
+  }
+
+  return (
+    <SampleProvider
+      {...{ environment, process }}
+      initial={sample}
+      stepInputs={inputs}
+      onChange={changeSample}
+    >
+<DraftFilesContext value={files}><ProcessEditor
+        {...{ environment, files, path, text, selected }}
+        readOnly={!maySave(process)}
+        onChange={changeText}
+        onSelect={setSelected}
+        annotate={outcome && ((step) => annotate(outcome, step))}
+        stepActions={(step) => <StepActions {...{ step, runner }} />}
+        bottomPanel={<RunPanel {...{ workspace, runner, selected }} onSelect={setSelected} />}
+      />
+</DraftFilesContext></SampleProvider>
+  );
+}

@@ -1,0 +1,102 @@
+import { FileX, Plug, Rocket } from "lucide-react";
+import { useState } from "react";
+import { useParams } from "wouter";
+import { ApiError } from "@/api/client";
+import { useAll } from "@/api/paging";
+import { READ_ONCE, useRead } from "@/api/queries";
+import { processHref } from "@/pages/executions/links";
+import { Badge, Button, EmptyState, LinkButton, Loaded, Page } from "@/ui";
+import { DeployDraftDialog } from "../deploy/DeployDraftDialog";
+import { ConnectionsDialog } from "./ConnectionsDialog";
+import { DraftEditor } from "./DraftEditor";
+import { DiscardButton, DownloadButton } from "./fileActions";
+import { SaveProblem, SaveStatus } from "./saving";
+import { useAutosave } from "./useAutosave";
+import type { Draft } from "./useAutosave";
+
+const PARENT = { label: "Processes", href: "/processes" };
+
+export default function DraftPage() {
+  const { id = "" } = useParams();
+  const target = { path: { draft: id }, query: { fresh: true } };
+  const query = useRead("/drafts/{draft}", target, READ_ONCE);
+  if (query.data) return <OpenDraft key={id} draft={query.data} />;
+  return (
+    <Page title="Draft" parent={PARENT}>
+      {query.error instanceof ApiError && query.error.status === 404 ? (
+        <EmptyState
+          icon={FileX}
+          title="This draft does not exist"
+          action={<LinkButton href="/processes">Show all drafts</LinkButton>}
+        >
+          It may have been discarded.
+        </EmptyState>
+      ) : (
+        <Loaded query={query}>{() => null}</Loaded>
+      )}
+    </Page>
+  );
+}
+
+function OpenDraft({ draft }: { draft: Draft }) {
+  const [state, autosave] = useAutosave(draft);
+  const [resets, setResets] = useState(0);
+  const [dialog, setDialog] = useState<"connections" | "deploy">();
+  const workspace = { ...state.content, environment: draft.environment, edit: autosave.edit };
+  const { environment, process } = workspace;
+  const active = useAll("/processes").data?.find(
+    (each) => each.environment === environment && each.process === process && !each.deleted_at_ms,
+  );
+  const isFromFiles = Boolean(active && active.source !== "console");
+  const close = () => setDialog(undefined);
+  return (
+    <Page
+      fill
+      title={process}
+      parent={PARENT}
+      status={
+        <>
+          <Badge tone="accent">Draft for {environment}</Badge>
+          {isFromFiles && <Badge tone="warning">Deployed from files</Badge>}
+          <SaveStatus status={state.status} />
+        </>
+      }
+      actions={
+        <>
+          {active && (
+            <LinkButton href={processHref(active)} variant="quiet">
+              View deployed
+            </LinkButton>
+          )}
+          <DiscardButton id={draft.id} {...{ workspace, autosave }} />
+          <DownloadButton workspace={workspace} />
+          <Button icon={Plug} onClick={() => setDialog("connections")}>
+            Connections
+          </Button>
+          <Button
+            variant="primary"
+            icon={Rocket}
+            need={{ permission: "process.apply", environment, process }}
+            disabledReason={
+              state.status === "conflict" ? "Choose a version of the draft first." : undefined
+            }
+            onClick={() => setDialog("deploy")}
+          >
+            Deploy
+          </Button>
+        </>
+      }
+    >
+      <SaveProblem {...{ draft, state, autosave }} onReset={() => setResets(resets + 1)} />
+      <DraftEditor key={resets} workspace={workspace} />
+      {dialog === "connections" && <ConnectionsDialog workspace={workspace} onClose={close} />}
+      {dialog === "deploy" && (
+        <DeployDraftDialog
+          {...{ workspace, isFromFiles }}
+          onOpenConnections={() => setDialog("connections")}
+          onClose={close}
+        />
+      )}
+    </Page>
+  );
+}

@@ -1,0 +1,187 @@
+import { Activity, PackageX } from "lucide-react";
+import { Link, useParams } from "wouter";
+import type { Schema } from "@/api/client";
+import { useAll } from "@/api/paging";
+import { useRead } from "@/api/queries";
+import { useCan } from "@/app/session";
+import { ProcessDiagram } from "@/diagram/ProcessDiagram";
+import { shortVersion } from "@/pages/environments/stages";
+import { ExecutionTable } from "@/pages/executions/ExecutionTable";
+import { processHref } from "@/pages/executions/links";
+import { RunProcessButton } from "@/pages/executions/RunProcessButton";
+import { Badge, Card, EmptyState, Facts, LinkButton, Loaded, Notice, Page } from "@/ui";
+import { Tabs, Time, useUrlState } from "@/ui";
+import { Subject } from "@/ui/Subject";
+import { fieldsAt, findFile, pathsIn } from "../files";
+import { PauseButton, TriggerSwitch, UndeployButton } from "./controls";
+import { EditButton, TestFromDialog } from "./editing";
+import styles from "./processes.module.css";
+import { ProcessState, SOURCES, useTriggerNames } from "./status";
+import type { Deployment } from "./status";
+
+const PARENT = { label: "Processes", href: "/processes" };
+const EXECUTIONS_SHOWN = 8;
+
+export default function ProcessPage() {
+  const { environment = "", name: process = "" } = useParams();
+  const [execution, setExecution] = useUrlState("test-from");
+  const query = useAll("/processes");
+  const all = query.data?.filter((each) => each.process === process && !each.deleted_at_ms) ?? [];
+  const deployment = all.find((each) => each.environment === environment);
+  return (
+    <>
+      {deployment ? (
+        <Deployed deployment={deployment} others={all.filter((each) => each !== deployment)} />
+      ) : (
+        <Page title={process} parent={PARENT}>
+          <Loaded query={query}>
+            {() => (
+              <EmptyState
+                icon={PackageX}
+                title={`This process is not deployed in ${environment}`}
+                action={<LinkButton href="/processes">Show all processes</LinkButton>}
+              >
+                It may have been undeployed, or it may exist only as a draft.
+              </EmptyState>
+            )}
+          </Loaded>
+        </Page>
+      )}
+      {execution && query.data && (
+        <TestFromDialog
+          {...{ environment, process, execution, deployment }}
+          onClose={() => setExecution("")}
+        />
+      )}
+    </>
+  );
+}
+
+function Deployed({ deployment, others }: { deployment: Deployment; others: Deployment[] }) {
+  const { environment, process, version } = deployment;
+  const can = useCan();
+  const triggerName = useTriggerNames();
+  const mayRead = can({ permission: "version.read", environment, process });
+  const sources = useRead(
+    "/processes/{process}/versions/{version}",
+    { path: { process, version } },
+    { enabled: mayRead, staleTime: "static" },
+  );
+  const files = sources.data?.files ?? {};
+  const path = findFile(files, "processes", process) ?? "";
+  const { description, owner } = fieldsAt(files[path]);
+  const hasTrigger = deployment.has_trigger || Boolean(deployment.listener);
+  return (
+    <Page
+      title={process}
+      parent={PARENT}
+      description={String(description ?? "")}
+      status={
+        <>
+          <Badge>{environment}</Badge>
+          <ProcessState deployment={deployment} />
+        </>
+      }
+      actions={
+        <>
+          <UndeployButton deployment={deployment} />
+          <PauseButton deployment={deployment} />
+          <RunProcessButton {...{ environment, process }} />
+          <EditButton deployment={deployment} />
+        </>
+      }
+    >
+      {deployment.paused && (
+        <Notice tone="warning" title="New executions wait until the process is resumed">
+          Paused by <Subject name={deployment.paused_by} /> <Time ms={deployment.paused_at_ms} />.{" "}
+          {deployment.pause_reason}
+        </Notice>
+      )}
+      {deployment.trigger_state === "failing" && (
+        <Notice tone="danger" title="The trigger is failing">
+          {deployment.trigger_last_error}
+        </Notice>
+      )}
+      <div className={styles.definition}>
+        <Card>
+          {mayRead ? (
+            <Loaded query={sources}>{(data) => <Definition sources={data} path={path} />}</Loaded>
+          ) : (
+            <Notice>You need the permission version.read to see the steps.</Notice>
+          )}
+        </Card>
+        <Card
+          title="Active version"
+          actions={hasTrigger && sources.data && <TriggerSwitch {...{ deployment, files }} />}
+        >
+          <Facts
+            items={{
+              Version: <code title={version}>{shortVersion(version)}</code>,
+              Source: SOURCES[deployment.source ?? "files"],
+              Deployed: <Time ms={deployment.activated_at_ms} />,
+              "Deployed by": <Subject name={deployment.actor} />,
+              Trigger: triggerName(deployment),
+              Owner: String(owner ?? ""),
+              Connections: pathsIn(files, "connections")
+                .map((each) => fieldsAt(files[each]).connection)
+                .join(", "),
+              "Also in": others.length > 0 && (
+                <span className="row">
+                  {others.map((each) => (
+                    <Link key={each.environment} href={processHref(each)}>
+                      {each.environment}
+                    </Link>
+                  ))}
+                </span>
+              ),
+            }}
+          />
+        </Card>
+      </div>
+      {can({ permission: "execution.list", environment, process }) && (
+        <RecentExecutions {...{ environment, process }} />
+      )}
+    </Page>
+  );
+}
+
+function Definition({ sources, path }: { sources: Schema<"VersionSources">; path: string }) {
+  const [tab, setTab] = useUrlState("tab", "diagram");
+  const text = sources.files[path] ?? "";
+  const yaml = (
+    <pre className="code" role="group" aria-label={path} tabIndex={0}>
+      {text}
+    </pre>
+  );
+  return (
+    <Tabs
+      label="Definition"
+      value={tab}
+      onChange={setTab}
+      tabs={[
+        { id: "diagram", label: "Diagram", content: <ProcessDiagram text={text} height={480} /> },
+        { id: "yaml", label: "YAML", content: yaml },
+      ]}
+    />
+  );
+}
+
+function RecentExecutions(scope: { environment: string; process: string }) {
+  const query = useRead("/executions", { query: { ...scope, limit: EXECUTIONS_SHOWN } });
+  const empty = (
+    <EmptyState icon={Activity} title="No executions yet">
+      Choose Run to start one, or wait for the trigger.
+    </EmptyState>
+  );
+  return (
+    <Card
+      flush
+      title="Recent executions"
+      actions={<Link href={`/executions?${new URLSearchParams(scope)}`}>Show all</Link>}
+    >
+      <Loaded query={query}>
+        {({ items }) => <ExecutionTable label="Recent executions" rows={items} empty={empty} />}
+      </Loaded>
+    </Card>
+  );
+}

@@ -1,0 +1,109 @@
+import { Plus, SearchX, Workflow } from "lucide-react";
+import { lazy, Suspense, useState } from "react";
+import { Link } from "wouter";
+import { useAll } from "@/api/paging";
+import { useCan } from "@/app/session";
+import { shortVersion } from "@/pages/environments/stages";
+import { processHref } from "@/pages/executions/links";
+import { Button, Card, DataTable, EmptyState, ErrorNotice, Loaded, Page } from "@/ui";
+import { TextField, Time, useUrlState } from "@/ui";
+import { EnvironmentFilter } from "@/ui/EnvironmentFilter";
+import { DraftTable } from "./DraftTable";
+import { ProcessState, SOURCES, useTriggerNames } from "./status";
+
+const NewProcessDialog = lazy(() => import("./NewProcessDialog"));
+
+export default function ProcessesPage() {
+  const can = useCan();
+  const [search, setSearch] = useUrlState("q");
+  const [environment] = useUrlState("environment");
+  const [isCreating, setCreating] = useState(false);
+  const triggerName = useTriggerNames();
+  const processes = useAll("/processes");
+  const enabled = can({ permission: "draft.list", anywhere: true });
+  const drafts = useAll("/drafts", {}, { enabled });
+  const deployed = (processes.data ?? [])
+    .filter((each) => !each.deleted_at_ms)
+    .sort((a, b) => a.process.localeCompare(b.process));
+  const matches = (item: { environment: string; process: string }) =>
+    item.process.includes(search.trim().toLowerCase()) &&
+    (!environment || item.environment === environment);
+  const shownDrafts = drafts.data?.filter(matches) ?? [];
+  const newProcess = (label: string) => (
+    <Button
+      variant="primary"
+      icon={Plus}
+      need={{ permission: "draft.create", anywhere: true }}
+      onClick={() => setCreating(true)}
+    >
+      {label}
+    </Button>
+  );
+  const empty = deployed.length ? (
+    <EmptyState icon={SearchX} title="No deployed process matches">
+      Change the search, or choose another environment.
+    </EmptyState>
+  ) : (
+    <EmptyState
+      icon={Workflow}
+      title="No process is deployed"
+      action={newProcess("Design a process")}
+    >
+      A process is a trigger and a series of steps. Design one here, or deploy files with{" "}
+      <code>molecule apply</code>.
+    </EmptyState>
+  );
+  return (
+    <Page
+      title="Processes"
+      description="The processes that are deployed, and the drafts that are being designed."
+      actions={newProcess("New process")}
+    >
+      <div className="filters">
+        <TextField
+          label="Search"
+          type="search"
+          placeholder="Process name"
+          value={search}
+          onChange={setSearch}
+        />
+        <EnvironmentFilter />
+      </div>
+      <ErrorNotice error={drafts.error} retry={drafts.refetch} />
+      {shownDrafts.length > 0 && (
+        <Card title="Drafts" flush>
+          <DraftTable drafts={shownDrafts} deployed={deployed} />
+        </Card>
+      )}
+      <Card title="Deployed" flush>
+        <Loaded query={processes}>
+          {() => (
+            <DataTable
+              label="Deployed processes"
+              rows={deployed.filter(matches)}
+              rowKey={processHref}
+              empty={empty}
+              columns={[
+                {
+                  header: "Process",
+                  cell: (row) => <Link href={processHref(row)}>{row.process}</Link>,
+                },
+                { header: "Environment", cell: (row) => row.environment },
+                { header: "State", cell: (row) => <ProcessState deployment={row} /> },
+                { header: "Trigger", cell: triggerName },
+                { header: "Version", cell: (row) => <code>{shortVersion(row.version)}</code> },
+                { header: "Source", cell: (row) => SOURCES[row.source ?? "files"] },
+                { header: "Deployed", cell: (row) => <Time ms={row.activated_at_ms} /> },
+              ]}
+            />
+          )}
+        </Loaded>
+      </Card>
+      <Suspense>
+        {isCreating && (
+          <NewProcessDialog {...{ environment, deployed }} onClose={() => setCreating(false)} />
+        )}
+      </Suspense>
+    </Page>
+  );
+}

@@ -1,0 +1,35 @@
+/** Describe a deployed process in a few words. */
+
+import type { Schema } from "@/api/client";
+import { useAll } from "@/api/paging";
+import { useCan } from "@/app/session";
+import { describeSchedule, TRIGGER_STATES } from "@/pages/triggers/triggers";
+import { Badge } from "@/ui";
+
+export type Deployment = Schema<"DeploymentShape">;
+
+export const SOURCES = { files: "Files", console: "Console" };
+
+export function ProcessState({ deployment }: { deployment: Deployment }) {
+  const { paused, pause_mode: mode, trigger_state: state } = deployment;
+  if (paused) {
+    const label = mode === "freeze" ? "Frozen" : mode === "stop" ? "Stopped" : "Paused";
+    return <Badge tone="warning">{label}</Badge>;
+  }
+  const trigger = TRIGGER_STATES[state];
+  if (!trigger || trigger.tone === "success") return <Badge tone="success">Active</Badge>;
+  return <Badge tone={trigger.tone}>Trigger {trigger.label.toLowerCase()}</Badge>;
+}
+
+/** Return a function that describes what starts a process. */
+export function useTriggerNames(): (deployment: Deployment) => string {
+  const enabled = useCan()({ permission: "trigger.list", anywhere: true });
+  const triggers = useAll("/triggers", {}, { enabled }).data;
+  return ({ environment, process, listener, has_trigger }) => {
+    if (listener || !has_trigger) return listener || "Manual";
+    const trigger = triggers?.find(
+      (each) => each.environment === environment && each.process === process,
+    );
+    return describeSchedule(trigger?.schedule) || "Event";
+  };
+}

@@ -1,0 +1,69 @@
+import { Pin, Trash2 } from "lucide-react";
+import { valueAt } from "@/process/document";
+import type { Fields } from "@/process/document";
+import { withValue } from "@/process/edit";
+import { DataTable, EmptyState, IconButton } from "@/ui";
+import { DialogButton } from "@/ui/DialogButton";
+import { PinDialog } from "./dialogs";
+import { pinName } from "./outcome";
+import styles from "./run.module.css";
+import { takesResponse } from "./StepActions";
+import type { Runner } from "./useRunner";
+
+const PREVIEW_LENGTH = 200;
+
+export function Responses({ runner }: { runner: Runner }) {
+  const { model, data } = runner;
+  const names = model.steps.filter(takesResponse).map(({ path }) => pinName(model, path));
+  const preview = (name: string): string | undefined =>
+    JSON.stringify(valueAt(data.answers, [name]))?.slice(0, PREVIEW_LENGTH);
+  const unpin = (name: string) =>
+    runner.remember({ answers: withValue(data.answers, [name], undefined) as Fields });
+  return (
+    <DataTable
+      label="Pinned responses"
+      rows={[...new Set([...names, ...Object.keys(data.answers ?? {})])]}
+      rowKey={(name) => name}
+      empty={
+        <EmptyState icon={Pin} title="No step calls another system">
+          When a step does, pin the response that it gets in a draft run.
+        </EmptyState>
+      }
+      columns={[
+        { header: "Step", cell: (name) => name },
+        {
+          header: "Pinned response",
+          cell: (name) =>
+            preview(name) ? (
+              <code className={`truncate ${styles.preview}`}>{preview(name)}</code>
+            ) : (
+              <span className="muted">None</span>
+            ),
+        },
+        {
+          header: "Actions",
+          kind: "actions",
+          cell: (name) => (
+            <>
+              {preview(name) && (
+                <IconButton
+                  small
+                  icon={Trash2}
+                  label={`Unpin ${name}`}
+                  onClick={() => unpin(name)}
+                />
+              )}
+              <DialogButton
+                small
+                aria-label={`${preview(name) ? "Edit" : "Pin"} the response of ${name}`}
+                dialog={(close) => <PinDialog {...{ runner, name }} onClose={close} />}
+              >
+                {preview(name) ? "Edit" : "Pin"}
+              </DialogButton>
+            </>
+          ),
+        },
+      ]}
+    />
+  );
+}

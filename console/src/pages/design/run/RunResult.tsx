@@ -1,0 +1,146 @@
+import { Pin } from "lucide-react";
+import type { ReactNode } from "react";
+import type { Schema } from "@/api/client";
+import { Badge, Button, JsonView, Notice } from "@/ui";
+import { DialogButton } from "@/ui/DialogButton";
+import { capitalize, formatList, plural } from "@/ui/format";
+import { Findings } from "../Findings";
+import { PinDialog } from "./dialogs";
+import { pinName, recordOf } from "./outcome";
+import type { Outcome } from "./outcome";
+import styles from "./run.module.css";
+import type { Runner } from "./useRunner";
+
+interface Props {
+  outcome: Outcome;
+  runner: Runner;
+  selected?: string;
+  onSelect: (path: string | undefined) => void;
+}
+
+function Part({ title, note, children }: { title: string; note?: string; children: ReactNode }) {
+  return (
+    <div className={styles.part}>
+      <h3>
+        {title} <small>{note}</small>
+      </h3>
+      {children}
+    </div>
+  );
+}
+
+function Values(props: { title: string; values: unknown[]; total?: number }) {
+  const { title, values, total = values.length } = props;
+  const note = `${total > values.length ? `${values.length} of ` : ""}${plural(total, "document")}`;
+  return (
+    <Part title={title} note={note}>
+      {values.length > 0 && <JsonView label={title} value={total === 1 ? values[0] : values} />}
+    </Part>
+  );
+}
+
+function Documents({ title, sample }: { title: string; sample: Schema<"RunSample"> }) {
+  const values = sample.documents.map(({ value }) => value);
+  return <Values title={title} values={values} total={sample.total} />;
+}
+
+function Problems({ outcome, runner }: Pick<Props, "outcome" | "runner">) {
+  const { findings, error, missing_response: missing, reason, assumed } = outcome;
+  const name = pinName(runner.model, missing?.step ?? "");
+  const pin = (
+    <DialogButton
+      small
+      icon={Pin}
+      dialog={(close) => <PinDialog {...{ runner, name }} onClose={close} />}
+    >
+      Pin a response
+    </DialogButton>
+  );
+  return (
+    <>
+      <Findings title="Fix these errors to run the draft" findings={findings} />
+      {error && (
+        <Notice
+          tone="danger"
+          title={error.step ? `The step ${error.step} failed` : "The run failed"}
+        >
+          {capitalize(error.message)} <code>{error.code}</code>
+        </Notice>
+      )}
+      {missing && (
+        <Notice tone="warning" title={`${name || "A step"} needs a response`} action={name && pin}>
+          {capitalize(missing.message)}
+        </Notice>
+      )}
+      {reason && <Notice>The execution would wait: {reason}</Notice>}
+      {assumed.length > 0 && (
+        <Notice>The first choice was assumed for {formatList(assumed)}.</Notice>
+      )}
+      {outcome.truncated && (
+        <Notice>The run is large, so only the start of each list is shown.</Notice>
+      )}
+    </>
+  );
+}
+
+/** Show the whole run, or only the part of the selected step. */
+export function RunResult({ outcome, runner, selected, onSelect }: Props) {
+  const record = recordOf(outcome.steps, selected);
+  const isShown = ({ step }: { step: string }) => !record || step === selected;
+  const effects = outcome.effects.filter(isShown);
+  const rejected = outcome.dead_letters.filter(isShown);
+  const { answer, state } = outcome;
+  return (
+    <>
+      <Problems {...{ outcome, runner }} />
+      {record ? (
+        <div className="row">
+          <span>
+            Step <strong>{selected}</strong>
+          </span>
+          <Button small onClick={() => onSelect(undefined)}>
+            Show the whole run
+          </Button>
+        </div>
+      ) : (
+        state !== "INVALID" && <small>Select a step to see its input and output.</small>
+      )}
+      <div className={styles.parts}>
+        {record && <Documents title="Input" sample={record.input} />}
+        {record && <Documents title="Output" sample={record.output} />}
+        {!record && state === "COMPLETED" && <Values title="Result" values={outcome.result} />}
+        {!record && answer && (
+          <Part title="Response to the caller" note={`Status ${answer.status}`}>
+            <JsonView label="Response to the caller" value={answer.body} />
+          </Part>
+        )}
+        {effects.length > 0 && (
+          <Part title="Would be sent" note={plural(effects.length, "effect")}>
+            {effects.map(({ step, target, key, effect, sent }, index) => (
+              <div key={index} className={styles.part}>
+                <span className="row">
+                  <code>{`${target} ${key}`}</code>
+                  <small>{step}</small>
+                  {effect === "once" && <Badge tone="warning">Once</Badge>}
+                </span>
+                {sent != null && <JsonView label={`Sent by ${step}`} value={sent} />}
+              </div>
+            ))}
+          </Part>
+        )}
+        {rejected.length > 0 && (
+          <Part title="Dead letters" note={plural(rejected.length, "document")}>
+            {rejected.map(({ step, message, document }, index) => (
+              <div key={index} className={styles.part}>
+                <span>
+                  {capitalize(message)} <small>{step}</small>
+                </span>
+                <JsonView label={`Dead letter of ${step}`} value={document} />
+              </div>
+            ))}
+          </Part>
+        )}
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,99 @@
+/** Interpret a draft run for the diagram, the forms and test cases. */
+
+import type { Schema } from "@/api/client";
+import type { Annotation } from "@/diagram/ProcessDiagram";
+import type { Fields } from "@/process/document";
+import type { Process, Step } from "@/process/model";
+import type { Tone } from "@/ui";
+import { formatCount, plural } from "@/ui/format";
+
+export type Outcome = Schema<"DraftRun">;
+
+export const OUTCOMES: Record<Outcome["state"], { label: string; tone: Tone }> = {
+  COMPLETED: { label: "Completed", tone: "success" },
+  STOPPED: { label: "Stopped at the step", tone: "info" },
+  FAILED: { label: "Failed", tone: "danger" },
+  WAITING: { label: "Waiting", tone: "accent" },
+  IN_DOUBT: { label: "In doubt", tone: "warning" },
+  COMPENSATION_FAILED: { label: "Compensation failed", tone: "danger" },
+  NEEDS_RESPONSE: { label: "Needs a response", tone: "warning" },
+  INVALID: { label: "Has errors", tone: "danger" },
+};
+
+export function recordOf(steps: Outcome["steps"], path = "") {
+  return Object.hasOwn(steps, path) ? steps[path] : undefined;
+}
+
+export function annotate(outcome: Outcome, { path }: Step): Annotation | undefined {
+  if (outcome.state === "INVALID") return undefined;
+  if (outcome.error?.step === path) return { tone: "danger", status: "Failed" };
+  if (outcome.missing_response?.step === path) {
+    return { tone: "warning", status: "Needs a response" };
+  }
+  const record = recordOf(outcome.steps, path);
+  if (!record) return { dimmed: true };
+  const figures = [`${formatCount(record.input.total)} → ${formatCount(record.output.total)}`];
+  const rejected = outcome.dead_letters.filter(({ step }) => step === path).length;
+  if (rejected) return { tone: "warning", status: plural(rejected, "dead letter"), figures };
+  if (!record.completed) return { tone: "neutral", status: "Not finished" };
+  return { tone: "success", status: "Done", figures };
+}
+
+/** Return each step's input by ID. A step that did not run gets the output of the one before it. */
+export function stepInputs(process: Process, steps: Outcome["steps"]) {
+  return Object.fromEntries(
+    process.steps.flatMap(({ id, path, list, index }) => {
+      const before = index
+        ? recordOf(steps, list.steps[index - 1]?.path)?.output
+        : recordOf(steps, list.owner?.path)?.input;
+      const sample = recordOf(steps, path)?.input ?? before;
+      return sample ? [[id, sample.documents] as const] : [];
+    }),
+  );
+}
+
+export function findStep(process: Process, name: string): Step | undefined {
+  return process.byPath.get(name) ?? process.steps.find(({ id }) => id === name);
+}
+
+/** Return the name under which a step's response is pinned. An ID survives moving the step. */
+export function pinName(process: Process, path: string): string {
+  const id = process.byPath.get(path)?.id;
+  return id && process.steps.filter((step) => step.id === id).length === 1 ? id : path;
+}
+
+/** Return the pinned responses by path, without those of deleted steps, which a run would refuse. */
+export function usableAnswers(process: Process, answers: Fields = {}): Fields {
+  const calls = process.steps.filter(({ type }) => type === "call");
+  return Object.fromEntries(
+    Object.entries(answers).flatMap(([name, answer]) => {
+      const isCalled = calls.some(({ path }) => name.startsWith(`${path}/`));
+      const path = isCalled ? name : findStep(process, name)?.path;
+      return path ? [[path, answer]] : [];
+    }),
+  );
+}
+
+export function canBecomeCase({ state, error }: Outcome): boolean {
+  const isFinal = ["COMPLETED", "FAILED", "WAITING", "IN_DOUBT"].includes(state);
+  return isFinal && error?.step !== "";
+}
+
+/** Return the `expect` of a test case that passes for as long as the process behaves like this. */
+export function expectationOf(outcome: Outcome): Fields {
+  const { state, error, answer, result, effects, dead_letters: rejected } = outcome;
+  const summary = { state, error: error?.code };
+  if (outcome.truncated) return summary;
+  return {
+    ...summary,
+    documents: state === "COMPLETED" ? result : undefined,
+    answer: answer ? { status: answer.status, body: answer.body } : undefined,
+    effects: effects.map(({ step, target, key, sent }) => ({
+      step,
+      target,
+      key: key || undefined,
+      sent,
+    })),
+    dead_letters: rejected.map(({ step }) => step),
+  };
+}

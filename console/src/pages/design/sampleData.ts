@@ -1,0 +1,45 @@
+/** The editor's own data, which is saved with a draft but never deployed. */
+
+import type { Sample } from "@/designer/samples/SampleProvider";
+import { isFields } from "@/process/document";
+import type { Fields } from "@/process/document";
+
+export type SampleData = {
+  sample?: Sample;
+  /** Pinned responses by step ID or path. */
+  answers?: Fields;
+  /** Further fields of a test case, such as `trigger`. */
+  context?: Fields;
+  /** The version that was last sent for approval. */
+  requestedVersion?: string;
+};
+
+const CONTEXT_FIELDS = ["trigger", "values", "tables", "signals", "at"];
+
+/** Any client of the API may have written the data, so parts of the wrong shape are dropped. */
+export function readSampleData({ sample, answers, context, ...rest }: Fields): SampleData {
+  const isSample =
+    isFields(sample) &&
+    typeof sample.origin === "string" &&
+    Array.isArray(sample.documents) &&
+    sample.documents.every(isFields);
+  return {
+    ...rest,
+    ...(isSample && { sample: sample as unknown as Sample }),
+    ...(isFields(answers) && { answers }),
+    ...(isFields(context) && { context }),
+  };
+}
+
+/** Return the input and the responses of a test case, for running it step by step. */
+export function sampleDataOfCase(fields: Fields) {
+  const input: unknown[] = Array.isArray(fields.input) ? fields.input : [];
+  const documents = input.map((value) => ({ value }));
+  return {
+    sample: { origin: `Test case “${String(fields.name)}”`, documents },
+    answers: isFields(fields.answers) ? fields.answers : {},
+    context: Object.fromEntries(
+      Object.entries(fields).filter(([name]) => CONTEXT_FIELDS.includes(name)),
+    ),
+  } satisfies SampleData;
+}
