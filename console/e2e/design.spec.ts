@@ -18,7 +18,11 @@ async function pasteJson(page: Page, value: unknown) {
   await button(page, "Use JSON").click();
 }
 
-test("a designer builds, tests, deploys and runs a process without YAML", async ({ page, open, api }) => {
+test("a designer builds, tests, deploys and runs a process without YAML", async ({
+  page,
+  open,
+  api,
+}) => {
   const [name, environment] = [unique("send-contact"), unique("sandbox")];
   const contact = { first_name: "Ada", mail_address: "ada@example.com" };
   await open("designer", "/processes");
@@ -82,14 +86,27 @@ test("a designer builds, tests, deploys and runs a process without YAML", async 
   expect(plan).toMatchObject({ changes: false, processes: [{ process: name }] });
 
   await page.getByRole("link", { name: "View deployed" }).click();
+  await expect(page.getByRole("heading", { name: "Active version" })).toBeVisible();
   await button(page, "Run").click();
   await field(page, "Input").fill(JSON.stringify(contact));
   await button(page, "Run").click();
   await expect(page).toHaveURL(/\/executions\//);
   await expect(page.locator(".page-heading")).toContainText("Completed");
+
+  await page.goBack();
+  await button(page, "Undeploy").click();
+  await button(page, "Undeploy").click();
+  await expect(page).toHaveURL("/processes");
+  const { items } = await api("GET", `/drafts?process=${name}`);
+  await api("DELETE", `/drafts/${items[0].id}`);
 });
 
-test("neither an outage nor another editor costs a draft its text", async ({ page, open, api, expectedErrors }) => {
+test("neither an outage nor another editor costs a draft its text", async ({
+  page,
+  open,
+  api,
+  expectedErrors,
+}) => {
   expectedErrors.push(/ERR_FAILED.*\/drafts\//, /409.*\/drafts\//);
   const process = unique("shared");
   const path = `processes/${process}.yaml`;

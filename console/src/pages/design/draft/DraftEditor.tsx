@@ -59,15 +59,17 @@ export function DraftEditor({ workspace }: { workspace: Workspace }) {
       stepInputs={inputs}
       onChange={changeSample}
     >
-<DraftFilesContext value={files}><ProcessEditor
-        {...{ environment, files, path, text, selected }}
-        readOnly={!maySave(process)}
-        onChange={changeText}
-        onSelect={setSelected}
-        annotate={outcome && ((step) => annotate(outcome, step))}
-        stepActions={(step) => <StepActions {...{ step, runner }} />}
-        bottomPanel={<RunPanel {...{ workspace, runner, selected }} onSelect={setSelected} />}
-      />
-</DraftFilesContext></SampleProvider>
+      <DraftFilesContext value={files}>
+        <ProcessEditor
+          {...{ environment, files, path, text, selected }}
+          readOnly={!maySave(process)}
+          onChange={changeText}
+          onSelect={setSelected}
+          annotate={outcome && ((step) => annotate(outcome, step))}
+          stepActions={(step) => <StepActions {...{ step, runner }} />}
+          bottomPanel={<RunPanel {...{ workspace, runner, selected }} onSelect={setSelected} />}
+        />
+      </DraftFilesContext>
+    </SampleProvider>
   );
 }

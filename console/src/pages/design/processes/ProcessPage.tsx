@@ -6,6 +6,7 @@ import { useRead } from "@/api/queries";
 import { useCan } from "@/app/session";
 import { ProcessDiagram } from "@/diagram/ProcessDiagram";
 import { shortVersion } from "@/pages/environments/stages";
+import { useExecutions } from "@/pages/executions/execution";
 import { ExecutionTable } from "@/pages/executions/ExecutionTable";
 import { processHref } from "@/pages/executions/links";
 import { RunProcessButton } from "@/pages/executions/RunProcessButton";
@@ -167,7 +168,7 @@ function Definition({ sources, path }: { sources: Schema<"VersionSources">; path
 }
 
 function RecentExecutions(scope: { environment: string; process: string }) {
-  const query = useRead("/executions", { query: { ...scope, limit: EXECUTIONS_SHOWN } });
+  const query = useExecutions({ ...scope, limit: EXECUTIONS_SHOWN });
   const empty = (
     <EmptyState icon={Activity} title="No executions yet">
       Choose Run to start one, or wait for the trigger.
@@ -180,7 +181,7 @@ function RecentExecutions(scope: { environment: string; process: string }) {
       actions={<Link href={`/executions?${new URLSearchParams(scope)}`}>Show all</Link>}
     >
       <Loaded query={query}>
-        {({ items }) => <ExecutionTable label="Recent executions" rows={items} empty={empty} />}
+        {(rows) => <ExecutionTable label="Recent executions" {...{ rows, empty }} />}
       </Loaded>
     </Card>
   );

@@ -53,12 +53,12 @@ steps:
     method: GET
     path: /prices/\${article}
     timeout: 10s
-    output: {set: {price: body.price}}
+    output: {into: pricing}
   - id: build-quote
     type: map
     to:
       article: article
-      total: price * quantity
+      total: pricing.body.price * quantity
   - id: send-quote
     type: respond
     status: 200
