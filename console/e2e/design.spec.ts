@@ -145,7 +145,8 @@ test("neither an outage nor another editor costs a draft its text", async ({
 
 test("each pattern's template has no findings and passes its test case", async ({ api }) => {
   for (const template of TEMPLATES.filter(({ cases }) => cases)) {
-    const body = { environment: "new", files: templateFiles(template, "example") };
+    const files = templateFiles(template, { environment: "new", process: "p", owner: "shop" });
+    const body = { environment: "new", files };
     expect(await api("POST", "/lint", body), template.title).toEqual({ findings: [] });
     const { cases } = await api("POST", "/draft-runs/tests", body);
     expect(cases, template.title).toMatchObject([{ passed: true, problems: [] }]);

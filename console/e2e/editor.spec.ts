@@ -81,7 +81,6 @@ editorTest("edits steps by keyboard and mouse, with one undo stack", async ({ pa
   await id.fill("");
   await id.pressSequentially("other");
   await expect(card(page, "check/other")).toHaveAttribute("aria-pressed", "true");
-  await page.getByRole("button", { name: "Save" }).click();
   const added = "    else:\n      - {id: other, type: map, to: {total: total}}\n";
   const expected = STEPS.replace("  - {id: finish", `${added}$&`).replaceAll("\n", "\r\n");
   await expect.poll(saved).toBe(expected);

@@ -1,7 +1,7 @@
 import type { ReactNode } from "react";
 import type { Schema } from "@/api/client";
+import { Prose } from "@/designer/forms/Hint";
 import { Notice } from "@/ui";
-import { capitalize } from "@/ui/format";
 
 export type Finding = Pick<Schema<"FindingShape">, "file" | "line" | "path" | "message" | "fix">;
 
@@ -16,8 +16,8 @@ export function Findings(props: {
     <Notice tone="danger" title={props.title} action={props.action}>
       {props.findings.map(({ file, line, path, message, fix }, index) => (
         <p key={index}>
-          {capitalize(message)}
-          {fix && `; ${fix}`} <small>{file ? `${file}, line ${line}` : path}</small>
+          <Prose text={fix ? `${message}; ${fix}` : message} />{" "}
+          <small>{[path, file && `${file}:${line}`].filter(Boolean).join(" in ")}</small>
         </p>
       ))}
     </Notice>

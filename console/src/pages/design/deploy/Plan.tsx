@@ -5,6 +5,7 @@ import { DiffView } from "@/ui/DiffView";
 import { capitalize } from "@/ui/format";
 import type { Workspace } from "../draft/workspace";
 import { useTests } from "../run/useTests";
+import styles from "./deploy.module.css";
 
 function describeSetting(value: unknown) {
   if (value == null) return <span className="muted">Not set</span>;
@@ -50,41 +51,45 @@ export function Plan({ workspace, plan, planned }: Props) {
           ))}
         </Notice>
       )}
-      {plan.settings.length > 0 && (
-        <Card flush>
-          <DataTable
-            label="Changed settings"
-            rows={plan.settings}
-            rowKey={(row) => row.name}
-            empty={null}
-            columns={[
-              { header: "Setting", cell: (row) => row.name },
-              { header: "Now", cell: (row) => describeSetting(row.was) },
-              { header: "After deploying", cell: (row) => describeSetting(row.becomes) },
-            ]}
-          />
-        </Card>
-      )}
-      {planned.effects.length > 0 && (
-        <Card flush>
-          <DataTable
-            label="Effects"
-            rows={planned.effects}
-            rowKey={(row) => row.step}
-            empty={null}
-            columns={[
-              { header: "Step with an effect", cell: (row) => row.step },
-              { header: "Type", cell: (row) => row.type },
-              { header: "Target", cell: (row) => <code>{row.address || row.connection}</code> },
-              {
-                header: "After a failure",
-                cell: (row) => (row.effect === "once" ? "Never repeated" : "Safe to repeat"),
-              },
-            ]}
-          />
-        </Card>
-      )}
-      <DiffView diff={plan.diff ?? ""} empty="The files are those of the active version." />
+      <div className={styles.plan} role="group" aria-label="Changes" tabIndex={0}>
+        <div className="stack">
+          {plan.settings.length > 0 && (
+            <Card flush>
+              <DataTable
+                label="Changed settings"
+                rows={plan.settings}
+                rowKey={(row) => row.name}
+                empty={null}
+                columns={[
+                  { header: "Setting", cell: (row) => row.name },
+                  { header: "Now", cell: (row) => describeSetting(row.was) },
+                  { header: "After deploying", cell: (row) => describeSetting(row.becomes) },
+                ]}
+              />
+            </Card>
+          )}
+          {planned.effects.length > 0 && (
+            <Card flush>
+              <DataTable
+                label="Effects"
+                rows={planned.effects}
+                rowKey={(row) => row.step}
+                empty={null}
+                columns={[
+                  { header: "Step with an effect", cell: (row) => row.step },
+                  { header: "Type", cell: (row) => row.type },
+                  { header: "Target", cell: (row) => <code>{row.address || row.connection}</code> },
+                  {
+                    header: "After a failure",
+                    cell: (row) => (row.effect === "once" ? "Never repeated" : "Safe to repeat"),
+                  },
+                ]}
+              />
+            </Card>
+          )}
+          <DiffView diff={plan.diff ?? ""} empty="The files are those of the active version." />
+        </div>
+      </div>
     </>
   );
 }

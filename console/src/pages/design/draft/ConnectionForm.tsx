@@ -9,6 +9,8 @@ import type { Fields, KeyPath } from "@/process/document";
 import { withValue } from "@/process/edit";
 import { Button, Notice, Select, TextField } from "@/ui";
 import { NAME, NAME_RULE } from "../files";
+import { AuthFields } from "./AuthFields";
+import { isPlaceholder } from "./connections";
 import type { Connection } from "./connections";
 
 interface Props {
@@ -42,7 +44,11 @@ const ADDRESS_FIELDS_SHOWN = 3;
 export function ConnectionForm({ catalog, environment, existing, ...props }: Props) {
   const [name, setName] = useState(existing?.name ?? "");
   const [settings, setSettings] = useState(existing?.settings ?? { connector: "http" });
-  const [address, setAddress] = useState(existing?.address ?? {});
+  const [address, setAddress] = useState(() =>
+    Object.fromEntries(
+      Object.entries(existing?.address ?? {}).filter(([, each]) => !isPlaceholder(each)),
+    ),
+  );
   const [showsAll, setShowsAll] = useState(false);
   const connection = {
     name,
@@ -114,6 +120,12 @@ export function ConnectionForm({ catalog, environment, existing, ...props }: Pro
         </div>
         <div className="stack">
           <h3>Settings in every environment</h3>
+          {settings.connector === "http" && (
+            <AuthFields
+              value={settings.auth}
+              onChange={(auth) => setSettings(change(["auth"], auth))}
+            />
+          )}
           <StepForm
             kind="connection"
             value={settings}

@@ -4,7 +4,7 @@ import { useComponents } from "@/designer/forms/components";
 import { Badge, Button, Card, DataTable, Dialog, EmptyState, IconButton, Loaded } from "@/ui";
 import { overlay } from "../files";
 import { addressFields, ConnectionForm, missingFields } from "./ConnectionForm";
-import { listConnections, withConnection, withoutConnection } from "./connections";
+import { isPlaceholder, listConnections, withConnection, withoutConnection } from "./connections";
 import type { Connection } from "./connections";
 import { useDeployedFiles } from "./workspace";
 import type { Workspace } from "./workspace";
@@ -73,7 +73,7 @@ export function ConnectionsDialog(props: { workspace: Workspace; onClose: () => 
                     {
                       header: "Address",
                       cell: (row) => {
-                        if (missingFields(catalog, row).length) {
+                        if (isPlaceholder(row.address) || missingFields(catalog, row).length) {
                           return <Badge tone="warning">Needs an address</Badge>;
                         }
                         const [first] = addressFields(catalog, row.settings, row.address);

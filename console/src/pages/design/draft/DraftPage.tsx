@@ -5,8 +5,10 @@ import { ApiError } from "@/api/client";
 import { useAll } from "@/api/paging";
 import { READ_ONCE, useRead } from "@/api/queries";
 import { processHref } from "@/pages/executions/links";
-import { Badge, Button, EmptyState, LinkButton, Loaded, Page } from "@/ui";
+import { Badge, Button, EmptyState, LinkButton, Loaded, Notice, Page } from "@/ui";
+import { formatList } from "@/ui/format";
 import { DeployDraftDialog } from "../deploy/DeployDraftDialog";
+import { isPlaceholder, listConnections } from "./connections";
 import { ConnectionsDialog } from "./ConnectionsDialog";
 import { DraftEditor } from "./DraftEditor";
 import { DiscardButton, DownloadButton } from "./fileActions";
@@ -43,11 +45,14 @@ function OpenDraft({ draft }: { draft: Draft }) {
   const [resets, setResets] = useState(0);
   const [dialog, setDialog] = useState<"connections" | "deploy">();
   const workspace = { ...state.content, environment: draft.environment, edit: autosave.edit };
-  const { environment, process } = workspace;
+  const { environment, process, files } = workspace;
   const active = useAll("/processes").data?.find(
     (each) => each.environment === environment && each.process === process && !each.deleted_at_ms,
   );
   const isFromFiles = Boolean(active && active.source !== "console");
+  const unset = listConnections(files, environment)
+    .filter(({ address }) => isPlaceholder(address))
+    .map(({ name }) => name);
   const close = () => setDialog(undefined);
   return (
     <Page
@@ -78,7 +83,9 @@ function OpenDraft({ draft }: { draft: Draft }) {
             icon={Rocket}
             need={{ permission: "process.apply", environment, process }}
             disabledReason={
-              state.status === "conflict" ? "Choose a version of the draft first." : undefined
+              state.status === "conflict"
+                ? "Choose a version of the draft first."
+                : unset[0] && `In Connections, set the address of ${unset[0]} or remove it.`
             }
             onClick={() => setDialog("deploy")}
           >
@@ -88,6 +95,18 @@ function OpenDraft({ draft }: { draft: Draft }) {
       }
     >
       <SaveProblem {...{ draft, state, autosave }} onReset={() => setResets(resets + 1)} />
+      {unset.length > 0 && (
+        <Notice
+          action={
+            <Button small onClick={() => setDialog("connections")}>
+              Set addresses
+            </Button>
+          }
+        >
+          You can run this draft on its sample data now. Before you deploy it, set the address of{" "}
+          {formatList(unset)}.
+        </Notice>
+      )}
       <DraftEditor key={resets} workspace={workspace} />
       {dialog === "connections" && <ConnectionsDialog workspace={workspace} onClose={close} />}
       {dialog === "deploy" && (

@@ -12,6 +12,13 @@ export interface Connection {
   address: Fields;
 }
 
+/** Marks a template's addresses. The domain is reserved, so it never resolves. */
+export const PLACEHOLDER = "replace-me.invalid";
+
+export function isPlaceholder(address: unknown): boolean {
+  return JSON.stringify(address).includes(PLACEHOLDER);
+}
+
 export function listConnections(files: Files, environment: string): Connection[] {
   const addresses = files[environmentPath(environment)];
   return pathsIn(files, "connections").map((path) => {

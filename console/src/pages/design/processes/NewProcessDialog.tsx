@@ -2,7 +2,7 @@ import { useState } from "react";
 import { useLocation } from "wouter";
 import { request } from "@/api/client";
 import { useAction, useRead } from "@/api/queries";
-import { useCan } from "@/app/session";
+import { useCaller, useCan } from "@/app/session";
 import { Button, Dialog, ErrorNotice, Loaded, Select, TextField } from "@/ui";
 import { NAME, NAME_RULE } from "../files";
 import { sampleDataOfCase } from "../sampleData";
@@ -43,6 +43,7 @@ export default function NewProcessDialog(props: Props) {
 
 function NewProcessForm({ environments, ...props }: Props & { environments: string[] }) {
   const can = useCan();
+  const owner = useCaller().name;
   const [, navigate] = useLocation();
   const [template, setTemplate] = useState<Template>(TEMPLATES[0]);
   const [process, setProcess] = useState("");
@@ -57,10 +58,11 @@ function NewProcessForm({ environments, ...props }: Props & { environments: stri
     (each) => each.environment === environment && each.process === process,
   );
   const create = useAction(async () => {
-    let files = templateFiles(template, process);
+    const subject = { environment, process, owner };
+    let files = templateFiles(template, subject);
     let [example] = listCases(files);
     if (!can({ permission: "payload.read", environment, process })) {
-      files = templateFiles({ ...template, cases: undefined }, process);
+      files = templateFiles({ ...template, cases: undefined }, subject);
       example = undefined;
     }
     const sample_data = example && sampleDataOfCase(example.fields);

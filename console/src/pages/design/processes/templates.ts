@@ -2,7 +2,14 @@
 
 import { ArrowLeftRight, FilePlus, Layers, RefreshCw } from "lucide-react";
 import type { LucideIcon } from "lucide-react";
-import { printInline } from "@/process/print";
+import { printEntry } from "@/process/print";
+import { PLACEHOLDER, withConnection } from "../draft/connections";
+import type { Files } from "../files";
+
+const ADDRESSES = {
+  http: { base_url: `https://${PLACEHOLDER}` },
+  sql: { url: `sqlite:////${PLACEHOLDER}.db` },
+};
 
 export interface Template {
   title: string;
@@ -10,10 +17,10 @@ export interface Template {
   summary: string;
   /** The settings that the user must add before deploying. */
   needs: string;
-  /** The process file below its `process` line. NAME stands for the process's name. */
+  /** The process file below its name and owner. NAME stands for the process's name. */
   process: string;
   /** The connector of each connection, by the suffix of the connection's name. */
-  connections?: Record<string, string>;
+  connections?: Record<string, keyof typeof ADDRESSES>;
   /** The items of `cases` in the test file. The first one supplies the sample data. */
   cases?: string;
 }
@@ -58,7 +65,7 @@ steps:
     type: map
     to:
       article: article
-      total: pricing.body.price * quantity
+      total: pricing.price * quantity
   - id: send-quote
     type: respond
     status: 200
@@ -173,16 +180,28 @@ steps:
 
 export const TEMPLATES = [BLANK, REQUEST_RESPONSE, EVENT_SYNC, BATCH] as const;
 
+interface Subject {
+  environment: string;
+  process: string;
+  owner: string;
+}
+
 /** Return a template's files. Connections are named after the process, so none is replaced. */
-export function templateFiles(template: Template, name: string): Record<string, string> {
-  const prefix = name.slice(0, 58).replace(/-+$/, "");
-  const header = `process: ${printInline(name, false)}`;
-  const body = template.process.replaceAll("NAME-", `${prefix}-`).replaceAll("NAME", name);
-  const files = { [`processes/${name}.yaml`]: `molecule: 1\n${header}${body}` };
+export function templateFiles(template: Template, { environment, process, owner }: Subject): Files {
+  const prefix = process.slice(0, 58).replace(/-+$/, "");
+  const header = printEntry(["process", process]);
+  const body = template.process.replace(/NAME(-?)/g, (_, dash) => (dash ? `${prefix}-` : process));
+  const text = `molecule: 1\n${header}${printEntry(["owner", owner])}${body.trimStart()}`;
+  let files: Files = { [`processes/${process}.yaml`]: text };
   for (const [suffix, connector] of Object.entries(template.connections ?? {})) {
-    const text = `connection: ${prefix}-${suffix}\nconnector: ${connector}\n`;
-    files[`connections/${prefix}-${suffix}.yaml`] = text;
+    const name = `${prefix}-${suffix}`;
+    files = withConnection(files, environment, {
+      name,
+      path: `connections/${name}.yaml`,
+      settings: { connector },
+      address: ADDRESSES[connector],
+    });
   }
-  if (template.cases) files[`tests/${name}.yaml`] = `${header}\ncases:${template.cases}`;
-  return files;
+  const tests = template.cases && { [`tests/${process}.yaml`]: `${header}cases:${template.cases}` };
+  return { ...files, ...tests };
 }
