@@ -1,7 +1,6 @@
 import { useMemo, useState } from "react";
 import { useCan } from "@/app/session";
 import { ProcessEditor } from "@/designer/editor/ProcessEditor";
-import { DraftFilesContext } from "@/designer/forms/context";
 import { SampleProvider } from "@/designer/samples/SampleProvider";
 import type { Sample } from "@/designer/samples/SampleProvider";
 import { parseProcess } from "@/process/model";
@@ -54,22 +53,20 @@ export function DraftEditor({ workspace }: { workspace: Workspace }) {
 
   return (
     <SampleProvider
-      {...{ environment, process }}
+      {...{ environment, process, files }}
       initial={sample}
       stepInputs={inputs}
       onChange={changeSample}
     >
-      <DraftFilesContext value={files}>
-        <ProcessEditor
-          {...{ environment, files, path, text, selected }}
-          readOnly={!maySave(process)}
-          onChange={changeText}
-          onSelect={setSelected}
-          annotate={outcome && ((step) => annotate(outcome, step))}
-          stepActions={(step) => <StepActions {...{ step, runner }} />}
-          bottomPanel={<RunPanel {...{ workspace, runner, selected }} onSelect={setSelected} />}
-        />
-      </DraftFilesContext>
+      <ProcessEditor
+        {...{ environment, files, path, text, selected }}
+        readOnly={!maySave(process)}
+        onChange={changeText}
+        onSelect={setSelected}
+        annotate={outcome && ((step) => annotate(outcome, step))}
+        stepActions={(step) => <StepActions {...{ step, runner }} />}
+        bottomPanel={<RunPanel {...{ workspace, runner, selected }} onSelect={setSelected} />}
+      />
     </SampleProvider>
   );
 }
