@@ -24,7 +24,7 @@ export function FirstSteps() {
           </li>
         ))}
       </ol>
-      {can({ permission: "process.apply", anywhere: true }) ? (
+      {can({ permission: "draft.create", anywhere: true }) ? (
         <div className="row">
           <LinkButton variant="primary" icon={LayoutTemplate} href="/processes?new=1">
             Choose a template
@@ -35,8 +35,8 @@ export function FirstSteps() {
         </div>
       ) : (
         <p className="muted">
-          No process that you may see is deployed. To deploy one, you need the permission{" "}
-          <code>process.apply</code>.
+          No process that you may see is deployed. To design one, you need the permission{" "}
+          <code>draft.create</code>.
         </p>
       )}
     </Card>

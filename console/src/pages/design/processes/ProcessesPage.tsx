@@ -1,5 +1,5 @@
 import { Plus, SearchX, Workflow } from "lucide-react";
-import { lazy, Suspense, useState } from "react";
+import { lazy, Suspense } from "react";
 import { Link } from "wouter";
 import { useAll } from "@/api/paging";
 import { useCan } from "@/app/session";
@@ -17,7 +17,7 @@ export default function ProcessesPage() {
   const can = useCan();
   const [search, setSearch] = useUrlState("q");
   const [environment] = useUrlState("environment");
-  const [isCreating, setCreating] = useState(false);
+  const [creating, setCreating] = useUrlState("new");
   const triggerName = useTriggerNames();
   const processes = useAll("/processes");
   const enabled = can({ permission: "draft.list", anywhere: true });
@@ -34,7 +34,7 @@ export default function ProcessesPage() {
       variant="primary"
       icon={Plus}
       need={{ permission: "draft.create", anywhere: true }}
-      onClick={() => setCreating(true)}
+      onClick={() => setCreating("1")}
     >
       {label}
     </Button>
@@ -100,8 +100,8 @@ export default function ProcessesPage() {
         </Loaded>
       </Card>
       <Suspense>
-        {isCreating && (
-          <NewProcessDialog {...{ environment, deployed }} onClose={() => setCreating(false)} />
+        {creating && processes.data && (
+          <NewProcessDialog {...{ environment, deployed }} onClose={() => setCreating("")} />
         )}
       </Suspense>
     </Page>
