@@ -76,7 +76,7 @@ class _Evaluator:
         if value is NOTHING:
             return {"outcome": "nothing", "value": None, "error": None}
         if not self._budget.take(value):
-            message = f"the results exceed {_RESULT_BYTES_MAX} bytes"
+            message = f"the results exceed {_RESULT_BYTES_MAX} bytes, or are nested too deeply"
             return _error(message, fix="use a smaller sample")
         return {"outcome": "value", "value": value, "error": None}
 

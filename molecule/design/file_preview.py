@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator
 from typing import Any, Final
 
+from molecule.component import time_limit
 from molecule.component.formats.preview import Preview, Settings, Source, read_values
 from molecule.component.formats.records import UnreadableInput
 from molecule.design.samples import Budget, Sample
@@ -24,13 +25,10 @@ def preview(task: TaskInput) -> dict[str, Any]:
     """Return the first records, the invalid ones and the settings. Raises `InvalidInput`."""
     arguments, (content,) = dict(task.arguments), task.files.values()
     name, sample = arguments.pop("name"), Sample(Budget(_SAMPLE_BYTES_MAX), arguments.pop("limit"))
-    deadline_s = time.monotonic() + _TIME_S_MAX
 
     def chunks() -> Iterator[bytes]:
-        for start in range(0, len(content), _CHUNK_BYTES):
-            if time.monotonic() > deadline_s:
-                raise UnreadableInput(f"it took over {_TIME_S_MAX} s; upload a smaller part of it")
-            yield content[start : start + _CHUNK_BYTES]
+        starts = range(0, len(content), _CHUNK_BYTES)
+        yield from time_limit.checked(content[start : start + _CHUNK_BYTES] for start in starts)
 
     settings = Settings(
         **arguments,
@@ -39,11 +37,18 @@ def preview(task: TaskInput) -> dict[str, Any]:
     )
     result, is_late = Preview(), False
     try:
-        with contextlib.closing(read_values(Source(name, chunks), settings, result)) as values:
+        with (
+            time_limit.within(_TIME_S_MAX, time.monotonic),
+            contextlib.closing(read_values(Source(name, chunks), settings, result)) as values,
+        ):
             for value in itertools.islice(values, _READ_MAX):
                 sample.add(value)
-                if is_late := time.monotonic() > deadline_s:
+                if is_late := not time_limit.left_s():
                     break
+    except time_limit.TimeLimitExceeded:
+        raise InvalidInput(
+            f"reading {name} took over {_TIME_S_MAX} s: upload a smaller part of it"
+        ) from None
     except (UnreadableInput, StepError) as error:  # A `StepError` names an extra to install.
         raise InvalidInput(f"cannot read {name}: {error}") from None
     if sample.total and not sample.values:

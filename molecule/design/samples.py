@@ -14,7 +14,10 @@ class Budget:
 
     def take(self, value: Any) -> bool:
         """Return whether a value fits, and deduct its size if it does."""
-        size = len(lossless_json.dumps(value))
+        try:
+            size = len(lossless_json.dumps(value))
+        except TypeError:
+            return False  # The value is nested too deeply to be written as JSON.
         if size > self.bytes_left:
             return False
         self.bytes_left -= size

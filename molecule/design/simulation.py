@@ -5,17 +5,19 @@ nor change anything outside it.
 """
 
 import asyncio
-import contextlib
+import time
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final, TypeVar
 
 import yaml
 
+from molecule.component import time_limit
 from molecule.component.contract import CallContext, Reply
 from molecule.config import Limits
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import RunnableProcess
+from molecule.design.limited_executor import LimitedExecutor
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest
 from molecule.engine.state.run_state import StepObserver
@@ -25,7 +27,6 @@ from molecule.rehearsal.mock_approvers import MockApprovers
 from molecule.rehearsal.mock_targets import MissingAnswer, MockTargets, example_answers
 from molecule.rehearsal.simulated_execution import SimulatedExecution
 from molecule.rehearsal.simulation_dependencies import EXECUTION_ID, LocalExecutor, Surroundings
-from molecule.worker.runtime.step_executor import StepExecutor
 
 TIME_S_MAX: Final = 10
 
@@ -92,10 +93,10 @@ def prepare(
 
 
 def run_on_own_loop(work: Callable[[LocalExecutor], Awaitable[_ResultT]]) -> _ResultT:
-    """Run `work` on an event loop of this thread, with an executor that can be interrupted."""
+    """Run `work` on an event loop of this thread, with an executor that stops in time."""
 
     async def run() -> _ResultT:
-        with contextlib.closing(StepExecutor()) as executor:
-            return await work(executor)
+        with time_limit.within(TIME_S_MAX, time.monotonic):
+            return await work(LimitedExecutor())
 
     return asyncio.run(run())

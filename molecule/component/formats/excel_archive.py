@@ -16,6 +16,7 @@ from io import BytesIO
 from typing import Final
 from xml.parsers import expat
 
+from molecule.component import time_limit
 from molecule.component.formats.records import UnreadableInput
 
 _UNPACKED_BYTES_MAX: Final = 1024 * 1024 * 1024
@@ -81,7 +82,7 @@ def has_formulas(content: bytes) -> bool:
             name = part.filename
             is_read = name.endswith(_PARSED_SUFFIXES) and not name.startswith(_IGNORED_PREFIXES)
             elements = _ElementCounter(name) if is_read else None
-            for piece in _decompress_part(content, part):
+            for piece in time_limit.checked(_decompress_part(content, part)):
                 bytes_left -= len(piece)
                 if bytes_left < 0:
                     raise UnreadableInput(

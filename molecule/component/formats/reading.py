@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
+from molecule.component import time_limit
 from molecule.component.formats.decompression import decompress
 from molecule.component.formats.delimited.reading import csv_records
 from molecule.component.formats.delimited.rows import LOOKAHEAD_BYTES
@@ -79,7 +80,7 @@ def read(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]:
     """Return an iterator over the records in the input. Raises `UnreadableInput`."""
     if options.compression == "zip":
         return zip_records(chunks, options, read)
-    plain = decompress(chunks, options.compression)
+    plain = time_limit.checked(decompress(chunks, options.compression))
     layout = options.layout
     if isinstance(layout, XmlLayout):
         return _read_xml(plain, options, layout)

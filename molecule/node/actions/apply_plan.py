@@ -10,6 +10,8 @@ from typing import Any, Final
 
 import orjson
 
+from molecule.access import policy
+from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.rules import listener_routes
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
@@ -103,6 +105,9 @@ class ApplyPlanner:
             )
             for built in reply.versions
         ]
+        shows_diff = single is not None and policy.allows(
+            actor, operations.GET_VERSION.permission, Resource(environment, single.process)
+        )
         return {
             "environment": environment,
             "is_new": environment not in state.environments,
@@ -119,7 +124,7 @@ class ApplyPlanner:
                 undeploy.deletion_view(state, deployment) for deployment in pruned
             ),
             "warnings": self._deployer.warnings(environment, reply, prune=prune),
-            "diff": await self._diff(processes[0], reply.versions[0]) if single else "",
+            "diff": await self._diff(processes[0], reply.versions[0]) if shows_diff else "",
         }
 
     async def _diff(self, planned: JsonObject, built: w.BuiltVersion) -> str:

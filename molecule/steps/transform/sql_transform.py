@@ -1,9 +1,11 @@
 """The `sql.transform` step: run an SQL query over the list of documents."""
 
 import hashlib
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
+from molecule.component import time_limit
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
@@ -122,7 +124,8 @@ class SqlTransform:
             "seed": context.names.seed,
             "tables": [table(_DOCUMENTS, columns, rows), *self._lookup_tables(context)],
         }
-        result_rows = sql_subprocess.query(request, time_ms=self._time_ms)
+        time_ms = math.ceil(min(self._time_ms, time_limit.left_s() * 1000))
+        result_rows = sql_subprocess.query(request, time_ms=time_ms)
         first = documents[0]
         return [
             Emit(None, Document(id_, row, properties=dict(first.properties)))

@@ -1,9 +1,10 @@
 """Running undeployed text, and turning an execution into a test case."""
 
 from molecule.api.design.run_models import DraftRun, DraftTests, ExecutionTestCase
-from molecule.design import draft_runs
+from molecule.design import draft_runs, simulation
 from molecule.model.document import Document
 from molecule.model.encoding import payload
+from molecule.steps.transform import sql_subprocess
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.deployment_site import DEV, FILES
 
@@ -69,6 +70,27 @@ async def test_a_run_reports_failures_invalid_input_and_its_time_limit(api, monk
     assert (misnamed["state"], misnamed["findings"][0]["path"]) == ("INVALID", "answers.rat")
     assert (unresolved["state"], unresolved["findings"][0]["line"]) == ("INVALID", 4)
     assert late["error"]["code"] == "timeout"
+
+
+async def test_a_statement_gets_no_more_time_than_its_run(api, monkeypatch):
+    limits_ms = []
+    monkeypatch.setattr(sql_subprocess, "query", lambda _, time_ms: limits_ms.append(time_ms) or [])
+    step = "{id: sum, type: sql.transform, statement: SELECT 1, time_max: 10m}"
+    files = {"processes/a.yaml": f"molecule: 1\nprocess: a\nsteps:\n  - {step}\n"}
+
+    await run(api, files=files)
+
+    (limit_ms,) = limits_ms
+    assert limit_ms <= simulation.TIME_S_MAX * 1_000
+
+
+async def test_a_step_stops_between_documents_when_the_time_is_up(api, monkeypatch):
+    monkeypatch.setattr(simulation, "TIME_S_MAX", 0)
+    files = {"processes/a.yaml": "molecule: 1\nprocess: a\nsteps: [{id: a, type: map, to: $}]\n"}
+
+    result = await run(api, files=files, documents=[1, 2])
+
+    assert (result["error"]["code"], result["steps"]["a"]["completed"]) == ("timeout", False)
 
 
 async def test_a_failed_execution_becomes_a_test_case_that_passes(api):

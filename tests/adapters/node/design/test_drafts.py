@@ -102,6 +102,16 @@ async def test_one_process_is_deployed_without_rights_for_the_others(api):
     assert (await deployments(api))["greet"]["source"] == "files"
 
 
+async def test_a_plan_shows_the_active_files_only_to_a_caller_who_may_read_them(api):
+    await api.site.apply()
+    planner = Actor(ActorKind.USER, "eve", rights=(Right(("process.plan",)),))
+    body = {"files": {PATH: GREET.replace("Hello", "Hi")}}
+
+    plan = await api("POST apply/plan?environment=dev&process=greet", body, actor=planner)
+
+    assert (plan["changes"], plan["diff"]) == (True, "")
+
+
 async def test_a_single_process_uses_deployed_connections_and_keeps_its_trigger(api):
     await api.site.apply()
     url, files = "apply?environment=dev&process=orders", {"processes/o.yaml": ORDERS + "# new\n"}

@@ -1,11 +1,14 @@
 """The component catalog, lint, expression evaluation and file previews."""
 
 import base64
+import bz2
 import gzip
+from types import SimpleNamespace
 
 from molecule.api.design.component_models import ComponentCatalog
 from molecule.api.design.editing_models import Evaluations, FilePreview, LintResult
 from molecule.definition.process.common_step_fields import COMMON_FIELDS
+from molecule.design import file_preview
 from molecule.expression.library import ARGUMENTS_MAX
 from molecule.expression.names import BOUND
 from tests.adapters.node.access.callers import user
@@ -147,3 +150,20 @@ async def test_an_unreadable_file_is_refused_with_the_cause(api):
         ({"name": "a.csv", "base64": "a,b"}, "Base64"),
     ):
         assert cause in (await api("POST files/preview", body, status=400))["detail"]
+
+
+async def test_a_preview_stops_in_time_within_a_highly_compressed_file(api, monkeypatch):
+    seconds = iter(range(10_000))
+    monkeypatch.setattr(file_preview, "time", SimpleNamespace(monotonic=lambda: next(seconds)))
+    one_endless_line = bz2.compress(b"x" * 250_000) * 100
+    body = upload("a.jsonl.bz2", one_endless_line, format="json_lines")
+
+    assert "took over" in (await api("POST files/preview", body, status=400))["detail"]
+
+
+async def test_a_result_that_is_nested_too_deeply_is_an_error_of_its_expression(api):
+    body = {"expressions": [{"source": '$reduce([1..300], function($a, $b) { {"a": $a} })'}]}
+
+    (result,) = (await api("POST expressions/evaluate", body, model=Evaluations))["results"]
+
+    assert "nested too deeply" in result["error"]["message"]
