@@ -172,7 +172,7 @@ function reveal(card: HTMLElement | null | undefined): void {
   const overflow = (start: number, end: number, margin: number) =>
     Math.min(0, start - margin) || Math.max(0, end + margin);
   scroller.scrollBy(
-    overflow(inner.left - outer.left, inner.right - outer.right, 20),
+    overflow(inner.left - outer.left, inner.right - outer.right, 34),
     overflow(inner.top - outer.top, inner.bottom - outer.bottom, 48),
   );
 }

@@ -195,6 +195,11 @@ export function Canvas(props: Props) {
           Line {error.line} is not valid YAML. The diagram shows the last valid version.
         </Notice>
       )}
+      {isEditable && !process.steps.length && (
+        <p className={styles.hint}>
+          Choose the trigger to set what starts the process, and + to add its first step.
+        </p>
+      )}
       <Diagram
         {...{ process, selected, annotate, problems }}
         onSelect={store.select}

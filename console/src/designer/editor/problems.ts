@@ -32,7 +32,7 @@ export interface LintResult {
 function describe({ message, fix, path }: Schema<"FindingShape">): string {
   // Some messages have the field as their subject.
   const subject = /^(must|needs|is|has) /.test(message) ? `${path.split(".").at(-1)} ` : "";
-  const text = subject + (fix ? `${message}; ${fix}` : message);
+  const text = subject + (fix ? `${message}${/^[A-Z]/.test(fix) ? "." : ";"} ${fix}` : message);
   return /[.?!]$/.test(text) ? text : `${text}.`;
 }
 

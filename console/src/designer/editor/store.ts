@@ -54,8 +54,8 @@ export class EditorStore {
   private encode: (text: string) => string;
   /** Files that were reported but that the owner has not yet passed back. */
   private reported: string[] = [];
-  /** The last field that a form cleared, with the text before and after that. */
-  private cleared?: { field: string; before: string; after: string };
+  /** The field that a form is changing, with the text before the first change and after the last. */
+  private typing?: { field: string; before: string; after: string };
   private readonly listeners = new Set<() => void>();
   private owner?: { onChange: (file: string) => void; onSelect?: (path?: string) => void };
 
@@ -156,14 +156,15 @@ export class EditorStore {
   /** Set a field from a form. Changes in quick succession are undone together, as typing is. */
   setField(keyPath: KeyPath, value: unknown): void {
     const [field, current] = [JSON.stringify(keyPath), this.snapshot.text];
-    // A field that is cleared and typed again returns to its old place, with its comment.
-    const isRetyped = this.cleared?.field === field && this.cleared.after === current;
-    const text = this.attempt(() =>
-      setValue(isRetyped ? this.cleared!.before : current, keyPath, value),
-    );
+    // Each keystroke applies to the original text. Otherwise a field that is empty for a moment
+    // would lose its place and comment, and one that needs quotes for a moment would keep them.
+    const removesItem = value === undefined && typeof keyPath.at(-1) === "number";
+    const isSameField =
+      !removesItem && this.typing?.field === field && this.typing.after === current;
+    const before = isSameField ? this.typing!.before : current;
+    const text = this.attempt(() => setValue(before, keyPath, value));
     if (text === undefined) return;
-    const isCleared = value === undefined && typeof keyPath.at(-1) === "string";
-    this.cleared = isCleared ? { field, before: current, after: text } : undefined;
+    this.typing = removesItem ? undefined : { field, before, after: text };
     // A changed ID changes the path, so the selection follows the step's position.
     const { process, selected: previous } = this.snapshot;
     const step = process.byPath.get(previous ?? "");

@@ -1,8 +1,7 @@
 import { useMemo } from "react";
-import { useRead } from "@/api/queries";
-import { useCan } from "@/app/session";
 import { parseYaml, valueAt } from "@/process/document";
 import { useComponents } from "../forms/components";
+import { useDeployedFiles } from "../forms/useDeployedFiles";
 import type { Vocabulary } from "./completion";
 
 type Files = Readonly<Record<string, string>>;
@@ -10,15 +9,7 @@ type Files = Readonly<Record<string, string>>;
 /** Return the component specs, and the connections of the environment and the draft. */
 export function useVocabulary(environment = "", files: Files = {}): Vocabulary | undefined {
   const catalog = useComponents().data;
-  const mayRead = useCan()({ permission: "process.export", environment });
-  const exists = useRead("/environments").data?.items.some(
-    (each) => each.environment === environment,
-  );
-  const deployed = useRead(
-    "/environments/{environment}/files",
-    { path: { environment } },
-    { enabled: mayRead && Boolean(exists), staleTime: 60_000, refetchInterval: false },
-  ).data?.files;
+  const deployed = useDeployedFiles(environment);
   // As a string, the list changes only with its content. A new vocabulary closes the completions.
   const texts = JSON.stringify(
     Object.entries({ ...deployed, ...files })

@@ -9,6 +9,7 @@ import { FormContext } from "./context";
 import type { ControlProps } from "./context";
 import styles from "./forms.module.css";
 import { useText } from "./scalars";
+import { useDeployedFiles } from "./useDeployedFiles";
 
 type Resource = "connection" | "table" | "process" | "credential";
 
@@ -28,13 +29,8 @@ function useNames(of: Resource, connector?: string | null): string[] {
   const own = useSamples().files;
   const can = useCan();
   const may = (permission: string) => !!environment && can({ permission, environment });
-  const exists = useRead("/environments").data?.items.some((e) => e.environment === environment);
   const readsFiles = (of === "connection" || of === "table") && may("process.export");
-  const files = useRead(
-    "/environments/{environment}/files",
-    { path: { environment } },
-    { enabled: readsFiles && !!exists, staleTime: 60_000, refetchInterval: false },
-  ).data?.files;
+  const files = useDeployedFiles(environment, readsFiles);
   const connections = useRead(
     "/connections",
     { query: { environment } },
