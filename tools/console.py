@@ -11,11 +11,12 @@ from molecule.cli.client.failures import Failure
 from molecule.cli.console import build
 
 _COMMANDS = """\
-build  build the console into molecule/api/console/dist
-check  generate the API types, then run prettier, eslint and tsc
-test   run the unit tests; takes vitest's arguments
-e2e    build, then run the browser tests; takes Playwright's arguments
-serve  serve the sources with hot reloading, against MOLECULE_URL or the current cluster
+build        build the console into molecule/api/console/dist
+check        generate the API types, then run prettier, eslint and tsc
+test         run the unit tests; takes vitest's arguments
+e2e          build, then run the browser tests; takes Playwright's arguments
+screenshots  retake the pictures in docs/images/console; with --all FOLDER, of every page instead
+serve        serve the sources with hot reloading, against MOLECULE_URL or the current cluster
 """
 
 
@@ -35,6 +36,8 @@ def main() -> int:
                 if not os.environ.get("MOLECULE_URL"):
                     os.environ["MOLECULE_URL"] = context_file.find(None, start=Path.cwd()).urls[0]
                 build.run_script("dev", arguments.rest)
+            case "screenshots":
+                _take_screenshots(arguments.rest)
             case script:
                 if script == "e2e" and build.needs_build():
                     build.build()
@@ -46,6 +49,21 @@ def main() -> int:
     except KeyboardInterrupt:
         return 130
     return 0
+
+
+def _take_screenshots(options: list[str]) -> None:
+    parser = argparse.ArgumentParser(prog="./dev console screenshots")
+    parser.add_argument(
+        "--all",
+        type=Path,
+        metavar="FOLDER",
+        help="write every page in both themes to FOLDER, instead of the manual's pictures",
+    )
+    folder = parser.parse_args(options).all
+    if build.needs_build():
+        build.build()
+    os.environ["SCREENSHOTS"] = str((folder or build.ROOT / "docs/images/console").resolve())
+    build.run_script("screenshots", ["--project", "all" if folder else "manual"])
 
 
 def _check() -> int:

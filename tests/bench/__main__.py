@@ -21,6 +21,7 @@ from unittest import mock
 from tests.bench import (
     access_control,
     backlog,
+    browser,
     disk_usage,
     documents,
     failures,
@@ -82,7 +83,7 @@ workloads:
   W9   consuming messages from RabbitMQ
   W10  disk space per finished execution
   W11  CPU added by access control, with 1,000 users and 10,000 grants
-  W12  monitoring API response times, and the throughput that fifty consoles cost
+  W12  response times of the console (needs Chromium), and the cost of fifty open consoles
 """
 
 
@@ -165,6 +166,8 @@ def main() -> int:
     names = arguments.only or [*WORKLOADS, STANDALONE]
     before = machine.load_average()
     try:
+        if "W12" in names:
+            browser.build_console()
         asyncio.run(measure(names, runs=arguments.runs, scale=scale, figures=figures))
     except Disturbed as disturbed:
         sys.stderr.write(f"benchmark failed: {disturbed}\n")

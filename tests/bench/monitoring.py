@@ -1,4 +1,4 @@
-"""W12: response times of the monitoring API, and the throughput that open consoles cost."""
+"""W12: response times of the console and its API, and the throughput that open consoles cost."""
 
 import asyncio
 import json
@@ -7,17 +7,17 @@ from collections.abc import Mapping
 from statistics import median
 from typing import Any, Final
 
-from tests.bench import machine, processes
+from tests.bench import browser, machine, processes
 from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.figures import Figures, Goal, Scale
 from tests.bench.open_consoles import open_consoles
 
 SETTINGS: Final = {"MOLECULE_LIMITS__TIMELINE_ROWS_PER_EXECUTION_MAX": "25000"}
 
-SEARCH: Final = Goal("W12", "slowest search over 100,000 executions", "ms", 1_000)
-SUMMARIES: Final = Goal("W12", "slowest summary of 100,000 executions", "ms", 1_000)
-DOCUMENTS: Final = Goal("W12", "page of an execution with 100,000 documents", "ms", 1_000)
-TIMELINE: Final = Goal("W12", "page of an execution with 20,000 timeline rows", "ms", 1_000)
+SEARCH: Final = Goal("W12", "API, slowest search over 100,000 executions", "ms", 1_000)
+SUMMARIES: Final = Goal("W12", "API, slowest summary of 100,000 executions", "ms", 1_000)
+DOCUMENTS: Final = Goal("W12", "API, execution with 100,000 documents", "ms", 1_000)
+TIMELINE: Final = Goal("W12", "API, execution with 20,000 timeline rows", "ms", 1_000)
 CONSOLES: Final = Goal("W12", "throughput lost to fifty open consoles", "%", 5.0)
 
 _CONSOLES: Final = 50
@@ -52,8 +52,11 @@ async def w12(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     await _note_slowest(
         site, figures, SUMMARIES, {"failures": "/failures", "activity": "/activity"}
     )
+    executions = {}
     for goal, process, documents in ((DOCUMENTS, "many", count), (TIMELINE, "long", count // 5)):
-        await _note_execution_page(site, figures, goal, process, documents)
+        execution = await _note_execution_page(site, figures, goal, process, documents)
+        executions[process] = {"id": execution, "documents": documents}
+    await browser.note_browser_figures(site, figures, executions)
     await _note_console_cost(site, figures, scale)
 
 
@@ -94,7 +97,8 @@ async def _note_slowest(
 
 async def _note_execution_page(
     site: BenchCluster, figures: Figures, goal: Goal, process: str, documents: int
-) -> None:
+) -> str:
+    """Run one large execution, time the reads of its page, and return its ID."""
     body = {"process": process, "documents": [{"n": n} for n in range(documents)]}
     ended = await site.post(await site.leader(), "/executions", body, wait="60s")
     base = f"/executions/{ended['execution']}"
@@ -111,6 +115,7 @@ async def _note_execution_page(
         if steps[0]["documents_in"] != documents:
             raise Disturbed(f"the summary of {process} is incomplete: {steps}")
         figures.note(goal, max(ms for ms, _ in results), runs_of_first_step=steps[0]["runs"])
+    return str(ended["execution"])
 
 
 async def _note_console_cost(site: BenchCluster, figures: Figures, scale: Scale) -> None:

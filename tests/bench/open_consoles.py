@@ -6,6 +6,7 @@ The reads mirror the console's pages, and their topics mirror `console/src/api/t
 import asyncio
 import contextlib
 import ssl
+import time
 from collections import Counter
 from collections.abc import AsyncIterator, Iterable, Mapping
 from typing import Final
@@ -14,24 +15,30 @@ from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.https import Caller, get
 
 _FALLBACK_S: Final = 60.0
-_PARKED: Final = "IN_DOUBT,QUARANTINED,HELD,COMPENSATION_FAILED"
+_DAY_AGO_MS: Final = int((time.time() - 24 * 3600) * 1000)
+_PARKED: Final = "IN_DOUBT,COMPENSATION_FAILED,QUARANTINED,HELD"
 _PAGES: Final = (
     {
         "/cluster": "executions",
         "/activity?window=24h": "executions",
         f"/executions?state={_PARKED}": "executions",
-        "/failures": "failures",
+        f"/failures?since={_DAY_AGO_MS}": "failures",
         "/deadletters?state=open": "failures",
-        "/approvals": "approvals",
+        "/approvals?show=false": "approvals",
         "/promotions": "access",
         "/alerts": "alerts",
-        "/triggers": "triggers",
-        "/connections": "connections",
+        "/triggers?limit=1000": "triggers",
+        "/connections?limit=1000": "connections",
+        "/processes?limit=1": "processes",
     },
-    {"/executions?sort=-accepted&limit=50": "executions", "/processes?limit=1000": "processes"},
+    {
+        "/executions?sort=-accepted&limit=50": "executions",
+        "/processes?limit=1000": "processes",
+        "/environments": "processes",
+    },
     {
         "/cluster": "executions",
-        "/executions?state=ASSIGNED&limit=100": "executions",
+        "/executions?state=ASSIGNED&limit=200": "executions",
         "/cluster/postmortems": "cluster",
     },
 )
