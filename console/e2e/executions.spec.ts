@@ -57,7 +57,7 @@ test("an edited dead letter is redriven with its digits intact", async ({ page, 
   await expect(page.getByRole("group", { name: "Input" })).toContainText("a@example.com");
 });
 
-test("a bulk retry takes only the failures that it showed", async ({ page, open, api }) => {
+test("a bulk retry clears only the failures that it showed", async ({ page, open, api }) => {
   const fail = () => api("POST", "/executions?wait=30s", order(unique("SO"), { refuse_once: 410 }));
   const since = Date.now();
   const failed = await Promise.all([fail(), fail()]);
@@ -65,7 +65,7 @@ test("a bulk retry takes only the failures that it showed", async ({ page, open,
   const group = page.getByRole("row", { name: "http_410" });
   await group.getByRole("button", { name: "Retry" }).click();
   await expect(page.getByText("Exactly 2 executions")).toBeVisible();
-  await fail();
+  const late = await fail();
   await page.getByRole("button", { name: "Retry 2 executions" }).click();
 
   const action = page.getByRole("row", { name: "http_410" }).first();
@@ -74,9 +74,18 @@ test("a bulk retry takes only the failures that it showed", async ({ page, open,
   for (const { execution } of failed) await expect(page.getByText(execution)).toBeVisible();
 
   await page.goto(`/failures?environment=staging&since=${since}`);
-  await expect(group.locator("time")).toHaveCount(3);
   await group.getByRole("button", { name: "Retry" }).click();
   await expect(page.getByText("Exactly 1 execution")).toBeVisible();
+  await page.getByRole("button", { name: "Retry 1 execution" }).click();
+  await expect(action).toContainText("1 of 1 done");
+  await page.goto(`/failures?environment=staging&process=fulfil-order&since=${since}`);
+  await expect(page.getByText("No failures to retry").or(page.getByRole("table"))).toBeVisible();
+  await expect(group).toHaveCount(0);
+
+  await page.goto(`/executions/${late.execution}`);
+  await page.getByText("Latest retry:").getByRole("link").click();
+  await expect(page).not.toHaveURL(new RegExp(late.execution));
+  await expect(page.getByRole("link", { name: late.execution })).toBeVisible();
 });
 
 test("a search is kept in the URL and exported as text", async ({ page, open, api }) => {

@@ -4,12 +4,13 @@ Each report includes the rows that are not yet written to SQLite. The stored row
 log index that was on disk when the buffer was read, so a concurrent flush counts nothing twice.
 """
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
 import orjson
 
+from molecule.model.naming import part_ids
 from molecule.model.runtime.storage_cipher import StorageCipher
 from molecule.storage import sql_queries
 from molecule.storage.read_pool import Rows
@@ -80,6 +81,46 @@ class OutcomeCounts(NamedTuple):
     stored: list[OutcomeCount]
     last_row: int
     buffered: list[OutcomeCount]
+
+
+class Successor(NamedTuple):
+    """A retry, rerun or redrive: an execution whose origin is another one. Sorts by acceptance."""
+
+    accepted_at_ms: int
+    execution: str
+    origin: str
+    begins_at: str
+    input_size_bytes: int
+    idempotency_key: str
+    ended_at_ms: int
+
+
+class Successors(NamedTuple):
+    """The successors stored up to `log_index`, and those that are still buffered."""
+
+    stored: list[Successor]
+    log_index: int
+    buffered: list[Successor]
+    retained_from_ms: int
+    """The end time of the oldest stored execution."""
+
+
+def _successors(bodies: Iterable[bytes]) -> Iterator[Successor]:
+    for body in bodies:
+        try:
+            view = orjson.loads(body)
+        except orjson.JSONDecodeError:
+            continue  # One corrupt row must not make every failure unreadable.
+        if view.get("origin", "") not in ("", view.get("id")) and not view.get("part_of"):
+            yield Successor(
+                view["accepted_at_ms"],
+                view["id"],
+                view["origin"],
+                view.get("begins_at", ""),
+                view.get("input_size_bytes", 0),
+                view.get("idempotency_key", ""),
+                view.get("ended_at_ms") or view["changed_at_ms"],
+            )
 
 
 class HistoryReports:
@@ -163,6 +204,22 @@ class HistoryReports:
             first_ms = min(known.first_at_ms, at_ms)
             groups[cause] = FailureCount(*cause, known.executions + 1, first_ms, *last)
         return sorted(groups.values(), key=lambda group: group.last_at_ms, reverse=True)
+
+    async def successors(self, *, after_index: int) -> Successors:
+        """Return the top-level successors that finished after the log index `after_index`."""
+        index, rows = self._buffered()
+        buffered = [*_successors(row.body for row in rows)]
+        stored: list[Successor] = []
+        if index > after_index:
+            body = "decrypt(h.body)" if self._cipher.is_active else "h.body"
+            matches = await self._scan(
+                f"SELECT {body} FROM history AS h WHERE h.log_index > ? AND h.log_index <= ? "  # noqa: S608
+                f"AND instr(h.execution, ?) = 0 AND {sql_queries.has_other_origin(self._cipher)}",
+                [after_index, index, part_ids.SEPARATOR],
+            )
+            stored += _successors(match[0] for match in matches)
+        ((oldest_ms,),) = await self._scan("SELECT coalesce(min(ended_at_ms), 0) FROM history", [])
+        return Successors(stored, index, buffered, oldest_ms)
 
     async def outcomes(self, *, since_ms: int, bucket_ms: int, after_row: int) -> OutcomeCounts:
         """Count the top-level executions that ended from `since_ms` on, by bucket and process.

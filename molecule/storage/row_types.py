@@ -177,6 +177,11 @@ class HistoryQuery:
     fields: tuple[tuple[str, str], ...] = ()
     """Match only executions whose JSON body has these values, by field name."""
     text: TextSearch | None = None
+    only: frozenset[str] | None = None
+    """Match only the executions with these ids."""
+    superseded: bool | None = None
+    """Match only the failed executions that are in `retried` (True), or all others (False)."""
+    retried: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)

@@ -115,6 +115,11 @@ def history_conditions(query: HistoryQuery, cipher: StorageCipher) -> tuple[list
         add("instr(h.execution, ?) = 0", part_ids.SEPARATOR)
     else:
         add("h.execution BETWEEN ? AND ?", *part_ids.part_id_range(query.part_of))
+    if query.only is not None:
+        add(f"h.execution {_IN_JSON}", _as_json(query.only))
+    if query.superseded is not None:
+        is_superseded = f"(h.state = 'FAILED' AND h.execution {_IN_JSON})"
+        add(f"{is_superseded} = ?", _as_json(query.retried), query.superseded)
     for name, value in query.fields:
         add(f"{body_field(name, cipher)} = ?", value)
     if query.text is not None:
@@ -126,6 +131,11 @@ def body_field(name: str, cipher: StorageCipher) -> str:
     """Return the SQL for a string field in the body of `h`. A corrupt body has only empty ones."""
     body = _body_text(cipher)
     return f"iif(json_valid({body}), coalesce(json_extract({body}, '$.{name}'), ''), '')"
+
+
+def has_other_origin(cipher: StorageCipher) -> str:
+    """Return the SQL for whether `h` is not its own origin, which avoids parsing the body."""
+    return f"""instr({_body_text(cipher)}, '"origin":' || json_quote(h.execution)) = 0"""
 
 
 def _body_text(cipher: StorageCipher) -> str:
@@ -162,6 +172,8 @@ def matches_history_query(row: HistoryRow, query: HistoryQuery, cursor: str) -> 
     wanted = (
         (query.process, row.process),
         (query.environment, row.environment),
+        (query.superseded, row.state == "FAILED" and row.execution in query.retried),
+        (True, query.only is None or row.execution in query.only),
     )
     if any(expected not in (None, actual) for expected, actual in wanted):
         return False

@@ -8,7 +8,7 @@ const ROUTES: Record<string, string[]> = {
   executions: ["/executions", "/activity", "/cluster$", "/nodes"],
   failures: ["/failures", "/deadletters"],
   approvals: ["/approvals"],
-  bulk_actions: ["/bulk-actions"],
+  bulk_actions: ["/bulk-actions", "/failures"],
   processes: ["/processes", "/environments", "/deployments", "/cluster/held"],
   triggers: ["/triggers"],
   queues: ["/queues"],

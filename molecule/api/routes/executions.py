@@ -79,6 +79,13 @@ _FILTERS: Final = (
     ),
     Parameter("step", "Path of the step at which the execution failed, or `-` for none."),
     Parameter("error_code", "Error code with which the execution ended, or `-` for none."),
+    Parameter(
+        "superseded",
+        "If `false`, leave out failed executions that have a later retry. If `true`, list only "
+        "those.",
+        "flag",
+    ),
+    Parameter("retry_of", "Id of an execution. Only its later retries are listed."),
     *PAGE,
 )
 ExecutionName = Annotated[

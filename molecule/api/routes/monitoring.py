@@ -32,6 +32,9 @@ _FAILURES: Final = (
         "Only failures before this time (ISO 8601 with a time zone, or Unix milliseconds).",
         "instant",
     ),
+    Parameter(
+        "include_superseded", "If `true`, also count failures that have a later retry.", "flag"
+    ),
     LIMIT,
     *_SCOPE,
 )

@@ -247,7 +247,7 @@ class BulkBody(_Request):
     filter: dict[str, str] = Field(
         description=(
             "Selects the items. Keys: process, environment, state, step, error, error_code, key, "
-            "execution, since and until (Unix milliseconds)."
+            "execution, superseded (`true` or `false`), since and until (Unix milliseconds)."
         )
     )
     plan: bool = Field(

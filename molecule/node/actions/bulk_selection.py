@@ -22,8 +22,9 @@ _SAMPLES: Final = 5
 _KINDS: Final = 20
 _RATE: Final = re.compile(r"([1-9][0-9]{0,5})/([smh])")
 _SPANS: Final = {"s": 1_000, "m": 60_000, "h": 3_600_000}
-_EXECUTION_FILTERS: Final = ("process", "environment", "key", "since", "until", "error_code")
-_DEAD_LETTER_FILTERS: Final = (*_EXECUTION_FILTERS, "execution", "error_class")
+_COMMON_FILTERS: Final = ("process", "environment", "key", "since", "until", "error_code")
+_EXECUTION_FILTERS: Final = (*_COMMON_FILTERS, "superseded")
+_DEAD_LETTER_FILTERS: Final = (*_COMMON_FILTERS, "execution", "error_class")
 _LOCAL_FILTERS: Final = ("state", "step", "error")
 
 
@@ -66,7 +67,7 @@ async def select_items(
         raise InvalidInput(
             f"action must be one of {', '.join(bulk_actions.ACTIONS)}", field="action"
         )
-    if not any(value for name, value in filters.items() if name != "state"):
+    if not any(value for name, value in filters.items() if name not in ("state", "superseded")):
         raise InvalidInput(
             "a bulk action needs a filter, such as a process, an environment, a time or an error"
         )

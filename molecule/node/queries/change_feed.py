@@ -4,10 +4,11 @@ Invariant: a topic's index is never lower than that of its last change. A client
 an index, on any node, therefore misses nothing, although it may be notified without need.
 """
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
 
 from molecule.access import policy
+from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import EntryResult
 from molecule.model import operations
 from molecule.model.runtime.execution_states import PARKED, ExecutionState
@@ -43,7 +44,8 @@ _NEEDS_ATTENTION: Final = PARKED | {ExecutionState.FAILED}
 class ChangeFeed:
     """Observes applied entries. Most of the work is deferred until a gateway asks."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, state: Callable[[], ClusterState]) -> None:
+        self._state = state
         self._indexes: dict[str, int] = {}
         self._marks: Mapping[str, int] = {}
         self._reported_marks: Mapping[str, int] = {}
@@ -56,7 +58,11 @@ class ChangeFeed:
             return
         if changes.dead_letters:
             self._indexes["failures"] = result.index
-        for _, source, target, _ in changes.transitions:
+        for name, source, target, _ in changes.transitions:
+            # A retry supersedes a failure as soon as it is accepted.
+            accepted = self._state().executions.get(name) if source is None else None
+            if accepted is not None and accepted.origin:
+                self._indexes["failures"] = result.index
             if target in _NEEDS_ATTENTION or source in _NEEDS_ATTENTION:
                 self._indexes["failures"] = result.index
             if target is ExecutionState.WAITING or source is ExecutionState.WAITING:

@@ -48,11 +48,18 @@ class Search:
     cause: tuple[tuple[str, str], ...] = ()
     """The `step` and `error_code` with which an execution must have ended."""
     text: TextSearch | None = None
+    superseded: bool | None = None
+    """Whether an execution must be a failed one that has a later retry, or must not be."""
+    retry_of: str = ""
+    """The execution whose later retries are listed."""
+    retried: frozenset[str] = frozenset()
+    only: frozenset[str] | None = None
+    """The ids for `superseded` and for `retry_of`, which `RetryIndex.resolve` fills in."""
 
     @property
     def includes_active(self) -> bool:
         """Whether unfinished executions can match and the cursor has not moved past them."""
-        if self.cause or self.cursor.startswith(_ENDED):
+        if self.cause or self.superseded or self.cursor.startswith(_ENDED):
             return False
         return not self.states or bool(self.states - TERMINAL)
 
@@ -81,6 +88,9 @@ class Search:
             within=self.within,
             fields=self.cause,
             text=self.text,
+            only=self.only,
+            superseded=self.superseded,
+            retried=self.retried,
         )
 
 
@@ -96,6 +106,9 @@ def parse_search(query: Mapping[str, str], *, page_size_max: int) -> Search:
     if cursor and not is_active and not cursor.startswith(_ENDED):
         raise InvalidInput("cursor must be the `next` value of the previous page", field="cursor")
     states = _parse_states(query.get("state", ""))
+    superseded = query.get("superseded")
+    if superseded not in (None, "true", "false"):
+        raise InvalidInput("superseded must be true or false", field="superseded")
     return Search(
         process=query.get("process", ""),
         environment=query.get("environment", ""),
@@ -108,6 +121,8 @@ def parse_search(query: Mapping[str, str], *, page_size_max: int) -> Search:
         limit=page_size(query, default=100, maximum=page_size_max),
         cursor=cursor,
         part_of=query.get("part_of", ""),
+        superseded=None if superseded is None else superseded == "true",
+        retry_of=query.get("retry_of", ""),
         cause=tuple(
             (name, "" if query[name] == NONE else query[name])
             for name in ("step", "error_code")
@@ -216,6 +231,7 @@ def matches(execution: Execution, search: Search) -> bool:
             search.within is None or f"{execution.environment}/{execution.process}" in search.within
         )
         and (not search.states or execution.state in search.states)
+        and (search.only is None or execution.id in search.only)
         and all(pair in execution.track for pair in search.track)
         and (not search.since_ms or execution.accepted_at_ms >= search.since_ms)
         and (not search.until_ms or execution.accepted_at_ms < search.until_ms)

@@ -21,6 +21,7 @@ from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
 from molecule.node.access.request_guard import current_caller
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search, why_and_failover_reports
+from molecule.node.queries.retries import RetryIndex
 from molecule.node.queries.sorted_search import sorted_page
 from molecule.node.submission import listener_requests
 from molecule.storage.row_types import TextSearch
@@ -38,13 +39,14 @@ class ExecutionQueries:
     ) -> None:
         self._state, self._store = state, store
         self._page_size_max = page_size_max
+        self.retries = RetryIndex(state=state, store=store)
 
     @handles_read(operations.LIST_EXECUTIONS)
     async def _executions(self, _name: str, query: Mapping[str, str]) -> View:
         state, sort = self._state(), query.get("sort", "")
         criteria = {**query, "cursor": ""} if sort else query
         search = execution_search.parse_search(criteria, page_size_max=self._page_size_max)
-        search = replace(search, within=visibility.deployments(state))
+        search = await self.retries.resolve(replace(search, within=visibility.deployments(state)))
         if text := query.get("q", "").strip():
             search = replace(search, text=TextSearch(text, _readable_processes(state)))
         if sort and not search.key:
@@ -83,16 +85,21 @@ class ExecutionQueries:
             ]
             cursor = execution_search.wrap_history_cursor(page.cursor)
         if search.key:
-            items, cursor = await self._by_key(search.key, items), ""
+            items, cursor = await self._by_key(search, items), ""
         return {"items": items, "next": cursor or None}
 
-    async def _by_key(self, key: str, items: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    async def _by_key(
+        self, search: execution_search.Search, items: list[dict[str, Any]]
+    ) -> list[dict[str, Any]]:
         state = self._state()
-        execution = state.keys.get(IdempotencyKey(key))
+        execution = state.keys.get(IdempotencyKey(search.key))
         if items or execution is None:
             return items
         ended = await self._store.history_one(execution)
-        return [orjson.loads(ended.body)] if ended is not None else []
+        if ended is None or (search.only is not None and execution not in search.only):
+            return []
+        is_superseded = ended.state == "FAILED" and execution in search.retried
+        return [orjson.loads(ended.body)] if search.superseded in (None, is_superseded) else []
 
     @handles_read(operations.GET_EXECUTION)
     async def get(self, name: str, _query: Mapping[str, str]) -> View:

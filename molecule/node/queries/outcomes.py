@@ -16,6 +16,7 @@ from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.access import visibility
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries import execution_search
+from molecule.node.queries.retries import RetryIndex
 from molecule.storage.history_reports import FailureCount, OutcomeCount
 from molecule.storage.state_store import StateStore
 
@@ -51,29 +52,34 @@ class OutcomeQueries:
         *,
         state: Callable[[], ClusterState],
         store: StateStore,
+        retries: RetryIndex,
         page_size_max: int,
         now_ms: Callable[[], int],
     ) -> None:
         self._state, self._store, self._page_size_max = state, store, page_size_max
-        self._now_ms = now_ms
+        self._retries, self._now_ms = retries, now_ms
         self._tallies: dict[str, _Tally] = {}
         self._counting = asyncio.Lock()
 
     @handles_read(operations.LIST_FAILURES)
     async def _failures(self, _name: str, query: Mapping[str, str]) -> View:
+        includes_superseded = query.get("include_superseded") == "true"
         search = replace(
             execution_search.parse_search(query, page_size_max=self._page_size_max),
             states=frozenset({ExecutionState.FAILED}),
             within=visibility.deployments(self._state()),
+            superseded=None if includes_superseded else False,
         )
+        search = await self._retries.resolve(search)
+        selection = {} if includes_superseded else {"superseded": "false"}
         groups = await self._store.reports.failures(search.history_query)
         return {
-            "items": [await self._group_view(group) for group in groups[: search.limit]],
+            "items": [await self._group_view(group, selection) for group in groups[: search.limit]],
             "causes": len(groups),
             "failed": sum(group.executions for group in groups),
         }
 
-    async def _group_view(self, group: FailureCount) -> View:
+    async def _group_view(self, group: FailureCount, selection: Mapping[str, str]) -> View:
         latest = await self._store.history_one(group.latest)
         return {
             "environment": group.environment,
@@ -93,6 +99,7 @@ class OutcomeQueries:
                 "error_code": group.error_code or NONE,
                 "since": str(group.first_at_ms),
                 "until": str(group.last_at_ms + 1),
+                **selection,
             },
         }
 

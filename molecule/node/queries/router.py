@@ -87,7 +87,13 @@ class QueryRouter:
         owners = (
             self.executions,
             StepQueries(state=state, store=store, payloads=payloads, executions=self.executions),
-            OutcomeQueries(state=state, store=store, page_size_max=page_size_max, now_ms=wall_ms),
+            OutcomeQueries(
+                state=state,
+                store=store,
+                retries=self.executions.retries,
+                page_size_max=page_size_max,
+                now_ms=wall_ms,
+            ),
             self.dead_letters,
             self.approvals,
             deployments,

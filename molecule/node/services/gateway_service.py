@@ -105,7 +105,7 @@ class GatewayService(door_pb2_grpc.DoorServicer):
         self._results_bytes_max = limits.document_bytes_max
         self.notifier, self._until_applied = notifier, until_applied
         self._bulk_runner = bulk_runner
-        self._change_feed = ChangeFeed()
+        self._change_feed = ChangeFeed(state=lambda: replica.state)
         replica.add_listener(self._change_feed.observe)
 
     async def run(self) -> None:

@@ -44,3 +44,15 @@ async def test_errors_and_business_keys_are_searched_and_grouped(store):
         assert [row.execution for row in page.rows] == ["e17"]
     (group,) = await store.reports.failures(HistoryQuery())
     assert (group.step, group.executions, group.latest) == ("send", 40, "e39")
+
+
+async def test_successors_are_read_once_and_without_originals(store):
+    def row(name, origin):
+        body = orjson.dumps({"id": name, "origin": origin, "accepted_at_ms": 50, "ended_at_ms": 60})
+        return HistoryRow(name, "orders", "dev", "COMPLETED", 50, 60, 2, (), body)
+
+    store.stage(marked(2, history=(row("original", "original"), row("retry", "e17"))))
+    await store.flush()
+    first = await store.reports.successors(after_index=-1)
+    assert [(each.execution, each.origin) for each in first.stored] == [("retry", "e17")]
+    assert not (await store.reports.successors(after_index=first.log_index)).stored

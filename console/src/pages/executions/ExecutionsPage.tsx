@@ -22,8 +22,9 @@ export default function ExecutionsPage() {
   const [state, setState] = useUrlState("state");
   const [step] = useUrlState("step");
   const [errorCode] = useUrlState("error_code");
+  const [superseded] = useUrlState("superseded");
   const [sort, setSort] = useUrlState("sort", "-accepted");
-  const filters = { ...scope, q: text.trim(), state, step, error_code: errorCode };
+  const filters = { ...scope, q: text.trim(), state, step, error_code: errorCode, superseded };
   const executions = useExecutions({ ...filters, sort, limit: 50 });
   const isKnownState = STATE_OPTIONS.some(({ value }) => value === state);
   const readsPayloads = can({ permission: "payload.read", anywhere: true });
@@ -74,6 +75,11 @@ export default function ExecutionsPage() {
         <ScopeFilters />
         <LinkedFilter name="step" label="Step" />
         <LinkedFilter name="error_code" label="Error code" />
+        <LinkedFilter
+          name="superseded"
+          label="Already retried"
+          names={{ true: "yes", false: "no" }}
+        />
       </div>
       <Card flush>
         <Paged query={executions}>

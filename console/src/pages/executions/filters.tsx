@@ -130,12 +130,17 @@ export function SearchFilter(props: { name: string; label: string; placeholder: 
 }
 
 /** Show a filter that only links set, so that it can be removed. */
-export function LinkedFilter({ name, label }: { name: string; label: string }) {
+export function LinkedFilter(props: {
+  name: string;
+  label: string;
+  names?: Record<string, string>;
+}) {
+  const { name, label, names } = props;
   const [value, setValue] = useUrlState(name);
   if (!value) return null;
   return (
     <Button icon={X} tooltip="Remove this filter" onClick={() => setValue("")}>
-      {label}: {value}
+      {label}: {names?.[value] ?? value}
     </Button>
   );
 }

@@ -21,7 +21,7 @@ function titleOf(bulk: Bulk): string {
 
 function selectionOf(bulk: Bulk): string {
   return Object.entries(parseFilter(bulk.filter))
-    .filter(([name]) => !["since", "until", "state"].includes(name))
+    .filter(([name]) => !["since", "until", "state", "superseded"].includes(name))
     .map(([, value]) => value)
     .join(" · ");
 }

@@ -1,5 +1,4 @@
 import { CircleCheck, RotateCw } from "lucide-react";
-import { useState } from "react";
 import { Link } from "wouter";
 import type { Schema } from "@/api/client";
 import { useRead } from "@/api/queries";
@@ -7,7 +6,7 @@ import { useCan } from "@/app/session";
 import { ErrorCell, ProcessName } from "@/pages/executions/cells";
 import { RepeatWarning } from "@/pages/executions/detail/RepeatWarning";
 import { ScopeFilters, useScope } from "@/pages/executions/filters";
-import { Card, Checkbox, DataTable, EmptyState, Loaded, Notice, Time } from "@/ui";
+import { Card, DataTable, EmptyState, Loaded, Time } from "@/ui";
 import { plural } from "@/ui/format";
 import { BulkButton } from "./BulkButton";
 import { parseFilter } from "./bulk";
@@ -17,14 +16,14 @@ type Bulk = Schema<"BulkShape">;
 
 const CAUSE = ["environment", "process", "step", "error_code"] as const;
 
-/** Return the latest bulk retry that covered failures of this group. */
-function lastRetry({ selection }: Group, actions: Bulk[]): Bulk | undefined {
-  return actions.find((action) => {
+/** A running bulk retry has selected failures that it has not superseded yet. */
+function isBeingRetried({ selection }: Group, actions: Bulk[]): boolean {
+  return actions.some((action) => {
     const filter = parseFilter(action.filter);
     return (
       action.action === "retry" &&
-      CAUSE.every((name) => filter[name] === selection[name]) &&
-      Number(filter.until) > Number(selection.since)
+      action.state === "running" &&
+      CAUSE.every((name) => !filter[name] || filter[name] === selection[name])
     );
   });
 }
@@ -60,10 +59,6 @@ export function FailureGroups() {
                 { header: "First", cell: (row) => <Time ms={row.first_at_ms} /> },
                 { header: "Latest", cell: (row) => <Time ms={row.last_at_ms} /> },
                 {
-                  header: "Retried",
-                  cell: (row) => <Time ms={lastRetry(row, actions)?.begun_at_ms} />,
-                },
-                {
                   header: "Failed",
                   kind: "number",
                   cell: (row) => (
@@ -75,13 +70,19 @@ export function FailureGroups() {
                 {
                   header: "Actions",
                   kind: "actions",
-                  cell: (row) => <RetryGroup group={row} earlier={lastRetry(row, actions)} />,
+                  cell: (row) =>
+                    isBeingRetried(row, actions) ? (
+                      <Link href="/failures?tab=bulk">Retry in progress</Link>
+                    ) : (
+                      <RetryGroup group={row} />
+                    ),
                 },
               ]}
               empty={
-                <EmptyState icon={CircleCheck} title="No failed executions">
+                <EmptyState icon={CircleCheck} title="No failures to retry">
                   Executions that fail in the same step with the same error code are grouped here,
-                  so that you can fix the cause and retry them together.
+                  so that you can fix the cause and retry them together. A failure leaves this list
+                  once it is retried.
                 </EmptyState>
               }
             />
@@ -92,33 +93,10 @@ export function FailureGroups() {
   );
 }
 
-/** A retried execution stays failed, so those of an earlier bulk retry are left out by default. */
-function RetryGroup({ group, earlier }: { group: Group; earlier: Bulk | undefined }) {
-  const [includesEarlier, setIncludesEarlier] = useState(false);
-  const since = !includesEarlier && parseFilter(earlier?.filter).until;
+function RetryGroup({ group }: { group: Group }) {
   return (
-    <BulkButton
-      small
-      icon={RotateCw}
-      action="retry"
-      label="Retry"
-      filter={{ ...group.selection, ...(since && { since }) }}
-    >
+    <BulkButton small icon={RotateCw} action="retry" label="Retry" filter={group.selection}>
       <GroupRepeatWarning latest={group.execution} />
-      {earlier && (
-        <Notice tone="warning" title="This cause was retried before">
-          <p>
-            {earlier.actor} retried {earlier.done} of {plural(earlier.items, "execution")}{" "}
-            <Time ms={earlier.begun_at_ms} />. Only later failures are selected, so that nothing
-            runs twice by mistake.
-          </p>
-          <Checkbox
-            label="Include the earlier failures too"
-            checked={includesEarlier}
-            onChange={setIncludesEarlier}
-          />
-        </Notice>
-      )}
     </BulkButton>
   );
 }

@@ -21,7 +21,7 @@ _IDENTIFIERS: Final = """
 _CODES: Final = """
     state reason kind type class action outcome error_code error_class code durability assume
     resolution cause hint how breach limit word part question choice choices on_timeout failover
-    overlap pause_mode log_level trigger_state incomplete assumed source
+    overlap pause_mode log_level trigger_state incomplete assumed source superseded
 """
 _OPERATOR_INPUT: Final = """
     actor by paused_by settled_by stopped_by trigger_paused_by pause_reason trigger_pause_reason

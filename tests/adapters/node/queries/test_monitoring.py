@@ -121,6 +121,47 @@ async def test_a_failure_group_selects_exactly_its_executions(get):
 
 
 @pytest.mark.usefixtures("history")
+async def test_a_retry_supersedes_the_failures_before_it(get, gateway):
+    async def check(open_failures, superseded):
+        assert (await get("failures"))["failed"] == len(open_failures)
+        assert ids(await get("executions?state=FAILED&superseded=false")) == open_failures
+        assert ids(await get("executions?superseded=true&sort=-ended")) == superseded
+
+    node, refused = gateway.node, {"step": "send", "error_code": "http_503"}
+    token = await node.start("r1", origin="a2")
+    await check(["b1", "a4", "a3"], ["a2"])
+    assert ids(await get("executions?retry_of=a2")) == ["r1"]
+    ending = c.EndAttempt(execution="r1", token=token, state="FAILED", **refused)
+    await node.commit_command(end_attempt=ending)
+    await check(["r1", "b1", "a4", "a3"], ["a2"])
+    await flush(node)
+    await end(node, "r2", "COMPLETED", submission={"origin": "a2"})
+    for _ in range(2):
+        await check(["b1", "a4", "a3"], ["r1", "a2"])
+        await flush(node)
+    assert ids(await get("executions?retry_of=a2")) == ["r2", "r1"]
+    assert ids(await get("executions?retry_of=r2")) == []
+    assert (await get("failures?include_superseded=true"))["failed"] == 5
+    assert len(ids(await get("executions?state=FAILED"))) == 5
+    for superseded, count in [({"superseded": "false"}, 2), ({}, 4)]:
+        body = {"action": "retry", "filter": {"process": "orders", **superseded}, "plan": True}
+        plan = await get.api.request(OPERATOR, "POST", "/api/v1/bulk-actions", body)
+        assert plan.json()["matching"] == count
+
+
+async def test_a_redrive_supersedes_nothing_but_its_retry_does(get, gateway):
+    node = gateway.node
+    await end(node, "e1")
+    for name, step in [("d1", "send"), ("d2", "check"), ("d3", "check")]:
+        redrive = {"origin": "e1", "begins_at": step, "idempotency_key": f"deadletter/{name}"}
+        await end(node, name, submission=redrive)
+    assert (await get("failures"))["failed"] == 4
+    for step in ("send", "check"):
+        await node.submit(f"retry-{step}", origin="e1", begins_at=step)
+    assert ids(await get("executions?superseded=true")) == ["d1"]
+
+
+@pytest.mark.usefixtures("history")
 async def test_activity_counts_each_execution_once(get, gateway):
     assert (await get("activity"))["failed"] == 4
     await end(gateway.node, "a5")

@@ -11,6 +11,7 @@ import { needs, UNFINISHED } from "../execution";
 import type { Execution } from "../execution";
 import { executionHref, processHref } from "../links";
 import { RepeatWarning } from "./RepeatWarning";
+import { RetriedNotice } from "./RetriedNotice";
 
 interface DialogProps {
   execution: Execution;
@@ -118,6 +119,7 @@ function RetryDialog({ execution, onClose }: DialogProps) {
         A new execution runs the active version with the same input. It repeats every request with
         the same effect key, so only a target that honours those keys ignores the duplicates.
       </p>
+      <RetriedNotice execution={execution} />
       <RepeatWarning execution={execution} />
     </ActionDialog>
   );

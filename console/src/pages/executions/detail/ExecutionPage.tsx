@@ -13,6 +13,7 @@ import { Children } from "./Children";
 import { ExecutionActions } from "./ExecutionActions";
 import { Explanation } from "./Explanation";
 import { InputAndResult } from "./Documents";
+import { RetriedNotice } from "./RetriedNotice";
 import { Steps } from "./Steps";
 import { Timeline } from "./Timeline";
 import { useSteps } from "./reads";
@@ -70,6 +71,7 @@ function Details({ execution }: { execution: Execution }) {
   ].filter((each) => typeof each === "object");
   return (
     <>
+      <RetriedNotice execution={execution} />
       <Explanation execution={execution} />
       {execution.state === "IN_DOUBT" && (
         <Card>
