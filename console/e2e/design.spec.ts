@@ -23,7 +23,7 @@ test("a designer builds, tests, deploys and runs a process without YAML", async 
   open,
   api,
 }) => {
-  const [name, environment] = [unique("send-contact"), unique("sandbox")];
+  const [name, environment] = [unique("send-contact"), "sandbox"];
   const contact = { first_name: "Ada", mail_address: "ada@example.com" };
   await open("designer", "/processes");
   await button(page, "New process").click();
@@ -48,12 +48,14 @@ test("a designer builds, tests, deploys and runs a process without YAML", async 
 
   await button(page, "Connections").click();
   await button(page, "Add connection").click();
-  await page.getByRole("dialog").getByLabel("Name", { exact: true }).fill("contacts");
+  await page.getByRole("dialog").getByLabel("Name", { exact: true }).fill(name);
   await field(page, "Base URL").fill(`${showcase.targets}/crm`);
   await button(page, "Save connection").click();
   await button(page, "Done").click();
 
   await addStep(page, "http.request");
+  await page.getByRole("combobox", { name: "Connection", exact: true }).fill(name);
+  await page.keyboard.press("Tab");
   await page.getByRole("combobox", { name: "Method", exact: true }).selectOption("PUT");
   await field(page, "Path").fill("/contacts");
   await button(page, "Run draft").click();
@@ -83,7 +85,8 @@ test("a designer builds, tests, deploys and runs a process without YAML", async 
   const zip = unzipSync(readFileSync(await (await downloading).path()));
   const files = Object.fromEntries(Object.entries(zip).map(([path, b]) => [path, strFromU8(b)]));
   const plan = await api("POST", `/apply/plan?environment=${environment}`, { files });
-  expect(plan).toMatchObject({ changes: false, processes: [{ process: name }] });
+  expect(plan).toMatchObject({ changes: false });
+  expect(plan.processes).toContainEqual(expect.objectContaining({ process: name }));
 
   await page.getByRole("link", { name: "View deployed" }).click();
   await expect(page.getByRole("heading", { name: "Active version" })).toBeVisible();

@@ -105,7 +105,7 @@ export function DeployDraftDialog({ workspace, isFromFiles, onOpenConnections, o
       <Plan {...{ workspace, plan, planned }} />
       {planned.has_trigger && (
         <Checkbox
-          label="Switch the trigger on, so that it starts executions"
+          label={`${planned.trigger_was_on ? "Keep" : "Switch"} the trigger on, so that it starts executions`}
           checked={triggerOn ?? planned.trigger_on}
           onChange={setTriggerOn}
         />

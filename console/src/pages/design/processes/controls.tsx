@@ -28,7 +28,7 @@ export function PauseButton({ deployment: { environment, process, paused } }: Pr
           body: { environment, reason },
         })
       }
-      done={`${process} is ${verb}d.`}
+      done={`The process was ${verb}d.`}
     >
       <p>
         {paused

@@ -44,7 +44,7 @@ function Documents({ title, sample }: { title: string; sample: Schema<"RunSample
   return <Values title={title} values={values} total={sample.total} />;
 }
 
-function Problems({ outcome, runner }: Pick<Props, "outcome" | "runner">) {
+function Problems({ outcome, runner, selected, onSelect }: Props) {
   const { findings, error, missing_response: missing, reason, assumed } = outcome;
   const name = pinName(runner.model, missing?.step ?? "");
   const pin = (
@@ -63,6 +63,14 @@ function Problems({ outcome, runner }: Pick<Props, "outcome" | "runner">) {
         <Notice
           tone="danger"
           title={error.step ? `The step ${error.step} failed` : "The run failed"}
+          action={
+            error.step !== selected &&
+            runner.model.byPath.has(error.step) && (
+              <Button small onClick={() => onSelect(error.step)}>
+                Go to the step
+              </Button>
+            )
+          }
         >
           {capitalize(error.message)} <code>{error.code}</code>
         </Notice>
@@ -72,7 +80,7 @@ function Problems({ outcome, runner }: Pick<Props, "outcome" | "runner">) {
           {capitalize(missing.message)}
         </Notice>
       )}
-      {reason && <Notice>The execution would wait: {reason}</Notice>}
+      {outcome.state === "WAITING" && <Notice>The execution would wait: {reason}</Notice>}
       {assumed.length > 0 && (
         <Notice>The first choice was assumed for {formatList(assumed)}.</Notice>
       )}
@@ -92,7 +100,7 @@ export function RunResult({ outcome, runner, selected, onSelect }: Props) {
   const { answer, state } = outcome;
   return (
     <>
-      <Problems {...{ outcome, runner }} />
+      <Problems {...{ outcome, runner, selected, onSelect }} />
       {record ? (
         <div className="row">
           <span>
