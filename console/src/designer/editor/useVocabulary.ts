@@ -9,7 +9,7 @@ type Files = Readonly<Record<string, string>>;
 /** Return the component specs, and the connections of the environment and the draft. */
 export function useVocabulary(environment = "", files: Files = {}): Vocabulary | undefined {
   const catalog = useComponents().data;
-  const deployed = useDeployedFiles(environment);
+  const deployed = useDeployedFiles(environment).files;
   // As a string, the list changes only with its content. A new vocabulary closes the completions.
   const texts = JSON.stringify(
     Object.entries({ ...deployed, ...files })

@@ -30,7 +30,7 @@ function useNames(of: Resource, connector?: string | null): string[] {
   const can = useCan();
   const may = (permission: string) => !!environment && can({ permission, environment });
   const readsFiles = (of === "connection" || of === "table") && may("process.export");
-  const files = useDeployedFiles(environment, readsFiles);
+  const { files } = useDeployedFiles(environment, readsFiles);
   const connections = useRead(
     "/connections",
     { query: { environment } },

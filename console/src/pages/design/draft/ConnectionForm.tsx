@@ -12,6 +12,7 @@ import { NAME, NAME_RULE } from "../files";
 import { AuthFields } from "./AuthFields";
 import { isPlaceholder } from "./connections";
 import type { Connection } from "./connections";
+import styles from "./draft.module.css";
 
 interface Props {
   catalog: Catalog;
@@ -94,7 +95,7 @@ export function ConnectionForm({ catalog, environment, existing, ...props }: Pro
           />
         </div>
       )}
-      <div className="columns" key={String(settings.connector)}>
+      <div className={`columns ${styles.fields}`} key={String(settings.connector)}>
         <div className="stack">
           <h3>Address in {environment}</h3>
           <FormContext value={{ environment, problems: [] }}>

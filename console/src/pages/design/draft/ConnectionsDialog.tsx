@@ -1,12 +1,12 @@
 import { Plug, Plus, Trash2 } from "lucide-react";
 import { useState } from "react";
 import { useComponents } from "@/designer/forms/components";
+import { useDeployedFiles } from "@/designer/forms/useDeployedFiles";
 import { Badge, Button, Card, DataTable, Dialog, EmptyState, IconButton, Loaded } from "@/ui";
 import { overlay } from "../files";
 import { addressFields, ConnectionForm, missingFields } from "./ConnectionForm";
 import { isPlaceholder, listConnections, withConnection, withoutConnection } from "./connections";
 import type { Connection } from "./connections";
-import { useDeployedFiles } from "./workspace";
 import type { Workspace } from "./workspace";
 
 /** List the connections that the draft can use, and add or change them in the draft. */

@@ -2,11 +2,11 @@ import { strToU8, zipSync } from "fflate";
 import { Download, Trash2 } from "lucide-react";
 import { useLocation } from "wouter";
 import { request } from "@/api/client";
+import { useDeployedFiles } from "@/designer/forms/useDeployedFiles";
 import { ActionButton, Button, toast } from "@/ui";
 import { download } from "@/ui/download";
 import { overlay } from "../files";
 import type { Autosave } from "./autosave";
-import { useDeployedFiles } from "./workspace";
 import type { Workspace } from "./workspace";
 
 /** `apply` replaces all of an environment's settings, so the zip holds the whole environment. */

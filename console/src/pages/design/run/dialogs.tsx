@@ -3,12 +3,12 @@
 import { useState } from "react";
 import type { ReactNode } from "react";
 import { parseJson } from "@/api/json";
+import { useDeployedFiles } from "@/designer/forms/useDeployedFiles";
 import { valueAt } from "@/process/document";
 import { EditError, withValue } from "@/process/edit";
 import type { Fields } from "@/process/document";
 import { Button, Dialog, TextArea, TextField, toast } from "@/ui";
 import { JsonField } from "@/ui/JsonField";
-import { useDeployedFiles } from "../draft/workspace";
 import type { Workspace } from "../draft/workspace";
 import { environmentPath, fieldsAt, overlay } from "../files";
 import { listCases, withCase } from "../testCases";
