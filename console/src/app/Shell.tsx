@@ -54,7 +54,8 @@ function Navigation({ location }: { location: string }) {
       ? [{ path, ...navigation }]
       : [],
   ).sort((a, b) => a.order - b.order);
-  const isCurrent = (path: string) => location === path || location.startsWith(`${path}/`);
+  const isCurrent = (path?: string) =>
+    path !== undefined && (location === path || location.startsWith(`${path}/`));
   return (
     <nav aria-label="Main" className={styles.navigation}>
       {SECTIONS.filter((name) => entries.some(({ section }) => section === name)).map((name) => (
@@ -64,8 +65,12 @@ function Navigation({ location }: { location: string }) {
           </div>
           {entries
             .filter(({ section }) => section === name)
-            .map(({ path, label, icon: Icon }) => (
-              <Link key={path} href={path} aria-current={isCurrent(path) ? "page" : undefined}>
+            .map(({ path, alsoCovers, label, icon: Icon }) => (
+              <Link
+                key={path}
+                href={path}
+                aria-current={[path, alsoCovers].some(isCurrent) ? "page" : undefined}
+              >
                 <Icon size={16} aria-hidden />
                 {label}
               </Link>

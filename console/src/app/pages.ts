@@ -17,6 +17,8 @@ export interface PageDefinition {
     label: string;
     icon: LucideIcon;
     order: number;
+    /** Another path below which this entry is the current one. */
+    alsoCovers?: string;
   };
 }
 

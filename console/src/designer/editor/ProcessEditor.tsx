@@ -108,6 +108,13 @@ export function ProcessEditor(props: ProcessEditorProps) {
     store.reveal(offset);
   }
 
+  /** Escape leads from the settings back to the selected card, unless a control has used the key. */
+  function onKeyDown(event: KeyboardEvent) {
+    if (event.key !== "Escape" || event.defaultPrevented) return;
+    if (!(event.target as Element).closest(`.${styles.inspector}`)) return;
+    findCard(root.current, snapshot.selected ?? TRIGGER)?.focus();
+  }
+
   /** Undo in the forms too, in place of each input's own history. */
   function onKeyDownCapture(event: KeyboardEvent) {
     const keys = shortcutOf(event);
@@ -122,7 +129,7 @@ export function ProcessEditor(props: ProcessEditorProps) {
   }
 
   return (
-    <div ref={root} className={`card ${styles.editor}`} onKeyDownCapture={onKeyDownCapture}>
+    <div ref={root} className={`card ${styles.editor}`} {...{ onKeyDown, onKeyDownCapture }}>
       <Toolbar {...shared} {...{ lint, panes }} onPanesChange={setPanes}>
         {props.toolbar}
       </Toolbar>

@@ -6,6 +6,7 @@ const SECTIONS: Record<string, (string | undefined)[][]> = {
   "On the canvas": [
     ["Select another step", "Arrow keys"],
     ["Edit the step's settings", "Enter"],
+    ["Return from the settings", "Esc"],
     ...ACTION_GROUPS.flat().map(({ label, keys }) => [label, keys]),
     ["Zoom", "Ctrl+Scroll"],
   ],

@@ -36,12 +36,20 @@ function describe({ message, fix, path }: Schema<"FindingShape">): string {
   return /[.?!]$/.test(text) ? text : `${text}.`;
 }
 
+/** A test case goes stale when a step is removed or renamed, and the editor does not show its file. */
+function inTestCase(finding: Schema<"FindingShape">): Schema<"FindingShape"> {
+  const message = `A test case is invalid: ${finding.message}`;
+  return { ...finding, message, fix: "edit or delete the test case under Tests" };
+}
+
 export function locate(findings: Schema<"FindingShape">[], file: string, text: string): Problem[] {
   const process = parseProcess(text);
   const lines = Text.of(text.split("\n"));
-  return findings.map((finding) => {
+  const isWarning = ({ severity }: Schema<"FindingShape">) => Number(severity !== "error");
+  const errorsFirst = findings.toSorted((a, b) => isWarning(a) - isWarning(b));
+  return errorsFirst.map((finding) => {
     const { severity } = finding;
-    const message = describe(finding);
+    const message = describe(finding.file.startsWith("tests/") ? inTestCase(finding) : finding);
     if (finding.file !== file) {
       return { severity, message, location: `${finding.file}, line ${finding.line}`, keyPath: [] };
     }

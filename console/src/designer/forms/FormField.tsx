@@ -1,7 +1,9 @@
+import { Plug } from "lucide-react";
 import { useContext, useId, useRef, useState } from "react";
 import { valueAt } from "@/process/document";
+import { Button } from "@/ui";
 import { ListControl, MapControl, ObjectControl } from "./collections";
-import { FormContext } from "./context";
+import { EditConnectionsContext, FormContext } from "./context";
 import type { ControlProps } from "./context";
 import { fits, modesOf } from "./editors";
 import type { Editor, KeyPath } from "./editors";
@@ -75,6 +77,8 @@ export function FormField({ hideLabel, ...props }: ControlProps & { hideLabel?: 
     ) ?? modes.find((each) => fits(each.editor, value))!;
   const problems = useProblems(path, mode.editor, value);
   const hint = schema.description;
+  const editConnections = useContext(EditConnectionsContext);
+  const isConnection = mode.editor.is === "picker" && mode.editor.of === "connection";
   // Emptied text is removed only when the focus leaves, so that retyping keeps its place in the file.
   const isEmptied = useRef(false);
   function change(below: KeyPath, next: unknown) {
@@ -122,6 +126,13 @@ export function FormField({ hideLabel, ...props }: ControlProps & { hideLabel?: 
         </small>
       ))}
       {hint && <Hint id={hintId} text={hint} />}
+      {isConnection && editConnections && (
+        <div className="row">
+          <Button small icon={Plug} onClick={editConnections}>
+            Add or edit connections
+          </Button>
+        </div>
+      )}
     </div>
   );
 }

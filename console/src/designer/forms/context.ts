@@ -17,6 +17,9 @@ export interface FormScope {
 
 export const FormContext = createContext<FormScope>({ problems: [] });
 
+/** Opens the place where connections are added and changed, if the page has one. */
+export const EditConnectionsContext = createContext<(() => void) | undefined>(undefined);
+
 export interface ControlProps {
   /** The accessible name. */
   label: string;

@@ -16,7 +16,7 @@ export function Users() {
   return (
     <ListCard
       label="Users"
-      description="Local users sign in with a password. With single sign-on, grant roles to groups instead."
+      description="Local users sign in with a password at any node's address. With single sign-on, grant roles to groups instead."
       query={useAll("/users")}
       create={{
         label: "Create user",

@@ -5,6 +5,7 @@ import { Card, DataTable, EmptyState, ErrorNotice } from "@/ui";
 import { Loaded, Page, useUrlState } from "@/ui";
 import { EnvironmentFilter } from "@/ui/EnvironmentFilter";
 import { formatCount } from "@/ui/format";
+import { NewProcessLink } from "@/ui/NewProcessLink";
 import { ProcessLinks, useDependencies } from "./dependencies";
 import { ConnectionState, describeRate } from "./status";
 import { TestButton } from "./TestButton";
@@ -61,9 +62,13 @@ export default function ConnectionsPage() {
                 },
               ]}
               empty={
-                <EmptyState icon={Plug} title="No connections are in use">
-                  A connection, such as an HTTP API or a database, appears here once a deployed
-                  process uses it.
+                <EmptyState
+                  icon={Plug}
+                  title="No connections are in use"
+                  action={<NewProcessLink />}
+                >
+                  Add a connection, such as an HTTP API or a database, in the draft of a process. It
+                  appears here once that process is deployed.
                 </EmptyState>
               }
             />

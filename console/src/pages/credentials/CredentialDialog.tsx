@@ -1,5 +1,6 @@
 import { useState } from "react";
 import { request } from "@/api/client";
+import { useRead } from "@/api/queries";
 import { ActionDialog, Checkbox, EnvironmentSelect, TextArea, TextField } from "@/ui";
 
 interface Props {
@@ -15,6 +16,7 @@ export function CredentialDialog({ replaces, onClose, ...given }: Props) {
   const [credential, setCredential] = useState(given.credential ?? "");
   const [value, setValue] = useState("");
   const [isMultiline, setMultiline] = useState(false);
+  const isFirst = useRead("/environments").data?.items.length === 0;
   const field = {
     label: replaces ? "New value" : "Value",
     hint: replaces
@@ -44,7 +46,18 @@ export function CredentialDialog({ replaces, onClose, ...given }: Props) {
     >
       {!given.credential && (
         <>
-          <EnvironmentSelect value={environment} onChange={setEnvironment} />
+          {isFirst ? (
+            <TextField
+              label="Environment"
+              placeholder="dev"
+              hint="There are no environments yet. Enter the one that you will deploy to."
+              required
+              value={environment}
+              onChange={setEnvironment}
+            />
+          ) : (
+            <EnvironmentSelect value={environment} onChange={setEnvironment} />
+          )}
           <TextField
             label="Name"
             placeholder="crm-token"

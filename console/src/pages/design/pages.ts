@@ -7,7 +7,13 @@ export const pages: PageDefinition[] = [
     path: "/processes",
     component: lazy(() => import("./processes/ProcessesPage")),
     permission: "process.list",
-    navigation: { section: "Design", label: "Processes", icon: Workflow, order: 110 },
+    navigation: {
+      section: "Design",
+      label: "Processes",
+      icon: Workflow,
+      order: 110,
+      alsoCovers: "/drafts",
+    },
   },
   {
     path: "/processes/:environment/:name",

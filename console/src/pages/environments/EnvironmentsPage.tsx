@@ -4,6 +4,7 @@ import { useAll } from "@/api/paging";
 import { useCan } from "@/app/session";
 import { Badge, Card, EmptyState, Loaded, Page, Tabs, Time, useUrlState } from "@/ui";
 import { plural } from "@/ui/format";
+import { NewProcessLink } from "@/ui/NewProcessLink";
 import { Subject } from "@/ui/Subject";
 import { History, Requests } from "./ChangeLists";
 import styles from "./environments.module.css";
@@ -65,9 +66,13 @@ export default function EnvironmentsPage() {
             </>
           ) : (
             <Card>
-              <EmptyState icon={Boxes} title="There are no environments yet">
+              <EmptyState
+                icon={Boxes}
+                title="There are no environments yet"
+                action={<NewProcessLink />}
+              >
                 An environment, such as dev or prod, has its own addresses and credentials. The
-                first deployment creates it: <code>molecule apply --environment dev</code>
+                first deployment creates it, from a draft or with <code>molecule apply</code>.
               </EmptyState>
             </Card>
           )

@@ -40,7 +40,15 @@ export default function ExecutionsPage() {
         : "Searching business keys and error text needs the permission payload.read."}
     </EmptyState>
   ) : (
-    <EmptyState icon={Inbox} title="Nothing has run yet">
+    <EmptyState
+      icon={Inbox}
+      title="Nothing has run yet"
+      action={
+        can({ permission: "process.list", anywhere: true }) && (
+          <LinkButton href="/processes">Open processes</LinkButton>
+        )
+      }
+    >
       An execution is one run of a process. Deploy a process, then run it or turn on its trigger.
     </EmptyState>
   );

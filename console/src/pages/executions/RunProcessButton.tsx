@@ -99,6 +99,11 @@ function RunDialog({ environment, process, onClose }: Scope & { onClose: () => v
         {!isFixed && (
           <Select
             label="Process"
+            hint={
+              list.data && !deployments.size
+                ? "No process that you may run is deployed. Deploy one from the Processes page."
+                : undefined
+            }
             required
             value={choice}
             onChange={setChoice}

@@ -1,9 +1,14 @@
 import type { Schema } from "@/api/client";
+import { useAll } from "@/api/paging";
+import { Prose } from "@/designer/forms/Hint";
+import { CredentialDialog } from "@/pages/credentials/CredentialDialog";
 import { VersionChange } from "@/pages/environments/changes";
 import { Badge, Card, DataTable, Facts, Notice } from "@/ui";
+import { DialogButton } from "@/ui/DialogButton";
 import { DiffView } from "@/ui/DiffView";
 import { capitalize } from "@/ui/format";
 import type { Workspace } from "../draft/workspace";
+import { environmentPath } from "../files";
 import { useTests } from "../run/useTests";
 import styles from "./deploy.module.css";
 
@@ -25,6 +30,30 @@ function TestSummary({ workspace }: { workspace: Workspace }) {
   );
 }
 
+const MISSING_CREDENTIAL = /^the credential (\S+) is not set in /;
+
+function Problem({ text, environment }: { text: string; environment: string }) {
+  const credential = MISSING_CREDENTIAL.exec(text)?.[1];
+  if (!credential)
+    return (
+      <p>
+        <Prose text={capitalize(text)} />
+      </p>
+    );
+  return (
+    <p className="row">
+      The credential {credential} is not set in {environment}, so steps that use it will fail.
+      <DialogButton
+        small
+        need={{ permission: "credential.set", environment }}
+        dialog={(onClose) => <CredentialDialog {...{ environment, credential, onClose }} />}
+      >
+        Set value
+      </DialogButton>
+    </p>
+  );
+}
+
 interface Props {
   workspace: Workspace;
   plan: Schema<"ApplyPlanShape">;
@@ -34,6 +63,10 @@ interface Props {
 /** Show what deploying would change, and what the process would then send. */
 export function Plan({ workspace, plan, planned }: Props) {
   const problems = [...planned.missing, ...plan.warnings];
+  const isAppliedFromFiles = useAll("/processes").data?.some(
+    (each) =>
+      each.environment === plan.environment && each.source !== "console" && !each.deleted_at_ms,
+  );
   return (
     <>
       <Facts
@@ -47,8 +80,15 @@ export function Plan({ workspace, plan, planned }: Props) {
       {problems.length > 0 && (
         <Notice tone="warning" title="You can deploy, but check these first">
           {problems.map((problem) => (
-            <p key={problem}>{capitalize(problem)}</p>
+            <Problem key={problem} text={problem} environment={plan.environment} />
           ))}
+        </Notice>
+      )}
+      {isAppliedFromFiles && plan.settings.length > 0 && (
+        <Notice tone="warning" title={`${plan.environment} is also deployed from files`}>
+          The next <code>molecule apply</code> replaces all of its settings, including those below.
+          To keep them, download the draft and commit{" "}
+          <code>{environmentPath(plan.environment)}</code>.
         </Notice>
       )}
       <div className={styles.plan} role="group" aria-label="Changes" tabIndex={0}>

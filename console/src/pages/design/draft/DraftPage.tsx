@@ -1,9 +1,10 @@
 import { FileX, Plug, Rocket } from "lucide-react";
-import { useState } from "react";
+import { useCallback, useState } from "react";
 import { useParams } from "wouter";
 import { ApiError } from "@/api/client";
 import { useAll } from "@/api/paging";
 import { READ_ONCE, useRead } from "@/api/queries";
+import { EditConnectionsContext } from "@/designer/forms/context";
 import { processHref } from "@/pages/executions/links";
 import { Badge, Button, EmptyState, LinkButton, Loaded, Notice, Page } from "@/ui";
 import { formatList } from "@/ui/format";
@@ -53,6 +54,7 @@ function OpenDraft({ draft }: { draft: Draft }) {
   const unset = listConnections(files, environment)
     .filter(({ address }) => isPlaceholder(address))
     .map(({ name }) => name);
+  const openConnections = useCallback(() => setDialog("connections"), []);
   const close = () => setDialog(undefined);
   return (
     <Page
@@ -75,7 +77,7 @@ function OpenDraft({ draft }: { draft: Draft }) {
           )}
           <DiscardButton id={draft.id} {...{ workspace, autosave }} />
           <DownloadButton workspace={workspace} />
-          <Button icon={Plug} onClick={() => setDialog("connections")}>
+          <Button icon={Plug} onClick={openConnections}>
             Connections
           </Button>
           <Button
@@ -98,21 +100,23 @@ function OpenDraft({ draft }: { draft: Draft }) {
       {unset.length > 0 && (
         <Notice
           action={
-            <Button small onClick={() => setDialog("connections")}>
+            <Button small onClick={openConnections}>
               Set addresses
             </Button>
           }
         >
           You can run this draft on its sample data now. Before you deploy it, set the address of{" "}
-          {formatList(unset)}.
+          {formatList(unset)}, or remove a connection that no step uses.
         </Notice>
       )}
-      <DraftEditor key={resets} workspace={workspace} />
+      <EditConnectionsContext value={openConnections}>
+        <DraftEditor key={resets} workspace={workspace} />
+      </EditConnectionsContext>
       {dialog === "connections" && <ConnectionsDialog workspace={workspace} onClose={close} />}
       {dialog === "deploy" && (
         <DeployDraftDialog
           {...{ workspace, isFromFiles }}
-          onOpenConnections={() => setDialog("connections")}
+          onOpenConnections={openConnections}
           onClose={close}
         />
       )}

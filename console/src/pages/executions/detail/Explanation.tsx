@@ -1,5 +1,6 @@
 import { Link } from "wouter";
 import type { Schema } from "@/api/client";
+import { useCan } from "@/app/session";
 import { ErrorNotice, LinkButton, Notice } from "@/ui";
 import { formatInstant, plural } from "@/ui/format";
 import { Guarded } from "../cells";
@@ -48,6 +49,8 @@ export function Explanation({ execution }: { execution: Execution }) {
   const { state, error, dead_letters: deadLetters } = execution;
   const isClean = state === "COMPLETED" && !deadLetters;
   const why = useWhy(execution, !isClean || execution.attempts > 1);
+  const can = useCan();
+  const { environment } = execution;
   const answers = why.data?.answers ?? [];
   const moves = answers.filter(({ question }) => question === "moved");
   if (isClean && !moves.length) return null;
@@ -60,6 +63,11 @@ export function Explanation({ execution }: { execution: Execution }) {
   const action = execution.approvals?.length ? (
     <LinkButton small href="/approvals">
       Open approvals
+    </LinkButton>
+  ) : execution.error_code === "credential_unavailable" &&
+    can({ permission: "credential.list", environment }) ? (
+    <LinkButton small href={`/credentials?${new URLSearchParams({ environment })}`}>
+      Open credentials
     </LinkButton>
   ) : (
     deadLetters > 0 && (
