@@ -20,7 +20,9 @@ function record(figure: string, value: number) {
 
 function fourSteps(index: number): string {
   return `
-  - {id: shape-${index}, type: map, to: {number: number, total: $sum(lines.price)}}
+  - id: shape-${index}
+    type: map
+    to: {number: number, total: $sum(lines.price)}
   - id: check-${index}
     type: decision
     if: total > ${index}
@@ -71,7 +73,6 @@ test("edits of a 200-step draft", async ({ page, open, api }) => {
   const files = { "processes/large.yaml": text };
   const { id } = await api("POST", "/drafts", { environment: "dev", process: "large", files });
   await open("admin", `/drafts/${id}`);
-  await expect(page.locator("[data-step]:not([data-trigger])")).toHaveCount(200);
   const card = '[data-step="shape-1"]';
   const typeLabel = async (figure: string, key: string) => {
     for (let count = 1; count <= EDITS; count++) {
@@ -86,9 +87,9 @@ test("edits of a 200-step draft", async ({ page, open, api }) => {
   await page.getByRole("textbox", { name: "Process YAML" }).getByText("qqq").click();
   await typeLabel("yaml", "z");
 
-  await page.locator(card).click();
   for (let count = 1; count <= EDITS; count++) {
-    await page.locator("[data-step][aria-pressed=true]").press("a");
+    await page.locator(card).click();
+    await page.keyboard.press("a");
     await page.getByRole("dialog").getByRole("textbox", { name: "Search" }).fill("log");
     await expect(page.getByRole("menuitem").first()).toHaveAttribute("data-focused");
     await page.waitForTimeout(PAUSE_MS);

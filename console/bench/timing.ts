@@ -12,8 +12,11 @@ export interface Content {
 export function paintedAt(page: Page, content: Content): Promise<number> {
   return page.evaluate(async ({ selector, text }) => {
     const hasText = (element: Element) => element.textContent.includes(text);
-    do await new Promise(requestAnimationFrame);
-    while (![...document.querySelectorAll(selector)].some(hasText));
+    const deadline = performance.now() + 20_000;
+    do {
+      if (performance.now() > deadline) throw new Error(`no ${selector} shows "${text}"`);
+      await new Promise(requestAnimationFrame);
+    } while (![...document.querySelectorAll(selector)].some(hasText));
     // Frame callbacks run before the paint, and a task that they queue runs after it.
     await new Promise((resolve) => setTimeout(resolve));
     return performance.now();

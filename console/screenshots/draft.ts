@@ -9,42 +9,61 @@ steps:
   - id: to-invoice
     type: map
     to:
-      number: '"INV-" & order_id'
+      number: '"INV-" & id'
       customer:
         name: buyer.company
         email: $lowercase(buyer.email)
-        country: buyer.address.country
-      lines: 'items.{"article": sku, "quantity": $number(qty), "price": unit_price}[]'
-      total: $sum(items.($number(qty) * unit_price))
-  - id: is-large
+        address:
+          city: delivery.city
+          country: delivery.country
+          postcode: delivery.zip
+      lines[]: 'items.{"article": code, "price": price, "quantity": $number(qty)}'
+      total: $number(payment.amount)
+  - id: check
+    type: validate
+    schema:
+      required: [number, customer, lines, total]
+      properties:
+        number: {type: string}
+        customer:
+          properties:
+            name: {type: string}
+            email: {type: string}
+            address:
+              properties:
+                city: {type: string}
+                country: {type: string}
+                postcode: {type: string}
+        lines:
+          items:
+            properties:
+              article: {type: string}
+              price: {type: number}
+              quantity: {type: number}
+        total: {type: number}
+  - id: is-due
     type: decision
-    if: total > 1000
+    if: total > 0
     then:
-      - id: ask-deposit
-        type: map
-        merge: true
-        to: {deposit: total * 0.3}
+      - id: send
+        type: http.request
+        connection: crm
+        method: PUT
+        path: /invoices/\${number}
+        timeout: 10s
     else:
-      - {id: note, type: log, message: "No deposit for \${number}"}
-  - id: send
-    type: http.request
-    connection: crm
-    method: PUT
-    path: /invoices/\${number}
-    timeout: 10s
+      - {id: note, type: log, message: "Nothing is due for \${number}"}
 `;
 
 const ORDER = {
-  order_id: "10452",
-  buyer: {
-    company: "Example Cycles",
-    email: "Orders@Example.com",
-    address: { city: "Leipzig", country: "DE" },
-  },
+  id: "10452",
+  buyer: { company: "Example Cycles", email: "Orders@Example.com" },
+  delivery: { city: "Leipzig", country: "DE", zip: "04109" },
   items: [
-    { sku: "FRAME-54", qty: "3", unit_price: 420 },
-    { sku: "WHEEL-28", qty: "6", unit_price: 85 },
+    { code: "FRAME-54", price: 420, qty: "3" },
+    { code: "WHEEL-28", price: 85, qty: "6" },
   ],
+  payment: { amount: "1770.00", method: "invoice" },
 };
 
 export const DRAFT = {

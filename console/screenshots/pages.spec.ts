@@ -32,6 +32,8 @@ async function captureTabs(page: Page, capture: (name: string) => Promise<void>,
 
 test("overview and environments", async ({ page, open, capture }) => {
   await open("admin", "/");
+  await control("orders", { count: 20, delay_ms: 6_000 });
+  await expect(page.getByText(/^[1-9]\d* of 32 slots/)).toHaveCount(3);
   await capture("overview", ["light"]);
   await page.goto("/environments");
   await capture("environments", ["light"]);
@@ -42,6 +44,7 @@ test("execution", async ({ page, open, api, capture }) => {
   await open("admin", `/executions/${items[0].id}`);
   await page.locator('[data-step="charge"]').click();
   await page.getByRole("button", { name: /^Reveal/ }).click();
+  await button(page, "Zoom out").click({ clickCount: 2 });
   await capture("execution", ["light"]);
 });
 
@@ -52,6 +55,7 @@ test("designer and mapper", async ({ page, open, api, capture }) => {
   await expect(page.locator('[data-step="send"]')).toContainText("Done");
   await page.locator('[data-step="to-invoice"]').click();
   await expect(page.getByRole("region", { name: "Settings" })).toContainText("INV-10452");
+  await button(page, "Fit to view").click();
   await capture("designer", ["light"]);
   await button(page, "Open data mapper").click();
   await expect(page.getByLabel("Mapped document")).toContainText("INV-10452");
