@@ -100,6 +100,7 @@ GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
     "performance-documents": partial(performance, "performance-documents"),
     "performance-servers": partial(performance, "performance-servers"),
     "performance-room": partial(performance, "performance-room"),
+    "performance-console": partial(performance, "performance-console"),
     "alerts": alert_reference.alerts,
     **{
         f"alert {alert.name}": partial(alert_reference.runbook_header, alert)

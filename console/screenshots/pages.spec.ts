@@ -52,7 +52,7 @@ test("designer and mapper", async ({ page, open, api, capture }) => {
   const { id } = await api("POST", "/drafts", DRAFT);
   await open("admin", `/drafts/${id}`);
   await button(page, "Run draft").click();
-  await expect(page.locator('[data-step="send"]')).toContainText("Done");
+  await expect(page.locator('[data-step="is-due/send"]')).toContainText("Done");
   await page.locator('[data-step="to-invoice"]').click();
   await expect(page.getByRole("region", { name: "Settings" })).toContainText("INV-10452");
   await button(page, "Fit to view").click();
