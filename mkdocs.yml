@@ -49,6 +49,7 @@ nav:
   - Getting started:
       - install.md
       - tutorial.md
+      - console.md
       - comparison.md
       - limitations.md
   - Building:
