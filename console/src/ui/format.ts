@@ -30,9 +30,10 @@ export function formatDuration(ms: number): string {
 export function formatRelative(offsetMs: number): string {
   const length = Math.abs(offsetMs);
   const [unit, size] = UNITS.find(([, size]) => length >= size) ?? ["s", 1_000];
-  if (length < 2_000) return "now";
-  const text = `${Math.floor(length / size)} ${unit}`;
-  return offsetMs < 0 ? `${text} ago` : `in ${text}`;
+  if (length < 2_000) return "just now";
+  return offsetMs < 0
+    ? `${Math.floor(length / size)} ${unit} ago`
+    : `in ${Math.round(length / size)} ${unit}`;
 }
 
 export function formatBytes(bytes: number): string {
