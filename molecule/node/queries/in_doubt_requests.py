@@ -1,9 +1,9 @@
 """Read the request of an in-doubt effect, so that an operator can look it up in the target."""
 
+import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
 
-from molecule.engine.checkpoints import effect_codec, positions
 from molecule.model import operations
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput
@@ -46,5 +46,13 @@ class InDoubtRequestQueries:
         if doubt["request_digest"]:
             return await self._payloads.get(Digest(doubt["request_digest"]))
         row = await self._store.payload(execution, "position")
-        requests = positions.requests(await self._payloads.read_row(row), {}) if row else {}
-        return effect_codec.encode_request(requests.get(EffectKey(doubt["effect_key"])))
+        checkpoint = await self._payloads.read_row(row) if row else b""
+        return await asyncio.to_thread(_request_in, checkpoint, EffectKey(doubt["effect_key"]))
+
+
+def _request_in(checkpoint: bytes, effect: EffectKey) -> bytes:
+    # Importing the engine would slow every start of the node process.
+    from molecule.engine.checkpoints import effect_codec, positions
+
+    requests = positions.requests(checkpoint, {}) if checkpoint else {}
+    return effect_codec.encode_request(requests.get(effect))
