@@ -25,7 +25,7 @@ const ORDER = {
   id: "A-1",
   "grand total": "59.97",
   items: [{ code: "X-1", qty: "3" }],
-shop: "Berlin",
+  shop: "Berlin",
 };
 
 const draftTest = test.extend<{ draft: void }>({

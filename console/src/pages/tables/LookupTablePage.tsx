@@ -91,7 +91,10 @@ function Rows({ text, search }: { text: string; search: string }) {
         label="Rows"
         rows={matches.slice(0, ROWS_MAX).map((cells, index) => ({ cells, index }))}
         rowKey={(row) => String(row.index)}
-        columns={header.map((name, column) => ({ header: name, cell: (row: { cells: string[] }) => row.cells[column] }))}
+        columns={header.map((name, column) => ({
+          header: name,
+          cell: (row: { cells: string[] }) => row.cells[column],
+        }))}
         empty={null}
       />
     </Card>
