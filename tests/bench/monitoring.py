@@ -124,7 +124,7 @@ async def _note_console_cost(site: BenchCluster, figures: Figures, scale: Scale)
     A full measurement lasts one interval between the events of a stream, and starts after the
     burst that a new stream is allowed.
     """
-    seconds, pairs, callers = (2.0, 1, 8) if scale.is_quick else (14.0, 4, 128)
+    seconds, pairs, callers = (2.0, 1, 8) if scale.is_quick else (20.0, 6, 128)
     node = await site.leader()
     login = {"user": "watcher", "password": "a benchmark password", "cookie": False}
     user = {"name": login["user"], "password": login["password"], "role": "operator"}

@@ -14,7 +14,7 @@ from typing import Final
 from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.https import Caller, get
 
-_FALLBACK_S: Final = 60.0
+_FALLBACK_S: Final = 300.0
 _DAY_AGO_MS: Final = int((time.time() - 24 * 3600) * 1000)
 _PARKED: Final = "IN_DOUBT,COMPENSATION_FAILED,QUARANTINED,HELD"
 _PAGES: Final = (

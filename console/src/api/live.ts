@@ -12,8 +12,10 @@ export type LiveStatus = "connecting" | "live" | "reconnecting";
 const SILENCE_MS = 12_000;
 const RETRY_MIN_MS = 250;
 const RETRY_MAX_MS = 4_000;
-/** Refreshes what no event announces, such as ages, and everything while the stream is down. */
+/** How often everything is read again while the stream is down. */
 const FALLBACK_MS = 60_000;
+/** The same while the stream works, for what no event announces, such as a purge. */
+const LIVE_FALLBACK_MS = 300_000;
 const FINAL_STATES = ["COMPLETED", "FAILED", "CANCELLED"];
 
 const awaitingRefresh = new WeakSet<Query>();
@@ -87,12 +89,15 @@ export function followChanges(onStatus: (status: LiveStatus) => void): () => voi
     expectEvent();
   }
 
-  const fallback = setInterval(() => document.hidden || refresh(isPeriodic), FALLBACK_MS);
+  const fallbacks = [
+    setInterval(() => document.hidden || !failures || refresh(isPeriodic), FALLBACK_MS),
+    setInterval(() => document.hidden || refresh(isPeriodic), LIVE_FALLBACK_MS),
+  ];
   document.addEventListener("visibilitychange", connect);
   connect();
   return () => {
     disconnect();
-    clearInterval(fallback);
+    fallbacks.forEach(clearInterval);
     document.removeEventListener("visibilitychange", connect);
   };
 }

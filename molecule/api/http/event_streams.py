@@ -24,8 +24,7 @@ POLL_S: Final = 0.25
 _POLL_TIMEOUT_S: Final = 5.0
 _URGENT_TOPIC: Final = "cluster"
 """The topic that is sent at once, because a failover must be visible as it happens."""
-_INTERVAL_PER_STREAM_S: Final = 0.8
-_INTERVAL_MIN_S: Final = 1.0
+_INTERVAL_PER_STREAM_S: Final = 1.25
 _INTERVAL_MAX_S: Final = 20.0
 _BURST: Final = 2
 """How many events a stream may send ahead of its interval after a quiet period."""
@@ -58,7 +57,7 @@ class Cursor:
         if feed.leader != self.leader:
             changed.add(_URGENT_TOPIC)
         changed &= allowed
-        interval_s = min(max(streams * _INTERVAL_PER_STREAM_S, _INTERVAL_MIN_S), _INTERVAL_MAX_S)
+        interval_s = min(streams * _INTERVAL_PER_STREAM_S, _INTERVAL_MAX_S)
         if not changed or (
             _URGENT_TOPIC not in changed and now_s < self._due_s - _BURST * interval_s
         ):

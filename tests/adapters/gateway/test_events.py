@@ -113,7 +113,7 @@ def test_many_streams_get_fewer_events_but_cluster_changes_at_once():
             for feed in feeds
         )
 
-    assert events_per_minute(Cursor(0, "n1"), 1) == 62
+    assert events_per_minute(Cursor(0, "n1"), 1) == 50
     assert events_per_minute(cursor := Cursor(0, "n1"), 50) == 5
     failover = Feed(240, "", {"executions": 240})
     assert cursor.advance(failover, allowed, now_s=160, streams=50) == ["cluster", "executions"]
