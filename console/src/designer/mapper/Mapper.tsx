@@ -108,7 +108,7 @@ export function Mapper({ history, stepId, to, merge, children }: Props) {
       return (
         expression && (
           <i>
-            {field.isList ? "for each" : "from"} {expression}
+            {field.isList ? "one per item of" : "from"} {expression}
           </i>
         )
       );
