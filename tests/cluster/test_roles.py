@@ -118,7 +118,9 @@ async def test_a_viewer_sees_no_payload_and_no_secret(cluster, admin):
     }
     paths = []
     for template, methods in (await cluster.get("/api/openapi.json")).json()["paths"].items():
-        expanded = [template] if "get" in methods and "/auth/oidc" not in template else []
+        # The event stream never ends, and carries only the names of topics.
+        is_skipped = "/auth/oidc" in template or template == "/api/v1/events"
+        expanded = [template] if "get" in methods and not is_skipped else []
         for field in re.findall(r"\{(\w+)\}", template):
             values = names.get(field, ["marked"])
             expanded = [path.replace(f"{{{field}}}", v) for path in expanded for v in values]
