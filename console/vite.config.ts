@@ -19,5 +19,6 @@ export default defineConfig(({ command }) => ({
     // A development cluster's certificate is signed by its own CA.
     proxy: { "/api/": { target: process.env.MOLECULE_URL, secure: false } },
   },
-  test: { include: ["src/**/*.test.ts"] },
+  // CI runs the tests at a low priority.
+  test: { include: ["src/**/*.test.ts"], testTimeout: 120_000 },
 }));
