@@ -12,6 +12,8 @@ export default defineConfig(({ command }) => ({
     outDir: "../molecule/api/console/dist",
     emptyOutDir: true,
     assetsInlineLimit: 0,
+    // The designer is one large chunk, which only its own page loads.
+    chunkSizeWarningLimit: 1000,
     manifest: true,
   },
   server: {
