@@ -142,7 +142,8 @@ export function TargetEditor(props: Props) {
         {source && !isContainer && <LiveResult source={source} document={document} />}
         {!!context?.length && (
           <small>
-            Evaluated for each item of <code>{context.join(".")}</code>. <code>$$</code> is the whole input.
+            Evaluated for each item of <code>{context.join(".")}</code>. <code>$$</code> is the
+            whole input.
           </small>
         )}
       </div>
