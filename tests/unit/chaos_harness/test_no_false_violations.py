@@ -11,6 +11,7 @@ from molecule.chaos.history.queries import History
 from molecule.chaos.history.record_base import Record
 from molecule.model.runtime.execution_states import ExecutionState
 from tests.unit.chaos_harness.history_edits import Edit
+from tests.unit.chaos_harness.mutants_steps_and_effects import woken_owner_repeats_an_effect
 from tests.unit.chaos_harness.run_builder import PROCESSES
 from tests.unit.chaos_harness.valid_histories import FINAL_US, good
 
@@ -223,3 +224,16 @@ def test_what_a_lost_owner_had_sent_may_be_carried_out_beside_the_next() -> None
     result = "I5 an execution kept running after the next one started"
     assert result in broken(lambda edit: beside(edit, reason="stopped"), cancelling)
     assert result not in broken(lambda edit: beside(edit, reason="lease_expired"), cancelling)
+
+
+def test_owner_that_fast_failover_replaced_may_keep_sending() -> None:
+    def overlap(edit: Edit, *, reason: str) -> None:
+        execution = woken_owner_repeats_an_effect(edit)
+        moved = {"facts": {"reason": reason}}
+        edit.rows(
+            execution, lambda row: [row.model_copy(update=moved) if row.kind == "pending" else row]
+        )
+
+    history, rule = good(10), "I4 a former owner kept running"
+    assert rule in broken(lambda edit: overlap(edit, reason="node_dead"), history)
+    assert rule not in broken(lambda edit: overlap(edit, reason="unreachable"), history)
