@@ -24,9 +24,9 @@ from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage import row_checksums, schema
 from molecule.storage.row_encryption import decrypt_rows, encrypt_rows
 from molecule.storage.row_types import Mark
+from molecule.storage.table_scan import KEY_QUERY, TableScan
 from molecule.wire.v1 import snapshot_pb2
 
-_FETCH_BATCH_SIZE: Final = 200
 _WAL_BYTES_TOLERATED: Final = 1024 * 1024 * 1024
 """Snapshot readers are never aborted while the WAL is at most this large."""
 _FIELDS: Final[dict[type, str]] = {int: "integers", bytes: "blobs", str: "texts"}
@@ -59,7 +59,6 @@ class SnapshotReader:
     ) -> None:
         self._cipher = cipher
         self._connection = connection
-        self._cursor: aiosqlite.Cursor | None = None
         self._limits = limits
         self._is_aborted = False
         # If two tasks close an aiosqlite connection concurrently, one of them hangs forever.
@@ -83,10 +82,6 @@ class SnapshotReader:
     async def close(self) -> None:
         """End the transaction. Calling it twice is safe."""
         async with self._connection_lock:
-            if self._cursor is not None:
-                # SQLite keeps the connection and its transaction open while any statement is open.
-                await self._cursor.close()
-                self._cursor = None
             await self._connection.close()
 
     async def abort(self) -> None:
@@ -109,28 +104,28 @@ class SnapshotReader:
         yield first
         counts: dict[str, int] = {}
         for table, columns in schema.TABLES.items():
-            counts[table] = 0
             # The names come from `schema.TABLES`, never from external input.
-            sql = f"SELECT {', '.join(columns)} FROM {table}"  # noqa: S608
-            async with self._connection_lock:
-                self._raise_if_aborted()
-                self._cursor = cursor = await self._connection.execute(sql)
-            while batch := await self._fetch_batch(cursor):
-                counts[table] += len(batch)
-                for chunk in await asyncio.to_thread(self._decrypt_and_encode, table, batch):
+            ((row_count,),) = await self._fetch(f"SELECT count(*) FROM {table}")  # noqa: S608
+            key = [name for (name,) in await self._fetch(KEY_QUERY, (table,))]
+            scan, counts[table] = TableScan(table, columns, key), 0
+            while counts[table] < row_count:
+                (packed,) = await self._fetch(*scan.query())
+                count, chunks = await asyncio.to_thread(self._decrypt_and_encode, scan, packed)
+                counts[table] += count
+                for chunk in chunks:
                     total.update(chunk)
                     yield chunk
-            await cursor.close()
         trailer = snapshot_pb2.SnapshotTrailer(rows=counts, sha256=total.digest())
         yield snapshot_pb2.SnapshotChunk(trailer=trailer).SerializeToString()
         # Close now, because the consumer may take a long time to verify the chunks.
         await self.close()
 
-    async def _fetch_batch(self, cursor: aiosqlite.Cursor) -> list[sqlite3.Row]:
+    async def _fetch(self, sql: str, parameters: Sequence[Any] = ()) -> list[Any]:
+        async with self._connection_lock:
+            self._raise_if_aborted()
+            rows = list(await self._connection.execute_fetchall(sql, parameters))
         self._raise_if_aborted()
-        batch = list(await cursor.fetchmany(_FETCH_BATCH_SIZE))
-        self._raise_if_aborted()
-        return batch
+        return rows
 
     def _raise_if_aborted(self) -> None:
         if self._is_aborted:
@@ -139,9 +134,12 @@ class SnapshotReader:
                 "disk space is low"
             )
 
-    def _decrypt_and_encode(self, table: str, batch: Sequence[Any]) -> list[bytes]:
+    def _decrypt_and_encode(
+        self, scan: TableScan, packed: Sequence[Any]
+    ) -> tuple[int, list[bytes]]:
+        batch = scan.advance(packed)
         # Each voter has its own key. TLS or the backup's encryption protects the stream.
-        return self._encode(table, decrypt_rows(self._cipher, batch))
+        return len(batch), self._encode(scan.table, decrypt_rows(self._cipher, batch))
 
     def _encode(self, table: str, batch: Sequence[Any]) -> list[bytes]:
         columns = tuple(zip(*batch, strict=True))
