@@ -32,6 +32,8 @@ NODES: Final = 3
 START_WITHIN_S: Final = 30.0
 APPLY_WITHIN_S: Final = 30.0
 END_WITHIN_S: Final = 240.0
+_POLL_S: Final = 0.3
+"""The pause between polls. Each makes five requests, which compete with the nodes for CPU."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,6 +116,7 @@ class Demo:
                 lambda: self._next_fault(observer, injector),
                 what=f"fault {len(self._records) + 1} to become due",
                 within_s=END_WITHIN_S,
+                pause_s=_POLL_S,
             )
             if isinstance(due, WorkFinished):
                 break
@@ -135,6 +138,7 @@ class Demo:
             lambda: self._final_totals(observer, injector),
             what="all executions to finish",
             within_s=END_WITHIN_S,
+            pause_s=_POLL_S,
         )
 
     async def _next_fault(
@@ -161,7 +165,7 @@ class Demo:
 
             watching = group.create_task(
                 poll_until(
-                    finished, what="recovery from the fault", within_s=END_WITHIN_S, pause_s=0.3
+                    finished, what="recovery from the fault", within_s=END_WITHIN_S, pause_s=_POLL_S
                 )
             )
             record = await working

@@ -88,6 +88,16 @@ def plan(
     return planned
 
 
+def can_idle(state: ClusterState, liveness: Liveness, moment: Moment, *, timing: Timing) -> bool:
+    """Return whether no work waits on a timer and no lease can expire within half a lease."""
+    if state.executions or state.stragglers or state.collection_ends:
+        return False
+    return not any(
+        judging.is_suspect(liveness, node, now_ms=moment.now_ms, timing=timing)
+        for node in liveness.heartbeats
+    )
+
+
 def _timer_commands(
     state: ClusterState, liveness: Liveness, moment: Moment, *, timing: Timing, limits: Limits
 ) -> Iterator[PlannedCommand]:

@@ -147,7 +147,7 @@ class WorkerHost:
 
     async def _cleanup_loop(self) -> None:
         while True:
-            await asyncio.sleep(_STATUS_S)
+            await asyncio.sleep(_COUNTS_S)
             await self._services.packages.close_unused()
 
     def handle(self, order: w.ToWorker) -> None:

@@ -34,6 +34,7 @@ from molecule.model.errors import MoleculeError, NoLeader
 from molecule.model.naming.ids import Epoch, ExecutionId, NodeId, Token
 from molecule.model.runtime.disk_usage import DiskPressure, DiskReport
 from molecule.model.settings.storage_settings import Headroom
+from molecule.node.clocks import aligned_timers
 from molecule.node.clocks.cluster_clock import ClusterClock, boottime_us
 from molecule.node.leader import assignment_messages, decisions, duplicate_nodes, trigger_health
 from molecule.node.leader.connection_tests import ConnectionTestCoordinator
@@ -51,6 +52,7 @@ from molecule.wire.v1 import worker_pb2 as w
 _log = structlog.get_logger()
 
 _DELIVERY_BATCH_SIZE = 64
+_IDLE_PLANS_PER_LEASE = 5
 _TICK_S = 0.1
 """The longest wait between planning passes, since expired leases and due waits create work without
 any event.
@@ -166,6 +168,7 @@ class LeaderService:
         """The newest unanswered heartbeat of each node, which supersedes the older ones."""
         self._heartbeat_received = asyncio.Event()
         self._plan_now = asyncio.Event()
+        self._is_planner_idle = False
         self._to_deliver: dict[ExecutionId, Token] = {}
         """The pending deliveries in order. There is at most one per assigned execution."""
         self._deliver_now = asyncio.Event()
@@ -409,7 +412,7 @@ class LeaderService:
         if self._core is None:
             return
         effects = self._core.handle_entry(self._replica.state, result.changes)
-        if effects.plan_now:
+        if effects.plan_now or self._is_planner_idle:
             self._plan_now.set()
         self._queue_deliveries(effects.deliver)
         for node, stop in effects.stops:
@@ -417,8 +420,10 @@ class LeaderService:
                 session.send(stop)
 
     async def _plan_loop(self, core: LeaderCore) -> None:
+        planned_index = -1
         while True:
             self._plan_now.clear()
+            self._is_planner_idle = False
             state = self._replica.state
             moment = planner.Moment(now_ms=boottime_us() // 1000, time_ms=self._clock.now_ms())
             core.liveness.track_nodes(state, now_ms=moment.now_ms)
@@ -440,9 +445,19 @@ class LeaderService:
                     # would be written in a tight loop.
                     if any(isinstance(outcome, Applied) for outcome in result.outcomes):
                         continue
+            self._is_planner_idle = (
+                not planned
+                and state.index == planned_index
+                and planner.can_idle(state, core.liveness, moment, timing=self._timing)
+            )
+            planned_index, tick_s = state.index, _TICK_S
+            if self._is_planner_idle:
+                tick_s = aligned_timers.delay_s(
+                    self._timing.lease_ms / 1000 / _IDLE_PLANS_PER_LEASE
+                )
             due_ms = core.reachability.next_due_ms(now_ms=moment.now_ms)
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(min(_TICK_S, due_ms / 1000) if due_ms else _TICK_S):
+                async with asyncio.timeout(min(tick_s, due_ms / 1000) if due_ms else tick_s):
                     await self._plan_now.wait()
 
     # ---- Delivering assignments
