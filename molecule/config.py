@@ -173,6 +173,13 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
     gateway_retry_ms: int = 100
     probe_ms_max: int = 2_000
     http_requests_max: int = 12_000
+    submissions_in_flight_max: int = Field(
+        512,
+        description=(
+            "Maximum number of unanswered submission requests on one gateway while work is "
+            "queueing. Once it has been reached for half a second, further submissions get 429."
+        ),
+    )
     event_streams_max: int = 500
     http_header_bytes_max: int = 32 * 1024
     http_header_ms_max: int = 10_000

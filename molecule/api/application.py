@@ -35,6 +35,7 @@ from molecule.api.access import (
 from molecule.api.console.site import ConsoleSite
 from molecule.api.design import drafts, editing
 from molecule.api.fast_path import FastPath
+from molecule.api.http.admission_control import AdmissionControl
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.node_client import NodeClient
 from molecule.api.http.openapi import ProblemDocument, request_models, response_models
@@ -122,6 +123,7 @@ def build(
         node_client=node_client,
         limits=limits,
         retry_timing=retry_timing or real_retry_timing(limits),
+        admission=AdmissionControl(limits.submissions_in_flight_max),
     )
     metrics = GatewayMetrics(["api"], spans)  # The section of the OpenAPI document.
     app = FastAPI(

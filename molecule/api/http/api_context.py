@@ -12,6 +12,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from molecule.api.http import bodies, query_parameters, retry
+from molecule.api.http.admission_control import AdmissionControl
 from molecule.api.http.node_client import Caller, NodeClient, build_act_request, build_read_request
 from molecule.api.http.query_parameters import Parameter
 from molecule.api.http.raw_request import RawRequest
@@ -42,6 +43,7 @@ class ApiContext:
     node_client: NodeClient
     limits: Limits
     retry_timing: RetryTiming
+    admission: AdmissionControl
 
     async def read(
         self,

@@ -14,6 +14,7 @@ from typing import Any, Final
 
 import orjson
 
+from molecule.api.http.admission_control import AdmissionControl
 from molecule.api.http.node_client import Caller, NodeClient
 from molecule.api.http.problems import (
     IDEMPOTENCY_KEYS,
@@ -38,6 +39,7 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.idempotency_keys import make_key
 from molecule.model.naming.ids import DocumentId
+from molecule.model.runtime import overload
 from molecule.model.runtime.execution_states import ACTIVE
 from molecule.wire.v1.door_pb2 import Submission, SubmitRequest, SubmitResult, UnverifiedRequest
 
@@ -178,6 +180,7 @@ async def submit(
     wait_ms: int,
     retry_timing: RetryTiming,
     limits: Limits,
+    admission: AdmissionControl,
     keep_rejections: bool = False,
 ) -> list[SubmissionOutcome]:
     """Send submissions and return their outcomes in order, before the caller's deadline.
@@ -189,9 +192,12 @@ async def submit(
     A transient rejection that remains at the deadline is reported as `OutcomeUnknown`. If no
     attempt had an unknown outcome, `NoLeader` is reported unchanged, and with `keep_rejections`
     every rejection is.
+
+    If `admission` does not admit the request, a saturated node answers only the keys that it knows.
     """
     answers: dict[str, SubmissionOutcome] = {}
     was_unknown = False
+    is_admitted = admission.admit(retry_timing.now_s())
 
     async def attempt(left_s: float) -> bool:
         """Send the submissions that have no final outcome yet. Return True if all now have one."""
@@ -211,6 +217,7 @@ async def submit(
             admitted=target.admitted,
             unverified=target.unverified,
             routes_tag=target.routes_tag,
+            is_over_limit=not is_admitted,
             submissions=unresolved,
             wait_ms=min(wait_ms, int(left_s * 1000)),
         )
@@ -231,6 +238,8 @@ async def submit(
             attempt, retry_timing=retry_timing, within_s=within_s, is_settled=bool
         )
     except MoleculeError as error:
+        if error.facts.get("limit") == overload.LIMIT:
+            admission.confirm(retry_timing.now_s())
         is_transient = should_retry(type(error), repeat_unknown=True)
         if error.definite and was_unknown:
             error, is_transient = _as_outcome_unknown(error), len(submissions) > 1
@@ -238,6 +247,9 @@ async def submit(
             raise _with_key(error, submissions) from None
         for item in submissions:
             answers.setdefault(item.idempotency_key, _failed_outcome(item, error))
+    finally:
+        if is_admitted:
+            admission.release()
     outcomes = [answers[item.idempotency_key] for item in submissions]
     return [
         answer

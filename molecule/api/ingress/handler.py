@@ -160,6 +160,7 @@ async def _handle_request(
         caller=caller,
         wait_ms=min(route.timeout_ms, limits.wait_ms_max) if route.reply == "result" else 0,
         retry_timing=api.retry_timing,
+        admission=api.admission,
         limits=limits,
         keep_rejections=True,
     )
@@ -231,6 +232,7 @@ async def _authenticate_at_site(api: ApiContext, target: SubmissionTarget, calle
         caller=caller,
         wait_ms=0,
         retry_timing=api.retry_timing,
+        admission=api.admission,
         limits=api.limits,
     )
 

@@ -85,6 +85,7 @@ async def call(
         caller=request_caller(request),
         wait_ms=_WAIT_MS if checked["is_volatile"] else 0,
         retry_timing=api.retry_timing,
+        admission=api.admission,
         limits=api.limits,
     )
     if outcome.result is None:

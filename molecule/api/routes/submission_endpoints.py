@@ -9,12 +9,13 @@ from starlette.responses import Response
 
 from molecule.api.http import bodies, query_parameters, submissions
 from molecule.api.http.api_context import ApiContext, json_response
-from molecule.api.http.problems import IDEMPOTENCY_KEYS
+from molecule.api.http.problems import IDEMPOTENCY_KEYS, problem_from_error
 from molecule.api.http.raw_request import RawRequest
 from molecule.api.http.submissions import SubmissionOutcome, SubmissionTarget
 from molecule.api.schemas.requests import BatchBody, RetryBody, SubmitBody
 from molecule.config import Limits
 from molecule.model.errors import InvalidInput, LimitExceeded
+from molecule.model.runtime import overload
 from molecule.wire.v1.door_pb2 import Submission
 
 _QUERIES_CACHED: Final = 64
@@ -25,11 +26,17 @@ class SubmissionEndpoints:
 
     def __init__(self, api: ApiContext) -> None:
         self._api, self._limits = api, api.limits
+        self._overloaded = problem_from_error(overload.error(api.admission.limit))
         # Callers repeat a few query strings, such as `wait=30s`.
         self._wait_ms = lru_cache(_QUERIES_CACHED)(self._parse_wait_ms)
 
     async def submit(self, request: RawRequest) -> Response:
         """Submit one execution."""
+        api = self._api
+        is_shedding = api.admission.is_shedding(api.retry_timing.now_s())
+        if is_shedding and request.header(b"idempotency-key") is None:
+            # Without a key the request cannot be a repetition, so skip its body and the node.
+            return self._overloaded.response(request=request.id)
         limits, wait_ms = self._limits, self._wait_ms(request.scope["query_string"])
         key = submissions.request_key(request, limits=limits)
         body = bodies.validate(await self._read(request, "submission_body_bytes_max"), SubmitBody)
@@ -92,6 +99,7 @@ class SubmissionEndpoints:
             caller=request.caller(),
             wait_ms=wait_ms,
             retry_timing=self._api.retry_timing,
+            admission=self._api.admission,
             limits=self._limits,
         )
         return request.cancel_on_disconnect(work)

@@ -208,14 +208,17 @@ class GatewayService:
         try:
             outcome = await self._try_submit(request, volatile_ms)
         except (*_STALE_REPLICA_ERRORS, Overloaded) as error:
-            if isinstance(error, Overloaded) and "quota" not in error.facts:
+            is_early = "quota" in error.facts or request.is_over_limit
+            if isinstance(error, Overloaded) and not is_early:
                 raise
             # Nothing was proposed. A deployment, or a submission with the same key, may have gone
             # through another node and not be applied here yet.
             await self._barrier.catch_up()
             return await self._try_submit(request, volatile_ms)
         if isinstance(outcome, d.SubmitReply) or not any(
-            isinstance(item.refusal, (InMaintenance, StorageFull)) for item in outcome[0]
+            isinstance(item.refusal, (InMaintenance, StorageFull))
+            or (request.is_over_limit and isinstance(item.refusal, Overloaded))
+            for item in outcome[0]
         ):
             return outcome
         # Some keys are already known here, so the others may be known after catching up.

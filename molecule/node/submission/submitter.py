@@ -30,6 +30,7 @@ from molecule.model.errors import (
 )
 from molecule.model.naming import execution_ids
 from molecule.model.naming.ids import NodeId, ProcessName, VersionId
+from molecule.model.runtime import overload
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.access import attachments, promotion_rules
 from molecule.node.clocks.cluster_clock import wall_ms
@@ -37,6 +38,7 @@ from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission import listener_requests
+from molecule.node.submission.saturation import is_saturated
 from molecule.rpc import large_payloads
 from molecule.scheduler import placement_hint
 from molecule.wire.v1 import commands_pb2 as c
@@ -129,6 +131,7 @@ class Submitter:
         speculate: Speculate | None = None,
     ) -> None:
         self._speculate = speculate
+        self._uncommitted = 0
         self._check_disk = check_disk
         self._node = NodeId(node)
         self._state = state
@@ -145,6 +148,15 @@ class Submitter:
         The accepted executions are visible from that index on. An error that applies to all
         submissions is raised.
         """
+        self._uncommitted += 1
+        try:
+            return await self._submit(actor, request, within_s=within_s)
+        finally:
+            self._uncommitted -= 1
+
+    async def _submit(
+        self, actor: Actor, request: d.SubmitRequest, *, within_s: float
+    ) -> tuple[list[SubmissionResult], int]:
         largest_bytes = self.check_sizes(request)
         await large_payloads.wait_turn(largest_bytes)
         blocking_error = self._admission_error(actor, request, largest_bytes)
@@ -349,6 +361,10 @@ class Submitter:
                 self._check_disk_space(actor, largest_bytes)
             except StorageFull as full:
                 blocking_error = full
+        if blocking_error is None and request.is_over_limit:
+            allowed = self._limits.submissions_in_flight_max
+            if is_saturated(state, uncommitted=self._uncommitted, in_flight_max=allowed):
+                blocking_error = overload.error(allowed)
         if blocking_error is None or self._may_repeat(actor, request):
             return blocking_error
         raise blocking_error

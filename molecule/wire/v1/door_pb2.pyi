@@ -166,6 +166,7 @@ class SubmitRequest(_message.Message):
     ADMITTED_FIELD_NUMBER: _builtins.int
     UNVERIFIED_FIELD_NUMBER: _builtins.int
     ROUTES_TAG_FIELD_NUMBER: _builtins.int
+    IS_OVER_LIMIT_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     """Empty: the only environment in which the process is deployed."""
     process: _builtins.str
@@ -183,6 +184,8 @@ class SubmitRequest(_message.Message):
     """
     routes_tag: _builtins.str
     """For a site's listener: identifies the routes that the gateway used."""
+    is_over_limit: _builtins.bool
+    """The gateway has reached `submissions_in_flight_max`."""
     @_builtins.property
     def credentials(self) -> Global___Credentials: ...
     @_builtins.property
@@ -205,10 +208,11 @@ class SubmitRequest(_message.Message):
         admitted: _builtins.str = ...,
         unverified: Global___UnverifiedRequest | None = ...,
         routes_tag: _builtins.str = ...,
+        is_over_limit: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["credentials", b"credentials", "unverified", b"unverified"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["admitted", b"admitted", "credentials", b"credentials", "environment", b"environment", "listener", b"listener", "process", b"process", "retry_of", b"retry_of", "routes_tag", b"routes_tag", "submissions", b"submissions", "unverified", b"unverified", "version", b"version", "wait_ms", b"wait_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["admitted", b"admitted", "credentials", b"credentials", "environment", b"environment", "is_over_limit", b"is_over_limit", "listener", b"listener", "process", b"process", "retry_of", b"retry_of", "routes_tag", b"routes_tag", "submissions", b"submissions", "unverified", b"unverified", "version", b"version", "wait_ms", b"wait_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

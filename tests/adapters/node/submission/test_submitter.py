@@ -310,3 +310,17 @@ async def test_refusal_under_load_names_the_limit(tmp_path: Path) -> None:
         (refused,) = await submitted(node, a_request("k2"))
     assert isinstance(refused.refusal, Overloaded)
     assert "pending_per_process_max" in refused.refusal.message
+
+
+async def test_under_overload_only_known_keys_are_answered(node: OneNode) -> None:
+    mixed, new = a_request("k1", "new"), a_request("new")
+    backlog = a_request(*(f"k{number}" for number in range(1, 7)))
+    mixed.is_over_limit = new.is_over_limit = backlog.is_over_limit = True
+    # Nothing is queueing yet, so the gateway's limit alone rejects nothing.
+    first, *_ = await submitted(node, backlog)
+    answers = await submitted(node, mixed)
+    assert answers[0] == SubmissionResult(first.execution, repeated_key=True)
+    assert isinstance(answers[1].refusal, Overloaded)
+    with pytest.raises(Overloaded, match="submissions_in_flight_max"):
+        await submitted(node, new)
+    assert len(node.state.executions) == 6

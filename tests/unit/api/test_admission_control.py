@@ -1,0 +1,74 @@
+"""When the gateway sheds submissions, and what it does with them."""
+
+import httpx2
+import pytest
+
+from molecule.api.http.admission_control import AdmissionControl
+from molecule.config import Limits
+from molecule.model.runtime import overload
+from tests.fakes.gateway_service import FakeGatewayService
+
+EXECUTIONS = "/api/v1/executions"
+
+
+def test_burst_is_admitted_but_a_standing_queue_is_not() -> None:
+    admission = AdmissionControl(2)
+    assert all(admission.admit(now_s) for now_s in (0.0, 0.0, 0.0, 0.25))
+    assert not admission.admit(0.5)
+    for _ in range(3):
+        admission.release()
+    assert admission.admit(0.6)
+    assert not admission.admit(0.6)
+
+
+def test_callers_below_the_limit_are_admitted_however_slow_the_node_is() -> None:
+    admission = AdmissionControl(3)
+    admission.confirm(0.0)
+    assert all(admission.admit(now_s) for now_s in (0.0, 30.0, 60.0))
+
+
+def test_gateway_sheds_alone_only_shortly_after_the_node_did() -> None:
+    admission = AdmissionControl(1)
+    assert all(admission.admit(now_s) for now_s in (0.0, 0.0, 0.3))
+    assert not admission.is_shedding(0.6)
+    admission.confirm(0.6)
+    assert admission.is_shedding(0.7)
+    assert not admission.is_shedding(0.9)
+
+
+def test_another_burst_is_admitted_after_a_calm_period() -> None:
+    admission = AdmissionControl(1)
+    assert all(admission.admit(now_s) for now_s in (0.0, 0.0, 0.3))
+    assert not admission.admit(0.6)
+    assert all(admission.admit(now_s) for now_s in (5.0, 5.0, 5.3))
+
+
+@pytest.fixture
+def no_burst(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("molecule.api.http.admission_control._BURST_S", 0.0)
+
+
+@pytest.mark.usefixtures("no_burst")
+@pytest.mark.parametrize("limits", [Limits(submissions_in_flight_max=1)])
+async def test_answered_requests_stop_counting(
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
+) -> None:
+    for _ in range(2):
+        await http.post(EXECUTIONS, json={"process": "echo"})
+    assert [request.is_over_limit for request in node_client.calls] == [False, False]
+
+
+@pytest.mark.usefixtures("no_burst")
+@pytest.mark.parametrize("limits", [Limits(submissions_in_flight_max=0)])
+async def test_only_a_request_with_a_key_reaches_a_node_that_sheds_load(
+    http: httpx2.AsyncClient, node_client: FakeGatewayService
+) -> None:
+    node_client.down = overload.error(0)
+    for _ in range(2):
+        refused = await http.post(EXECUTIONS, json={"process": "echo"})
+        assert (refused.status_code, refused.headers["retry-after"]) == (429, "1")
+        assert refused.json()["limit"] == "submissions_in_flight_max"
+    assert len(node_client.calls) == 1
+
+    await http.post(EXECUTIONS, json={"process": "echo"}, headers={"idempotency-key": "k1"})
+    assert [request.is_over_limit for request in node_client.calls] == [True, True]
