@@ -6,12 +6,13 @@ Invariant: writing the same batches twice gives the same result, because a flush
 lost is repeated.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from itertools import chain
 from typing import Any, Final, NamedTuple
 
 from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
-from molecule.storage import audit_sql
-from molecule.storage.row_checksums import checksum, with_track
+from molecule.storage import audit_sql, timeline_packs
+from molecule.storage.row_checksums import body_checksum, checksum, payload_checksum, snapshot_checksum, with_track
 from molecule.storage.row_encryption import encrypt_rows
 from molecule.storage.row_types import Batch, HistoryRow, Mark
 
@@ -43,32 +44,49 @@ _TABLE_OF: Final = {
     _PUT_PAYLOAD: "payloads",
     _PUT_DEAD_LETTER: "dead_letters",
 }
+_DROP_MANY: Final = {
+    _DROP_ROW: (0, "DELETE FROM snapshot WHERE table_name = ? AND key IN ({})"),
+    _DROP_PAYLOAD: (1, "DELETE FROM payloads WHERE slot = ? AND execution IN ({})"),
+}
+"""For each deletion, the parameter that many rows share, and the statement that deletes them."""
+_GROUP_SIZES: Final = (64, 8, 1)
+"""The numbers of rows in one statement. With few sizes, SQLite's statement cache holds them all."""
 
 
 def merge_batches(
     batches: Sequence[Batch], mark: Mark, cipher: StorageCipher = PLAINTEXT
 ) -> list[Statement]:
     """Return the SQL statements that write each row's latest value and then the log position."""
-    rows = {(row[0], row[1]): row for batch in batches for row in batch.rows}
-    payloads = {(row[0], row[1]): row for batch in batches for row in batch.payloads}
+    rows = {row[:2]: row[2] for batch in batches for row in batch.rows}
+    payloads = {row[:2]: row for batch in batches for row in batch.payloads}
     history = {row[0]: row for batch in batches for row in batch.history}
+    timeline = chain(
+        *(batch.timeline for batch in batches),
+        timeline_packs.pack(chain.from_iterable(batch.events for batch in batches)),
+    )
     statements = [
-        Statement(_PUT_ROW, [_with_checksum(row) for row in rows.values() if row[2] is not None]),
-        Statement(_DROP_ROW, [key for key, row in rows.items() if row[2] is None]),
         Statement(
-            _PUT_TIMELINE, [_with_checksum(row) for batch in batches for row in batch.timeline]
+            _PUT_ROW,
+            [
+                (table, key, value, snapshot_checksum(table, key, value))
+                for (table, key), value in rows.items()
+                if value is not None
+            ],
         ),
+        Statement(_DROP_ROW, [key for key, value in rows.items() if value is None]),
+        Statement(_PUT_TIMELINE, [(*row, body_checksum(row)) for row in timeline]),
         Statement(_PUT_HISTORY, [_history_values(row) for row in history.values()]),
         Statement(
             _PUT_TRACK,
             [
                 (row[0], position, name, value, row[5])
                 for row in history.values()
+                if row[7]
                 for position, (name, value) in enumerate(row[7])
             ],
         ),
         Statement(
-            _PUT_PAYLOAD, [_with_checksum(row) for row in payloads.values() if _has_body(row)]
+            _PUT_PAYLOAD, [(*row, payload_checksum(row)) for row in payloads.values() if _has_body(row)]
         ),
         Statement(_DROP_PAYLOAD, [key for key, row in payloads.items() if not _has_body(row)]),
         Statement(
@@ -97,7 +115,41 @@ def merge_batches(
             Statement(_DROP_PAYLOAD, list(payloads)),
             *(_encrypted(statement, cipher) for statement in statements),
         ]
-    return [statement for statement in statements if statement.values]
+    return [grouped for each in statements if each.values for grouped in _grouped(each)]
+
+
+def _grouped(statement: Statement) -> Iterator[Statement]:
+    """Yield equivalent statements that each write many rows.
+
+    Every execution of a statement releases the GIL and competes for it with the event loop.
+    """
+    sql, values = statement
+    if sql in _TABLE_OF:
+        head, _, placeholders = sql.partition("VALUES ")
+        for size, groups in _split(values):
+            flat = [tuple(chain.from_iterable(group)) for group in groups]
+            yield Statement(f"{head}VALUES {', '.join([placeholders] * size)}", flat)
+    elif sql in _DROP_MANY:
+        shared_at, template = _DROP_MANY[sql]
+        keys: dict[object, list[object]] = {}
+        for row in values:
+            keys.setdefault(row[shared_at], []).append(row[1 - shared_at])
+        for shared, own in keys.items():
+            for size, groups in _split(own):
+                flat = [(shared, *group) for group in groups]
+                yield Statement(template.format(", ".join("?" * size)), flat)
+    else:
+        yield statement
+
+
+def _split(items: Sequence[Any]) -> Iterator[tuple[int, list[Sequence[Any]]]]:
+    """Split `items` into consecutive groups, and yield each group size with its groups."""
+    start = 0
+    for size in _GROUP_SIZES:
+        end = len(items) - (len(items) - start) % size
+        if end > start:
+            yield size, [items[at : at + size] for at in range(start, end, size)]
+        start = end
 
 
 def _encrypted(statement: Statement, cipher: StorageCipher) -> Statement:
@@ -115,7 +167,7 @@ def _with_checksum(row: tuple[Any, ...]) -> tuple[Any, ...]:
 
 def _history_values(row: HistoryRow) -> tuple[Any, ...]:
     values = (*row[:7], row.body)
-    return (*values, checksum(with_track(values, row.track)))
+    return (*values, checksum(with_track(values, row.track)) if row.track else body_checksum(values))
 
 
 def _has_body(row: tuple[Any, ...]) -> bool:

@@ -5,51 +5,16 @@ log index that was on disk when the buffer was read, so a concurrent flush count
 """
 
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
-from typing import Any, Final, NamedTuple
+from typing import Any, NamedTuple
 
 import orjson
 
 from molecule.model.naming import part_ids
 from molecule.model.runtime.storage_cipher import StorageCipher
 from molecule.storage import sql_queries
+from molecule.storage.history_search import Order
 from molecule.storage.read_pool import Rows
 from molecule.storage.row_types import HistoryQuery, HistoryRow
-
-_SORT_VALUES: Final[dict[str, tuple[str, Callable[[HistoryRow], int | str]]]] = {
-    "accepted": ("h.submitted_at_ms", lambda row: row.submitted_at_ms),
-    "ended": ("h.ended_at_ms", lambda row: row.ended_at_ms),
-    "duration": (
-        "h.ended_at_ms - h.submitted_at_ms",
-        lambda row: row.ended_at_ms - row.submitted_at_ms,
-    ),
-    "process": ("h.process", lambda row: row.process),
-    "environment": ("h.environment", lambda row: row.environment),
-    "state": ("h.state", lambda row: row.state),
-}
-"""The sort fields, each as an SQL expression and as the equivalent function."""
-
-SORT_FIELDS: Final = tuple(_SORT_VALUES)
-
-SortKey = tuple[Any, str]
-"""The value of the sort field and the execution id, which breaks ties."""
-
-
-@dataclass(frozen=True, slots=True)
-class Order:
-    """A sort order, and the key after which a page starts."""
-
-    field: str
-    descending: bool
-    after: SortKey | None = None
-
-    def key(self, row: HistoryRow) -> SortKey:
-        """Return the sort key of a finished execution."""
-        return _SORT_VALUES[self.field][1](row), row.execution
-
-    def includes(self, key: SortKey) -> bool:
-        """Return whether `key` comes after the previous page."""
-        return self.after is None or (key < self.after if self.descending else key > self.after)
 
 
 class FailureCount(NamedTuple):
@@ -130,12 +95,13 @@ class HistoryReports:
         self,
         *,
         scan: Callable[[str, Sequence[Any]], Awaitable[Rows]],
+        search: Callable[[HistoryQuery, Order, int], Awaitable[Rows]],
         buffered: Callable[[], tuple[int, Sequence[HistoryRow]]],
         verified_row: Callable[[tuple[Any, ...]], HistoryRow],
         cipher: StorageCipher,
     ) -> None:
         """Create the reports; `buffered` returns the log index on disk and the rows after it."""
-        self._scan, self._buffered = scan, buffered
+        self._scan, self._search, self._buffered = scan, search, buffered
         self._verified_row, self._cipher = verified_row, cipher
 
     def _split(self, query: HistoryQuery) -> tuple[str, list[Any], list[HistoryRow]]:
@@ -147,41 +113,15 @@ class HistoryReports:
 
     async def sorted_rows(self, query: HistoryQuery, order: Order, limit: int) -> list[HistoryRow]:
         """Return the first `limit` matches in `order`."""
-        where, values, buffered = self._split(query)
-        column = _SORT_VALUES[order.field][0]
-        comparison, direction = ("<", "DESC") if order.descending else (">", "ASC")
-        if order.after is not None:
-            where += f" AND ({column}, h.execution) {comparison} (?, ?)"
-            values += order.after
-        if order.field == "accepted" and order.descending:
-            where, values = await self._narrow_to_recent(where, values, limit)
-        # Sort only the keys, so that the bodies of the other matches are never copied.
-        stored = await self._scan(
-            f"{sql_queries.HISTORY} WHERE h.rowid IN (SELECT h.rowid FROM history AS h "  # noqa: S608
-            f"WHERE {where} ORDER BY {column} {direction}, h.execution {direction} LIMIT ?)",
-            [*values, limit],
-        )
-        rows = [*map(self._verified_row, stored)]
-        rows += (row for row in buffered if order.includes(order.key(row)))
-        return sorted(rows, key=order.key, reverse=order.descending)[:limit]
-
-    async def _narrow_to_recent(
-        self, where: str, values: list[Any], limit: int
-    ) -> tuple[str, list[Any]]:
-        """Return a condition that an index serves and that keeps the last accepted matches.
-
-        Only the end time has an index. If `limit` matches were accepted at or after some time, the
-        last accepted ones were too, and none of them can have ended before it.
-        """
-        recent = await self._scan(
-            f"SELECT h.submitted_at_ms, h.execution FROM history AS h WHERE {where} "  # noqa: S608
-            "ORDER BY h.ended_at_ms DESC LIMIT ?",
-            [*values, 2 * limit],
-        )
-        if len(recent) < 2 * limit:
-            names = orjson.dumps([execution for _, execution in recent]).decode()
-            return "h.execution IN (SELECT value FROM json_each(?))", [names]
-        return f"{where} AND h.ended_at_ms >= ?", [*values, sorted(recent)[-limit][0]]
+        # A row that is flushed during the search is in both places, and is merged by its id.
+        rows = {
+            row.execution: row
+            for row in self._buffered()[1]
+            if sql_queries.matches_history_query(row, query, "") and order.includes(order.key(row))
+        }
+        for row in map(self._verified_row, await self._search(query, order, limit)):
+            rows.setdefault(row.execution, row)
+        return sorted(rows.values(), key=order.key, reverse=order.descending)[:limit]
 
     async def failures(self, query: HistoryQuery) -> list[FailureCount]:
         """Group the matches by process, step and error code, most recent first."""

@@ -61,7 +61,8 @@ _BY_PROCESS: Final = (
     "AND CASE WHEN json_valid(CAST(decrypt(body) AS TEXT)) "
     "THEN coalesce(json_extract(CAST(decrypt(body) AS TEXT), '$.dead_letters'), 0) = 0 ELSE 0 END, "
     "EXISTS (SELECT 1 FROM timeline AS t WHERE t.execution = history.execution "
-    "AND (t.event = 'taken_back' OR instr(decrypt(t.body), ?))) "
+    "AND (t.event = 'taken_back' OR instr(decrypt(t.body), ?) "
+    """OR instr(decrypt(t.body), CAST(',"taken_back",' AS BLOB)))) """
     "FROM history WHERE process = ? AND ended_at_ms < ? "
     "AND (ended_at_ms, execution) > (?, ?) ORDER BY ended_at_ms, execution LIMIT ?"
 )
@@ -147,7 +148,8 @@ SELECT CASE WHEN h.state = 'COMPLETED' THEN 'completed_documents'
             WHEN h.state IS NULL THEN 'live_documents' ELSE 'failed_documents' END AS class,
        count(*), sum(p.size_bytes)
 FROM payloads AS p LEFT JOIN history AS h ON h.execution = p.execution GROUP BY class
-UNION ALL SELECT 'timelines', count(*), coalesce(sum(length(body)), 0) + 64 * count(*) FROM timeline
+UNION ALL SELECT 'timelines', coalesce(sum(max(1, CAST(ltrim(event, '*') AS INTEGER))), 0),
+          coalesce(sum(length(body)), 0) + 64 * count(*) FROM timeline
 UNION ALL SELECT 'history', count(*), coalesce(sum(length(body)), 0) + 128 * count(*) FROM history
 UNION ALL SELECT 'dead_letters', count(*), coalesce(sum(size_bytes), 0) + 128 * count(*)
           FROM dead_letters

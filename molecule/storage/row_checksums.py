@@ -21,6 +21,24 @@ def checksum(values: Sequence[str | bytes | int | None]) -> int:
     return crc32(b"\0".join(v if isinstance(v, bytes) else repr(v).encode() for v in values))
 
 
+def snapshot_checksum(table: str, key: bytes, value: bytes) -> int:
+    """Return the `checksum` of a snapshot row. Knowing the column types makes this faster."""
+    return crc32(b"\0".join((repr(table).encode(), key, value)))
+
+
+def body_checksum(row: tuple[Any, ...]) -> int:
+    """Return the `checksum` of a row in which the last column, and no other, holds bytes."""
+    return crc32(row[-1], crc32(("%r\0" * (len(row) - 1) % row[:-1]).encode()))
+
+
+def payload_checksum(row: tuple[str, str, bytes | None, str | None, int]) -> int:
+    """Return the `checksum` of a payload row."""
+    execution, slot, inline, digest, size_bytes = row
+    if inline is None or digest is not None:
+        return checksum(row)
+    return crc32(b"%b%b\0None\0%d" % (f"{execution!r}\0{slot!r}\0".encode(), inline, size_bytes))
+
+
 def is_intact(row: Sequence[Any]) -> bool:
     """Return whether a row matches the checksum in its last column.
 

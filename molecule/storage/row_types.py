@@ -4,9 +4,9 @@ The node converts the replicated state into these rows, and the store treats eac
 The log determines the key of every row, so writing a row twice is idempotent.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,6 +41,15 @@ class TimelineRow(NamedTuple):
     at_ms: int
     event: str
     body: bytes
+
+
+TimelineEvent = tuple[str, int, int, int, str, str, int, int, Mapping[str, Any]]
+"""An event that is not encoded yet: the fields of a `TimelineRow` up to `event`, followed by the
+node, fencing token, attempt and facts.
+"""
+
+_EVENT_BYTES: Final = 200
+"""The assumed size of a `TimelineEvent`."""
 
 
 class HistoryRow(NamedTuple):
@@ -112,6 +121,8 @@ class Batch:
     """New records of the audit log, with their sequence numbers."""
     audit_expired: int = 0
     """The sequence number up to which audit records are deleted, or 0."""
+    events: Sequence[TimelineEvent] = ()
+    """Timeline events to store in packs, which release 0.2.0 cannot read."""
 
     @property
     def row_count(self) -> int:
@@ -119,6 +130,7 @@ class Batch:
         return (
             len(self.rows)
             + len(self.timeline)
+            + len(self.events)
             + len(self.history)
             + len(self.payloads)
             + len(self.dead_letters)
@@ -129,13 +141,18 @@ class Batch:
     @property
     def size_bytes(self) -> int:
         """The approximate memory size of the batch, counting only bodies and values."""
-        return (
-            sum(len(row.value or b"") for row in self.rows)
-            + sum(len(event.body) for event in self.timeline)
-            + sum(len(row.body) for row in self.history)
-            + sum(len(row.inline or b"") for row in self.payloads)
-            + sum(len(row.inline or b"") for row in self.dead_letters)
-        )
+        size = _EVENT_BYTES * len(self.events)
+        for row in self.rows:
+            size += len(row.value or b"")
+        for event in self.timeline:
+            size += len(event.body)
+        for ended in self.history:
+            size += len(ended.body)
+        for payload in self.payloads:
+            size += len(payload.inline or b"")
+        for dead_letter in self.dead_letters:
+            size += len(dead_letter.inline or b"")
+        return size
 
 
 @dataclass(frozen=True, slots=True)

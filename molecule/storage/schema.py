@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from molecule.model.errors import DamagedData, DiskFailed, MoleculeError, StorageFull
-from molecule.storage import row_checksums
+from molecule.storage import row_checksums, search_index
 
 CHECKSUMS_VERSION: Final = 2
 """The schema version that added checksums to timelines, history, dead letters and sweep cursors."""
@@ -138,7 +138,7 @@ def create_tables(connection: sqlite3.Connection) -> None:
     for statement in _SETTINGS:
         connection.execute(statement)
     connection.execute("BEGIN IMMEDIATE")
-    for statement in _STATEMENTS:
+    for statement in (*_STATEMENTS, *search_index.SCHEMA):
         connection.execute(statement)
     connection.executemany(
         "INSERT INTO meta VALUES (?, ?)",
@@ -185,6 +185,8 @@ def check(path: Path) -> None:
         connection.execute("UPDATE meta SET value = ? WHERE name = 'schema'", (VERSION,))
         for table in TABLES_WITH_ADDED_CHECKSUM if version < CHECKSUMS_VERSION else ():
             connection.execute(f"ALTER TABLE {table} ADD COLUMN sum INTEGER")
+        for statement in search_index.SCHEMA:
+            connection.execute(statement)
         connection.execute("COMMIT")
 
 

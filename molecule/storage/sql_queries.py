@@ -27,6 +27,7 @@ _INTEGER_MAX: Final = 2**63 - 1
 """The largest integer that SQLite can store."""
 
 _IN_JSON: Final = "IN (SELECT value FROM json_each(?))"
+_OWN_KEYS: Final = "SELECT 1 FROM history_track WHERE execution = h.execution"
 HISTORY: Final = """
 SELECT h.execution, h.process, h.environment, h.state, h.submitted_at_ms, h.ended_at_ms,
        h.log_index, h.body,
@@ -76,34 +77,49 @@ def history(
     conditions, values = history_conditions(query, cipher)
     if cursor:
         conditions.append("(h.ended_at_ms, h.execution) < (?, ?)")
-        values.extend(_decode_cursor(cursor, (int, str)))
+        values.extend(history_cursor_key(cursor))
     return (
         HISTORY + _where(conditions) + " ORDER BY h.ended_at_ms DESC, h.execution DESC LIMIT ?",
         [*values, limit + 1],
     )
 
 
+def is_served_by_index(query: HistoryQuery) -> bool:
+    """Return whether one ordinary index yields exactly the matches of `query`, newest first."""
+    indexed = HistoryQuery(
+        process=query.process,
+        states=query.states[:1] if query.process is None else (),
+        ended_from_ms=query.ended_from_ms,
+        ended_to_ms=query.ended_to_ms,
+    )
+    return query == indexed
+
+
+def process_and_state_conditions(query: HistoryQuery) -> tuple[list[str], list[Any]]:
+    """Return the SQL conditions on the environment, process and state of `h`, and their values."""
+    wanted = {
+        "h.process = ?": query.process,
+        "h.environment = ?": query.environment,
+        f"h.environment || '/' || h.process {_IN_JSON}": _as_json(query.within),
+    }
+    conditions = [condition for condition, value in wanted.items() if value is not None]
+    values = [value for value in wanted.values() if value is not None]
+    if query.states:
+        conditions.append(f"h.state IN ({', '.join('?' * len(query.states))})")
+    return conditions, [*values, *query.states]
+
+
 def history_conditions(query: HistoryQuery, cipher: StorageCipher) -> tuple[list[str], list[Any]]:
     """Return the SQL conditions of a query on `history AS h`, and their values."""
-    conditions: list[str] = []
-    values: list[Any] = []
+    conditions, values = process_and_state_conditions(query)
 
     def add(condition: str, *bound: object) -> None:
         conditions.append(condition)
         values.extend(bound)
 
-    if query.process is not None:
-        add("h.process = ?", query.process)
-    if query.states:
-        add(f"h.state IN ({', '.join('?' * len(query.states))})", *query.states)
-    if query.environment is not None:
-        add("h.environment = ?", query.environment)
-    if query.within is not None:
-        add(f"h.environment || '/' || h.process {_IN_JSON}", _as_json(query.within))
     for name, value in query.track:
         add(
-            "h.execution IN "
-            "(SELECT execution FROM history_track WHERE name = ? AND value IN (?, ?))",
+            f"EXISTS ({_OWN_KEYS} AND +name = ? AND +value IN (?, ?))",
             name,
             *cipher.stored_forms(value),
         )
@@ -160,7 +176,7 @@ def _text_condition(search: TextSearch, cipher: StorageCipher) -> tuple[str, *tu
     prefilter = re.sub(r'["\\\x00-\x1f]', "%", pattern)  # JSON escapes these characters.
     condition = (
         f"(h.execution {like} OR {readable} AND "  # noqa: S608
-        f"h.execution IN (SELECT execution FROM history_track WHERE {key}) "
+        f"EXISTS ({_OWN_KEYS} AND {key}) "
         f"OR {may_match} AND ({body_field('error_code', cipher)} {like} "
         f"OR {readable} AND {body_field('error', cipher)} {like}))"
     )
@@ -191,7 +207,7 @@ def matches_history_query(row: HistoryRow, query: HistoryQuery, cursor: str) -> 
         return False
     if (query.fields or query.text) and not _matches_body(row, query):
         return False
-    return not cursor or history_sort_key(row) < tuple(_decode_cursor(cursor, (int, str)))
+    return not cursor or history_sort_key(row) < history_cursor_key(cursor)
 
 
 def _matches_body(row: HistoryRow, query: HistoryQuery) -> bool:
@@ -283,6 +299,12 @@ def history_row(columns: tuple[Any, ...], cipher: StorageCipher = PLAINTEXT) -> 
 def history_cursor(row: HistoryRow) -> str:
     """Return the cursor of the history page that follows `row`."""
     return _encode_cursor(*history_sort_key(row))
+
+
+def history_cursor_key(cursor: str) -> tuple[int, str]:
+    """Return the sort key in a history cursor. Raises `InvalidInput` if it is malformed."""
+    ended_at_ms, execution = _decode_cursor(cursor, (int, str))
+    return int(ended_at_ms), str(execution)
 
 
 def dead_letter_cursor(row: DeadLetterRow) -> str:

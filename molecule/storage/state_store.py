@@ -10,14 +10,14 @@ event loop.
 import asyncio
 import sqlite3
 from collections.abc import Generator, Iterable, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager, closing
+from contextlib import AbstractAsyncContextManager, closing, suppress
 from pathlib import Path
 from typing import Any, Final, Self
 
 import aiosqlite
 
 from molecule.config import Limits
-from molecule.model.errors import LimitExceeded, MoleculeError, StorageFull
+from molecule.model.errors import DamagedData, LimitExceeded, MoleculeError, StorageFull
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage import (
@@ -26,10 +26,13 @@ from molecule.storage import (
     read_pool,
     retention_sql,
     schema,
+    search_index,
     sql_queries,
+    timeline_packs,
 )
 from molecule.storage.directory_lock import DirectoryLock
 from molecule.storage.history_reports import HistoryReports
+from molecule.storage.history_search import Order
 from molecule.storage.read_pool import ReadPool
 from molecule.storage.retention_sql import Usage
 from molecule.storage.row_checksums import with_track
@@ -51,7 +54,10 @@ from molecule.storage.snapshot_stream import SnapshotReader, SnapshotReaders, re
 from molecule.storage.write_buffer import WriteBuffer
 
 _TIMELINE_START: Final = (0, -1)
+_TIMELINE_BATCH_SIZE: Final = 64
 _PAYLOAD_BATCH_SIZE: Final = 500
+_BLOCKS_PER_FLUSH_MAX: Final = 32
+"""The most history blocks that one transaction summarizes, so that it delays no flush for long."""
 _NO_PROCESSES: Final[Mapping[tuple[str, str], int]] = {}
 
 
@@ -76,15 +82,17 @@ class StateStore:
         self._mark = mark
         self._writer = writer
         self._readers = tuple(readers)
-        pool = ReadPool(path, self._readers, cipher)
+        self._pool = pool = ReadPool(path, self._readers, cipher)
         self._lookup, self._scan = pool.lookup, pool.scan
         self._buffer = WriteBuffer(mark)
         self.reports = HistoryReports(
             scan=pool.scan,
+            search=pool.search,
             buffered=lambda: (self._mark.index, self._buffer.history_rows()),
             verified_row=self._history,
             cipher=cipher,
         )
+        self._unsummarized_rows = 0
         self._flushing = asyncio.Lock()
         self._has_space = asyncio.Event()
         self._has_space.set()
@@ -116,20 +124,25 @@ class StateStore:
                         await opened[-1].execute(setting)
                     if number:
                         await opened[-1].execute("PRAGMA query_only=1")
-                        await opened[-1].create_function("decrypt", 1, cipher.decrypt)
-                mark = await read_mark(opened[0])
+                    await opened[-1].create_function("decrypt", 1, cipher.decrypt)
+                writer, *readers = opened
+                await writer.create_function("encrypt", 1, cipher.encrypt)
+                mark = await read_mark(writer)
+            store = cls(
+                path, limits, lock=lock, mark=mark, writer=writer, readers=readers, cipher=cipher
+            )
+            await store._summarize_history()
         except BaseException:
             for connection in opened:
                 await connection.close()
             lock.release()
             raise
-        return cls(
-            path, limits, lock=lock, mark=mark, writer=opened[0], readers=opened[1:], cipher=cipher
-        )
+        return store
 
     async def close(self) -> None:
         """Close the store. Unflushed changes are recovered from the log, as after a crash."""
         async with self._flushing:
+            await self._pool.close()
             for connection in (self._writer, *self._readers):
                 await connection.close()
             self._lock.release()
@@ -190,6 +203,10 @@ class StateStore:
             try:
                 with schema.storage_errors(self._path):
                     await self._write(statements)
+                self._unsummarized_rows += sum(len(batch.history) for batch in batches)
+                if self._unsummarized_rows >= search_index.BLOCK_ROWS:
+                    self._unsummarized_rows = 0
+                    await self._summarize_history(blocks_max=_BLOCKS_PER_FLUSH_MAX)
             except StorageFull:
                 raise
             except MoleculeError as error:
@@ -214,6 +231,20 @@ class StateStore:
         except Exception:
             await self._writer.rollback()
             raise
+
+    async def _summarize_history(self, *, blocks_max: int | None = None) -> None:
+        """Add the missing blocks to the search index.
+
+        The index is optional, so a full disk or a corrupt row only leaves searches slower.
+        """
+        with suppress(StorageFull, DamagedData), schema.storage_errors(self._path):
+            await self._writer.rollback()
+            blocks = (await self._query_writer(search_index.MISSING_BLOCKS))[:blocks_max]
+            for start in range(0, len(blocks), _BLOCKS_PER_FLUSH_MAX):
+                await self._write(
+                    flush_statements.Statement(sql, blocks[start : start + _BLOCKS_PER_FLUSH_MAX])
+                    for sql in search_index.summarize_block(self._cipher)
+                )
 
     async def sweep(
         self,
@@ -248,6 +279,7 @@ class StateStore:
                     with schema.storage_errors(self._path):
                         await self._write(retention_sql.delete_statements(unit, stored))
                     return {unit.retention_class.value: sum(all(row[2:3]) for row in stored)}
+            await self._summarize_history(blocks_max=_BLOCKS_PER_FLUSH_MAX)
         return {}
 
     async def shrink(self, *, pages: int, keep_percent: int) -> bool:
@@ -367,9 +399,17 @@ class StateStore:
         # Read the buffer first. A flush between the two reads can then duplicate a row, but never
         # hide it.
         staged = self._buffer.timeline(execution)
-        stored = await self._lookup(sql_queries.TIMELINE, (execution, *after, limit))
-        rows = {(row[1], row[2]): TimelineRow(*self._verify_row("timeline", row)) for row in stored}
-        rows.update({key: row for row in staged if (key := (row.log_index, row.position)) > after})
+        rows = {key: row for row in staged if (key := row[1:3]) > after}
+        # A stored row holds one event or many, so the number of rows to read is unknown.
+        wanted, position, count = len(rows) + limit, after, min(limit, _TIMELINE_BATCH_SIZE)
+        while len(rows) < wanted:
+            stored = await self._lookup(sql_queries.TIMELINE, (execution, *position, count))
+            for columns in stored:
+                events = timeline_packs.unpack(TimelineRow(*self._verify_row("timeline", columns)))
+                rows.update({key: row for row in events if (key := row[1:3]) > after})
+            if len(stored) < count:
+                break
+            position = stored[-1][1:3]
         return tuple(rows[key] for key in sorted(rows)[:limit])
 
     async def history_one(self, execution: str) -> HistoryRow | None:
@@ -403,10 +443,12 @@ class StateStore:
             for row in self._buffer.history_rows()
             if sql_queries.matches_history_query(row, query, cursor)
         ]
-        stored = map(
-            self._history,
-            await self._scan(*sql_queries.history(query, cursor, limit, self._cipher)),
-        )
+        if sql_queries.is_served_by_index(query):
+            read = await self._scan(*sql_queries.history(query, cursor, limit, self._cipher))
+        else:
+            after = sql_queries.history_cursor_key(cursor) if cursor else None
+            read = await self._pool.search(query, Order("ended", True, after), limit + 1)
+        stored = map(self._history, read)
         rows = {row.execution: row for row in (*stored, *staged)}
         ordered = sorted(rows.values(), key=sql_queries.history_sort_key, reverse=True)
         page = tuple(ordered[:limit])

@@ -8,6 +8,7 @@ from collections import deque
 from collections.abc import Sequence
 
 from molecule.model.errors import invariant
+from molecule.storage import timeline_packs
 from molecule.storage.row_types import (
     EMPTY_MARK,
     Batch,
@@ -27,6 +28,8 @@ class WriteBuffer:
 
     def __init__(self, mark: Mark = EMPTY_MARK) -> None:
         self._batches: deque[Batch] = deque()
+        self._sizes: deque[tuple[int, int]] = deque()
+        """The row count and size in bytes of each batch."""
         self._last = mark
         self._payloads: dict[tuple[str, str], PayloadRow] = {}
         self._timeline: dict[str, deque[TimelineRow]] = {}
@@ -55,10 +58,12 @@ class WriteBuffer:
             "snapshot rows were staged without a mark",
         )
         self._batches.append(batch)
-        self.row_count += batch.row_count
-        self.size_bytes += batch.size_bytes
+        row_count, size_bytes = batch.row_count, batch.size_bytes
+        self._sizes.append((row_count, size_bytes))
+        self.row_count += row_count
+        self.size_bytes += size_bytes
         for row in batch.payloads:
-            self._payloads[row.execution, row.slot] = row
+            self._payloads[row[:2]] = row
         for event in batch.timeline:
             self._timeline.setdefault(event.execution, deque()).append(event)
         for ended in batch.history:
@@ -84,14 +89,15 @@ class WriteBuffer:
         """Drop the batches that `ready` returned, after their transaction has committed."""
         for batch in written:
             invariant(self._batches.popleft() is batch, "batches were flushed out of order")
-            self.row_count -= batch.row_count
-            self.size_bytes -= batch.size_bytes
+            row_count, size_bytes = self._sizes.popleft()
+            self.row_count -= row_count
+            self.size_bytes -= size_bytes
             self._forget(batch)
 
     def _forget(self, batch: Batch) -> None:
         for row in batch.payloads:
-            if self._payloads.get((row.execution, row.slot)) is row:
-                del self._payloads[row.execution, row.slot]
+            if self._payloads.get(name := row[:2]) is row:
+                del self._payloads[name]
         for event in batch.timeline:
             events = self._timeline[event.execution]
             events.popleft()
@@ -116,7 +122,9 @@ class WriteBuffer:
 
     def timeline(self, execution: str) -> tuple[TimelineRow, ...]:
         """Return the buffered timeline events of an execution, oldest first."""
-        return tuple(self._timeline.get(execution, ()))
+        # Events are rarely read this early, so scanning them costs less than indexing them.
+        events = [each for batch in self._batches for each in batch.events if each[0] == execution]
+        return (*self._timeline.get(execution, ()), *map(timeline_packs.event_row, events))
 
     def history_rows(self) -> tuple[HistoryRow, ...]:
         """Return all buffered history rows, in no particular order."""

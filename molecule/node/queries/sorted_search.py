@@ -20,7 +20,8 @@ from molecule.model.errors import InvalidInput
 from molecule.node.operation_handlers import View
 from molecule.node.queries import execution_search
 from molecule.node.queries.execution_search import SCANNED_AT_ONCE, Search
-from molecule.storage.history_reports import SORT_FIELDS, HistoryReports, Order, SortKey
+from molecule.storage.history_reports import HistoryReports
+from molecule.storage.history_search import SORT_FIELDS, Order, SortKey
 from molecule.storage.row_types import HistoryRow
 
 _TIME_FIELDS: Final = ("accepted", "ended", "duration")

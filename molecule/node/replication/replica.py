@@ -117,7 +117,7 @@ class Replica:
         """Apply one committed entry. Empty `data` is the no-op entry of a new leader."""
         result = self._machine.apply_entry(index, term, data)
         changes = result.changes
-        staged = storage_rows.entry_batch(changes)
+        staged = storage_rows.entry_batch(changes, rules_version=self.state.rules_version)
         self._store.stage(staged)
         self._unflushed += staged.row_count + len(changes.touched)
         if self._unflushed >= self._limits.flush_rows_max:

@@ -1,20 +1,28 @@
 """Convert the changes made by a log entry into rows for the state store."""
 
+from typing import Final
+
 import orjson
 
 from molecule.cluster.state import entry_changes as cluster
 from molecule.model.encoding import dead_letter_origin
 from molecule.storage import row_types as storage
+from molecule.storage import timeline_packs
 from molecule.wire.v1 import commands_pb2 as c
 
+_PACKED_TIMELINE_RULES: Final = 7
+"""The rules version from which no node can return to a release that cannot read timeline packs."""
 
-def entry_batch(changes: cluster.Changes) -> storage.Batch:
+
+def entry_batch(changes: cluster.Changes, *, rules_version: int) -> storage.Batch:
     """Return the timeline, history, payload and dead letter rows that one entry produced."""
+    is_packed = rules_version >= _PACKED_TIMELINE_RULES
     return storage.Batch(
-        timeline=tuple(_timeline_row(row) for row in changes.timeline),
-        history=tuple(_history_row(row) for row in changes.history),
-        payloads=tuple(_payload_row(row) for row in changes.payloads),
-        dead_letters=tuple(_dead_letter_row(row) for row in changes.dead_letters),
+        events=changes.timeline if is_packed else (),
+        timeline=() if is_packed else tuple(map(timeline_packs.event_row, changes.timeline)),
+        history=tuple(map(_history_row, changes.history)),
+        payloads=tuple(map(_payload_row, changes.payloads)),
+        dead_letters=tuple(map(_dead_letter_row, changes.dead_letters)),
         letters_gone=tuple(changes.purged_dead_letters),
         audit_records=tuple(changes.audit_records),
         audit_expired=changes.audit_expired,
@@ -31,24 +39,18 @@ def snapshot_batch(dirty: cluster.DirtyRows) -> storage.Batch:
     )
 
 
-def _timeline_row(row: cluster.TimelineRow) -> storage.TimelineRow:
-    body = {"node": row.node, "token": row.token, "attempt": row.attempt, "facts": row.facts}
-    return storage.TimelineRow(
-        row.execution, row.index, row.number, row.at_ms, row.kind, orjson.dumps(body)
-    )
-
-
 def _history_row(row: cluster.HistoryRow) -> storage.HistoryRow:
+    track = row.view.get("track")
     return storage.HistoryRow(
-        execution=row.execution,
-        process=row.process,
-        environment=row.environment,
-        state=row.state.value,
-        submitted_at_ms=row.accepted_at_ms,
-        ended_at_ms=row.ended_at_ms,
-        log_index=row.index,
-        track=tuple(sorted(row.view.get("track", {}).items())),
-        body=orjson.dumps(row.view),
+        row.execution,
+        row.process,
+        row.environment,
+        str(row.state),
+        row.accepted_at_ms,
+        row.ended_at_ms,
+        row.index,
+        tuple(sorted(track.items())) if track else (),
+        orjson.dumps(row.view),
     )
 
 
