@@ -294,21 +294,23 @@ def _decode_signal(row: state_pb2.SignalRow) -> Signal:
 def restore(state: ClusterState, key: str, value: bytes) -> None:
     """Load a live execution from its row."""
     row = state_pb2.ExecutionRow.FromString(value)
+    # Share equal values from the start. Memory that is freed after loading stays with the process.
+    accepted_at_ms = row.accepted_at_ms
     state.executions[ExecutionId(key)] = Execution(
         id=ExecutionId(key),
-        environment=row.environment,
-        process=ProcessName(row.process),
-        version=VersionId(row.version),
+        environment=sys.intern(row.environment),
+        process=ProcessName(sys.intern(row.process)),
+        version=VersionId(sys.intern(row.version)),
         idempotency_key=IdempotencyKey(row.idempotency_key),
         body_digest=row.body_digest,
         concurrency_key=sys.intern(row.concurrency_key),
-        group=GroupId(row.group),
+        group=GroupId(sys.intern(row.group)),
         origin=row.origin,
         actor=sys.intern(row.actor),
         track=tuple((sys.intern(pair.name), pair.value) for pair in row.track),
         input=row_codec.decode_summary(row.input),
         priority=row.priority,
-        accepted_at_ms=row.accepted_at_ms,
+        accepted_at_ms=accepted_at_ms,
         deadline_at_ms=row.deadline_at_ms,
         expires_at_ms=row.expires_at_ms,
         is_late=row.is_late,
@@ -324,7 +326,7 @@ def restore(state: ClusterState, key: str, value: bytes) -> None:
         token=Token(row.token),
         token_ended=Token(row.token_ended),
         attempts=row.attempts,
-        changed_at_ms=row.changed_at_ms,
+        changed_at_ms=accepted_at_ms if row.changed_at_ms == accepted_at_ms else row.changed_at_ms,
         started_at_ms=row.started_at_ms,
         timeline_rows=row.timeline_rows,
         reason=row.reason,
@@ -340,8 +342,8 @@ def restore_ended(state: ClusterState, key: str, value: bytes) -> None:
     state.ended[ExecutionId(key)] = EndedExecution(
         id=ExecutionId(key),
         state=_S(row.state),
-        environment=row.environment,
-        process=ProcessName(row.process),
+        environment=sys.intern(row.environment),
+        process=ProcessName(sys.intern(row.process)),
         window_ms=row.window_ms,
         idempotency_key=IdempotencyKey(row.idempotency_key),
         body_digest=row.body_digest,

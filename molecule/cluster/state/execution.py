@@ -5,6 +5,7 @@ these records.
 """
 
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import Final, NamedTuple
 
 from molecule.model.effect import Effect
@@ -48,6 +49,12 @@ class PayloadSummary(NamedTuple):
 
 
 NO_PAYLOAD: Final = PayloadSummary(0)
+
+
+@lru_cache(maxsize=4_096)
+def inline_summary(size_bytes: int) -> PayloadSummary:
+    """Return the summary of a payload without stored documents. A backlog shares these objects."""
+    return PayloadSummary(size_bytes)
 
 
 @dataclass(frozen=True, slots=True)

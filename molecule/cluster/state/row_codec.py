@@ -6,7 +6,7 @@ Invariant: equal values give equal bytes, regardless of insertion order.
 from collections.abc import Iterable, Mapping, Sequence
 
 from molecule.cluster.state.cluster_state import Labels
-from molecule.cluster.state.execution import NO_PAYLOAD, PayloadSummary
+from molecule.cluster.state.execution import PayloadSummary, inline_summary
 from molecule.cluster.state.replicated_limits import clamp_duration
 from molecule.model.naming.ids import Digest
 from molecule.model.settings.gate_policy import (
@@ -47,8 +47,8 @@ def encode_summary(summary: PayloadSummary) -> state_pb2.PayloadMarkRow:
 
 def decode_summary(row: state_pb2.PayloadMarkRow) -> PayloadSummary:
     """Decode a payload summary."""
-    if not row.size_bytes and not row.digests:
-        return NO_PAYLOAD
+    if not row.digests:
+        return inline_summary(row.size_bytes)
     return PayloadSummary(row.size_bytes, tuple(Digest(digest) for digest in row.digests))
 
 

@@ -15,7 +15,7 @@ from google.protobuf.message import DecodeError, Message
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes, PayloadRow
-from molecule.cluster.state.execution import PayloadSummary
+from molecule.cluster.state.execution import PayloadSummary, inline_summary
 from molecule.cluster.state.retained_documents import DocumentUse
 from molecule.model.naming.ids import Digest, SignalId
 from molecule.wire.v1 import commands_pb2 as wire
@@ -80,7 +80,7 @@ def count_references(
     stored = payload.WhichOneof("body") == "stored"
     size = payload.stored.size_bytes if stored else len(payload.inline)
     if not stored and not payload.refers_to:
-        return PayloadSummary(size)
+        return inline_summary(size)
     refs = [payload.stored] if stored else []
     refs.extend(payload.refers_to)
     for ref in refs:
