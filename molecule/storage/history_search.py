@@ -5,6 +5,7 @@ whose rows can sort first. It stops when no remaining summary can improve the pa
 select candidates: the query's conditions are always checked against the rows themselves.
 """
 
+import re
 import sqlite3
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
@@ -207,10 +208,12 @@ class _Search:
         if query.superseded:
             conditions.append("state = 'FAILED'")
         lines = "decrypt(lines)" if self._cipher.is_active else "lines"
+        # GLOB skips to the first character of the text faster than `instr` does.
+        pattern = "*" + re.sub(r"([*?\[])", r"[\1]", self._text.decode()) + "*"
         for condition, value in (
             ("max_ended + 0 >= ?", query.ended_from_ms),
             ("min_ended < ?", query.ended_to_ms),
-            (f"coalesce(instr({lines}, ?), 1)", self._text or None),
+            (f"coalesce(CAST({lines} AS TEXT) GLOB ?, 1)", pattern if self._text else None),
         ):
             if value is not None:
                 conditions.append(condition)

@@ -27,6 +27,7 @@ from tests.unit.cluster import builders
 _COMMANDS_PER_ENTRY: Final = 8
 _EXECUTIONS_PER_FLUSH: Final = 400
 _FLUSHES: Final = 10
+_CASES: Final = {"map, run first": (0, True), "map": (0, False), "three HTTP calls": (3, False)}
 _DOCUMENT: Final = wire.Payload(inline=b'{"order":"PO-000001","amount":125,"currency":"EUR"}')
 _POSITION: Final = wire.Payload(inline=bytes(300))
 _SENT: Final = [wire.SentTo(host="127.0.0.1", port=8080, requests=1, sent_bytes=50)]
@@ -35,8 +36,10 @@ _SENT: Final = [wire.SentTo(host="127.0.0.1", port=8080, requests=1, sent_bytes=
 class _Log:
     """Generates the entries of executions that start on the node that received them."""
 
-    def __init__(self, calls: int) -> None:
+    def __init__(self, calls: int, runs_first: bool) -> None:
         setup = builders.Replica()
+        setup.deploy("pure", pure=True)
+        self._runs_first = runs_first
         self.machine: StateMachine = setup.machine
         self._calls = calls
         self._random = random.Random(1)
@@ -50,7 +53,8 @@ class _Log:
         """Yield the entries that accept, checkpoint and finish this many executions."""
         for _ in range(executions // _COMMANDS_PER_ENTRY):
             self._now_ms += 5
-            for commands in zip(*(self._execution() for _ in range(_COMMANDS_PER_ENTRY))):  # noqa: B905
+            batch = [self._execution() for _ in range(_COMMANDS_PER_ENTRY)]
+            for commands in zip(*batch, strict=True):
                 yield wire.Entry(at_ms=self._now_ms, commands=commands).SerializeToString()
 
     def _execution(self) -> list[wire.Command]:
@@ -66,6 +70,15 @@ class _Log:
             actor=wire.Actor(kind="token", name="bench"),
             hint=wire.PlacementHint(node=self._node.id, incarnation=self._node.incarnation),
         )
+        if self._runs_first:
+            submission.process, submission.version = "pure", "v1"
+            completed = wire.SubmitCompleted(
+                submission=submission,
+                end=wire.EndAttempt(result=_DOCUMENT, steps=[self._step(1)]),
+                environment_digest=self.machine.state.environments[submission.environment].digest,
+                started_at_ms=self._now_ms,
+            )
+            return [wire.Command(version=VERSION, submit_completed=completed)]
         report: dict[str, Any] = {"execution": name, "token": self._token}
         report["sent_to"] = _SENT if self._calls else []
         checkpoints = [
@@ -93,13 +106,13 @@ class _Log:
         )
 
 
-async def cpu_us_each(folder: Path, *, calls: int) -> tuple[float, float]:
+async def cpu_us_each(folder: Path, *, calls: int, runs_first: bool = False) -> tuple[float, float]:
     """Return the CPU microseconds per execution for applying and for flushing.
 
     Each execution makes `calls` checkpointed HTTP calls. The results are medians of the flush
     intervals.
     """
-    log, limits = _Log(calls), Limits(flush_interval_ms=1)
+    log, limits = _Log(calls, runs_first), Limits(flush_interval_ms=1)
     store = await StateStore.create(folder / "state.db", limits=limits)
     replica = Replica(log.machine, store, limits)
     flushes = replica.flush_loop()
@@ -126,12 +139,12 @@ async def cpu_us_each(folder: Path, *, calls: int) -> tuple[float, float]:
 
 
 def main() -> None:
-    """Print the cost of a trivial execution and of one with three HTTP calls."""
+    """Print the cost of each kind of execution."""
     gc.freeze()
     gc.set_threshold(10_000, 5, 2_000)  # As in the node process.
-    for name, calls in (("one map step", 0), ("three HTTP calls", 3)):
+    for name, (calls, runs_first) in _CASES.items():
         with tempfile.TemporaryDirectory(prefix="molecule-bench-") as folder:
-            apply_us, flush_us = asyncio.run(cpu_us_each(Path(folder), calls=calls))
+            apply_us, flush_us = asyncio.run(cpu_us_each(Path(folder), calls=calls, runs_first=runs_first))
         sys.stdout.write(
             f"{name}: {apply_us + flush_us:.0f} µs (apply {apply_us:.0f}, flush {flush_us:.0f})\n"
         )

@@ -31,7 +31,7 @@ class PayloadReplica(Replica):
             name = (row.owner, row.slot)
             self.rows.pop(name, None)
             if row.payload is not None:
-                content = c.Payload.FromString(row.payload).inline
+                content = row.payload.inline
                 self.rows[name] = PayloadRow(*name, content, None, len(content))
         return result
 

@@ -123,7 +123,7 @@ class Stored(Replica):
         result = super().commit(*commands)
         for row in result.changes.payloads:
             if row.slot == "input" and row.payload:
-                self.inputs[row.owner] = wire.Payload.FromString(row.payload).inline
+                self.inputs[row.owner] = row.payload.inline
         return result
 
 

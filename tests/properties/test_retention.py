@@ -51,7 +51,7 @@ def _kept(payloads: list[PayloadRow], slot: str) -> dict[str, list[str]]:
     found: dict[str, list[str]] = {}
     for row in payloads:
         if row.slot == slot and row.payload is not None:
-            digest = wire.Payload.FromString(row.payload).stored.digest
+            digest = row.payload.stored.digest
             found[row.owner] = [digest] if digest else []
     return found
 

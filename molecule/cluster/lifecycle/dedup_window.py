@@ -47,29 +47,32 @@ def remember(state: ClusterState, execution: Execution, version: Version, change
     First commit or release the execution's key claims, queue items and `diff` baselines.
     """
     is_part = part_ids.parent_of(execution.id) is not None
-    key_claims.finish(state, execution, changes)
-    item_queues.finish(state, execution, changes)
-    diff_baselines.finish(state, execution, changes)
+    progress = execution.progress
+    if progress is not None and (progress.claims or progress.items or progress.compared):
+        key_claims.finish(state, execution, changes)
+        item_queues.finish(state, execution, changes)
+        diff_baselines.finish(state, execution, changes)
     original = event_reruns.on_finished(state, execution, changes)
     if original is not None and original.id not in state.stragglers:
         _restart_window(state, changes.dirty, original)
     state.serial_last += 1
     changes.dirty.mark("ended", execution.id)
+    signals = execution.signals
     put(
         state,
         EndedExecution(
-            id=execution.id,
-            state=execution.state,
-            environment=execution.environment,
-            process=execution.process,
-            window_ms=child_executions.WINDOW_MS if is_part else version.dedup_window_ms,
-            idempotency_key=execution.idempotency_key,
-            body_digest=execution.body_digest,
-            token=execution.token,
-            token_ended=execution.token_ended,
-            ended_at_ms=state.time_ms,
-            serial=state.serial_last,
-            signals=tuple(signal.body_digest for signal in execution.signals.values()),
+            execution.id,
+            execution.state,
+            execution.environment,
+            execution.process,
+            child_executions.WINDOW_MS if is_part else version.dedup_window_ms,
+            execution.idempotency_key,
+            execution.body_digest,
+            execution.token,
+            execution.token_ended,
+            state.time_ms,
+            state.serial_last,
+            signals=tuple(signal.body_digest for signal in signals.values()) if signals else (),
             rerun=event_reruns.first_status(execution),
         ),
     )
@@ -81,7 +84,9 @@ def put(state: ClusterState, ended: EndedExecution) -> None:
     Records must be added in completion order.
     """
     state.ended[ended.id] = ended
-    state.windows.setdefault(ended.window_ms, OrderedDict())[ended.id] = None
+    if ended.window_ms not in state.windows:
+        state.windows[ended.window_ms] = OrderedDict()
+    state.windows[ended.window_ms][ended.id] = None
 
 
 def renew(state: ClusterState, execution: ExecutionId, changes: Changes) -> None:

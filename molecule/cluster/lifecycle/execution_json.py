@@ -21,7 +21,7 @@ def execution_view(state: ClusterState, execution: Execution) -> dict[str, Any]:
     view: dict[str, Any] = {
         "id": execution.id,
         "durability": "durable",
-        "state": execution.state.value,
+        "state": str(execution.state),
         "reason": execution.reason,
         "step": "",
         "error": "",
@@ -31,7 +31,7 @@ def execution_view(state: ClusterState, execution: Execution) -> dict[str, Any]:
         "version": execution.version,
         "idempotency_key": execution.idempotency_key,
         "concurrency_key": execution.concurrency_key,
-        "track": dict(execution.track),
+        "track": dict(execution.track) if execution.track else {},
         "group": execution.group,
         "origin": execution.origin or execution.id,
         "actor": execution.actor,
@@ -60,7 +60,7 @@ def execution_view(state: ClusterState, execution: Execution) -> dict[str, Any]:
         "last_death": asdict(progress.last_death) if progress and progress.last_death else None,
         "held_for": execution.held_for,
         "held_until_ms": progress.held_until_ms if progress else 0,
-        "doubts": in_doubt_effects(state, execution),
+        "doubts": in_doubt_effects(state, execution) if progress and progress.intents else [],
     }
     if progress and progress.sent_to:
         view["sent_to"] = [entry._asdict() for entry in progress.sent_to]

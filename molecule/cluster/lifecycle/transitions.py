@@ -308,26 +308,24 @@ def _record_end(
     state: ClusterState, execution: Execution, changes: Changes, *, displayed: Mapping[str, str]
 ) -> None:
     """Write the last timeline event and the history row of an execution in its final state."""
-    error_facts = {name: text for name, text in displayed.items() if text}
-    changes.add_event(
-        state,
-        execution,
-        "ended",
-        {"state": execution.state.value, "reason": execution.reason, **error_facts},
-    )
-    view = {**execution_json.execution_view(state, execution), **displayed}
+    facts = {"state": str(execution.state), "reason": execution.reason}
+    view = execution_json.execution_view(state, execution)
+    for name, text in displayed.items():
+        if text:
+            facts[name] = view[name] = text
+    changes.add_event(state, execution, "ended", facts)
     changes.history.append(
         HistoryRow(
-            execution=execution.id,
-            index=state.index,
-            environment=execution.environment,
-            process=execution.process,
-            version=execution.version,
-            group=execution.group,
-            state=execution.state,
-            accepted_at_ms=execution.accepted_at_ms,
-            ended_at_ms=state.time_ms,
-            view=view,
+            execution.id,
+            state.index,
+            execution.environment,
+            execution.process,
+            execution.version,
+            execution.group,
+            execution.state,
+            execution.accepted_at_ms,
+            state.time_ms,
+            view,
         )
     )
 

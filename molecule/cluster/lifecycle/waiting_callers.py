@@ -56,6 +56,8 @@ def signal_completion(
 
     `outcome` holds the execution's error, if any.
     """
+    if not ended.callers:
+        return []
     details = {**outcome, "state": ended.state.value, "result": "kept" if has_result else "none"}
     if part_ids.parent_of(ended.id):
         details["node"] = ended.node

@@ -191,7 +191,7 @@ def encode_ended(state: ClusterState, key: str) -> bytes | None:
         return None
     return state_pb2.EndedRow(
         id=ended.id,
-        state=ended.state.value,
+        state=ended.state,
         environment=ended.environment,
         process=ended.process,
         window_ms=ended.window_ms,
@@ -202,7 +202,7 @@ def encode_ended(state: ClusterState, key: str) -> bytes | None:
         ended_at_ms=ended.ended_at_ms,
         serial=ended.serial,
         late_words=ended.stale_commands,
-        signals=ended.signals,
+        signals=ended.signals or None,
         rerun=ended.rerun,
         successor=ended.successor,
     ).SerializeToString(deterministic=True)

@@ -17,6 +17,7 @@ from molecule.model.naming import execution_ids
 from molecule.model.naming.ids import Digest, ExecutionId, NodeId, ProcessName, Token
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.retention_classes import RetentionClass
+from molecule.wire.v1.commands_pb2 import Payload
 
 Row = tuple[str, str, bytes | None]
 """A snapshot row: table, key and encoded value. A value of None means the row was deleted."""
@@ -55,7 +56,7 @@ class HistoryRow(NamedTuple):
 
 
 class PayloadRow(NamedTuple):
-    """A payload to store (the encoded wire `Payload`), or None to delete the stored one.
+    """A payload to store, or None to delete the stored one.
 
     `owner` and `slot` together are the row's key. `owner` is an execution id with slot `input`,
     `position` or `result`; `version/PROCESS/VERSION` with slot `package`; `environment/NAME` with
@@ -64,7 +65,7 @@ class PayloadRow(NamedTuple):
 
     owner: str
     slot: str
-    payload: bytes | None
+    payload: Payload | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -204,8 +205,19 @@ class Changes:
                 return
             kind, facts = "truncated", {"rows": limit}
         execution.timeline_rows += not always
-        at = (execution.node, execution.token, execution.attempts)
-        self._append_event(execution.id, kind, at, facts)
+        self.timeline.append(
+            TimelineRow(
+                execution.id,
+                self.index,
+                len(self.timeline),
+                self.at_ms,
+                kind,
+                execution.node,
+                execution.token,
+                execution.attempts,
+                facts,
+            )
+        )
 
     def add_event_to_ended(
         self, state: ClusterState, ended: EndedExecution, kind: str, facts: Mapping[str, Any]

@@ -55,12 +55,12 @@ def _history_row(row: cluster.HistoryRow) -> storage.HistoryRow:
 
 
 def _payload_row(row: cluster.PayloadRow) -> storage.PayloadRow:
-    inline, digest, size = _decode_payload(row.payload)
+    inline, digest, size = _payload_columns(row.payload)
     return storage.PayloadRow(row.owner, row.slot, inline, digest, size)
 
 
 def _dead_letter_row(row: cluster.DeadLetterRow) -> storage.DeadLetterRow:
-    inline, digest, size = _decode_payload(row.payload or None)
+    inline, digest, size = _payload_columns(c.Payload.FromString(row.payload) if row.payload else None)
     return storage.DeadLetterRow(
         log_index=row.index,
         position=row.number,
@@ -79,10 +79,10 @@ def _dead_letter_row(row: cluster.DeadLetterRow) -> storage.DeadLetterRow:
     )
 
 
-def _decode_payload(encoded: bytes | None) -> tuple[bytes | None, str | None, int]:
-    if encoded is None:
+def _payload_columns(payload: c.Payload | None) -> tuple[bytes | None, str | None, int]:
+    if payload is None:
         return None, None, 0
-    payload = c.Payload.FromString(encoded)
-    if payload.WhichOneof("body") == "stored":
+    if payload.HasField("stored"):
         return None, payload.stored.digest, payload.stored.size_bytes
-    return payload.inline, None, len(payload.inline)
+    inline = payload.inline
+    return inline, None, len(inline)

@@ -25,7 +25,7 @@ QUERIES = (
     HistoryQuery(environment="prod", states=("FAILED",)),
     HistoryQuery(within=frozenset({"dev/bills"}), ended_from_ms=600, ended_to_ms=1_100),
     HistoryQuery(text=TextSearch("PO-0700")),
-    HistoryQuery(text=TextSearch('1 WAS "declined"\n')),
+    HistoryQuery(text=TextSearch('1 WAS "declined"\n[*?')),
     HistoryQuery(text=TextSearch("declined", readable=frozenset({"dev/bills"}))),
     HistoryQuery(text=TextSearch("nothing")),
     HistoryQuery(track=(("region", "EU"),)),
@@ -37,7 +37,7 @@ QUERIES = (
 def finished(number):
     rng = random.Random(number)
     is_failed = rng.random() < 0.2
-    error = {"error_code": "no", "error": f'{number} was "declined"\nagain'} if is_failed else {}
+    error = {"error_code": "no", "error": f'{number} was "declined"\n[*?]'} if is_failed else {}
     return HistoryRow(
         f"e{number:04}" + ("" if number % 50 else "~1"),
         rng.choice(("orders", "bills")),

@@ -168,7 +168,7 @@ class ContractChecker:
                 )
         for stored in result.changes.payloads:
             if stored.slot == "result" and stored.payload is not None:
-                self._results[stored.owner] = c.Payload.FromString(stored.payload).inline
+                self._results[stored.owner] = stored.payload.inline
         for row in result.changes.history:
             if row.view.get("error_code") == "table_conflict":
                 self._missed("a row is written once", f"{row.execution} found its own row")

@@ -115,9 +115,9 @@ def record_checkpoint(
         return fencing.reject_stale(
             state, command.execution, command.token, changes, command_name="checkpoint"
         )
-    if 0 < command.sequence <= execution.sequence:
-        return Applied(execution.sequence, {"repeated": True})
     if command.sequence != execution.sequence + 1:
+        if 0 < command.sequence <= execution.sequence:
+            return Applied(execution.sequence, {"repeated": True})
         return Rejected("gap", {"expected": execution.sequence + 1})
     if not step_records.dead_letters_fit(state, execution, command.dead_letters):
         return Rejected("limit", {"limit": "dead_letters_per_execution_max"})
@@ -137,9 +137,12 @@ def record_checkpoint(
     progress.sequence += 1
     step_records.record_sent(execution, command.sent_to)
     compensation.record_status(state, execution, command.undo)
-    _drop_checkpointed_intents(state, execution, command, changes)
-    cached_results.drop_confirmed_results(execution)
-    signal_commands.consume(state, execution, command.consumed, changes)
+    if progress.intents:
+        _drop_checkpointed_intents(state, execution, command, changes)
+    if progress.answers:
+        cached_results.drop_confirmed_results(execution)
+    if progress.signals:
+        signal_commands.consume(state, execution, command.consumed, changes)
     http_responses.store(state, execution, command, changes)
     step_records.record_steps(state, execution, command.steps, changes)
     step_records.store_samples(execution, command.samples, changes)
@@ -178,17 +181,12 @@ def end_attempt(state: ClusterState, command: wire.EndAttempt, changes: Changes)
         return fencing.reject_stale(
             state, command.execution, command.token, changes, command_name=command_name
         )
-    in_doubt = [key for key, intent in execution.intents.items() if intent.is_in_doubt]
-    is_compensation_failed = command.state == _S.COMPENSATION_FAILED and compensation.may_park(
-        state, execution
-    )
-    is_compensated = command.state == _S.CANCELLED and execution.is_cancelled
-    if command.state not in _ENDS and not is_compensation_failed and not is_compensated:
-        return Rejected("invalid", {"field": "state"})
-    if (command.state in _TERMINAL_ENDS or is_compensated) and in_doubt:
-        return Rejected("effects_open", {"count": len(in_doubt)})
-    if command.state == _S.IN_DOUBT and not in_doubt:
-        return Rejected("nothing_in_doubt")
+    is_terminal = command.state in _TERMINAL_ENDS
+    # An attempt without open effects may always finish.
+    if execution.intents or not is_terminal:
+        rejection = _check_end_state(state, execution, command.state)
+        if rejection is not None:
+            return rejection
     if not step_records.dead_letters_fit(state, execution, command.dead_letters):
         return Rejected("limit", {"limit": "dead_letters_per_execution_max"})
     if not http_responses.is_valid(command):
@@ -196,7 +194,7 @@ def end_attempt(state: ClusterState, command: wire.EndAttempt, changes: Changes)
 
     changes.touch(execution)
     step_records.record_sent(execution, command.sent_to)
-    if command.state in _TERMINAL_ENDS and child_executions.any_unfinished(execution):
+    if is_terminal and child_executions.any_unfinished(execution):
         foreach_child_commands.wait_for_children(state, execution, changes)
         return Applied(command.token, {"state": execution.state.value})
 
@@ -209,17 +207,33 @@ def end_attempt(state: ClusterState, command: wire.EndAttempt, changes: Changes)
     step_records.store_samples(execution, command.samples, changes)
     step_records.store_dead_letters(state, execution, command.dead_letters, changes)
     result = NO_PAYLOAD
-    is_final = command.state in _TERMINAL_ENDS and not execution.is_cancel_pending
+    is_final = is_terminal and not execution.is_cancel_pending
     if command.HasField("result") and is_final:
         result = document_refs.store_payload(
             state, changes, execution.id, slot="result", payload=command.result
         )
     _apply_end_state(state, execution, command, changes, result=result)
-    return Applied(command.token, {"state": execution.state.value})
+    return Applied(command.token, {"state": str(execution.state)})
 
 
 _TERMINAL_ENDS: Final = (_S.COMPLETED, _S.FAILED)
 _ENDS: Final = (*_TERMINAL_ENDS, _S.IN_DOUBT, _S.WAITING, _S.PENDING)
+
+
+def _check_end_state(state: ClusterState, execution: Execution, target: str) -> Rejected | None:
+    """Return a rejection if the attempt may not end in the state `target`."""
+    in_doubt = [key for key, intent in execution.intents.items() if intent.is_in_doubt]
+    is_compensation_failed = target == _S.COMPENSATION_FAILED and compensation.may_park(
+        state, execution
+    )
+    is_compensated = target == _S.CANCELLED and execution.is_cancelled
+    if target not in _ENDS and not is_compensation_failed and not is_compensated:
+        return Rejected("invalid", {"field": "state"})
+    if (target in _TERMINAL_ENDS or is_compensated) and in_doubt:
+        return Rejected("effects_open", {"count": len(in_doubt)})
+    if target == _S.IN_DOUBT and not in_doubt:
+        return Rejected("nothing_in_doubt")
+    return None
 
 
 def _is_repeated_end(state: ClusterState, command: wire.EndAttempt) -> bool:

@@ -127,21 +127,21 @@ def submit_execution(
         )
         if position:
             ensure_progress(execution).key_serial = position
-    queue = QueueName(command.environment, command.item.queue)
-    taken = item_queues.find(state, queue, command.item.serial) if command.item.queue else None
+    queue = QueueName(command.environment, command.item.queue) if command.item.queue else None
+    taken = item_queues.find(state, queue, command.item.serial) if queue is not None else None
     if data_loss_window.flag_submission(state, execution, command, taken):
         facts |= data_loss_window.FACT
     event_reruns.on_accepted(state, execution, command, changes)
     transitions.accept(state, execution, changes)
     changes.add_event(state, execution, "accepted", facts)
-    if taken is not None:
+    if queue is not None and taken is not None:
         execution.depth = taken.depth
         item_queues.remove(state, queue, taken, changes)
     if is_redrive:
         dead_letter_commands.resolve_by_redrive(state, command, execution, changes)
     if node is not None:
         transitions.assign(state, execution, node, changes, facts={"reason": "hint"})
-    outcome_facts = {"execution": execution.id, "state": execution.state.value}
+    outcome_facts = {"execution": execution.id, "state": str(execution.state)}
     return Applied(execution.token, outcome_facts)
 
 
@@ -228,9 +228,9 @@ def _validate(
     """Return a rejection if a new submission cannot be accepted."""
     if not command.execution or not command.idempotency_key:
         return Rejected("invalid", {"field": "execution" if command.idempotency_key else "key"})
-    if state.rules_version >= _NAME_RULES and _RESERVED_ID_CHARACTERS & set(command.execution):
-        return Rejected("invalid", {"field": "execution"})
     execution_id = ExecutionId(command.execution)
+    if state.rules_version >= _NAME_RULES and not _RESERVED_ID_CHARACTERS.isdisjoint(execution_id):
+        return Rejected("invalid", {"field": "execution"})
     is_known = execution_id in state.executions or execution_id in state.ended
     if is_known or retention.find(state, execution_id) is not None:
         return Rejected("already_exists", {"execution": command.execution})
@@ -250,8 +250,7 @@ def _validate(
         return Rejected("stale_token", {"current": trigger.token if trigger else 0})
     if 0 < command.expires_at_ms <= state.time_ms:
         return Rejected("expired", {"expires_at_ms": command.expires_at_ms})
-    item = command.item
-    if item.queue:
+    if command.HasField("item") and (item := command.item).queue:
         queue_item = item_queues.find(
             state, QueueName(command.environment, item.queue), item.serial
         )
@@ -280,6 +279,8 @@ def limit_reached(state: ClusterState, name: DeploymentName) -> str:
 def _quota_rejection(
     state: ClusterState, command: wire.SubmitExecution, time_ms: int | None
 ) -> Rejected | None:
+    if quotas.quota_of(state, command.environment) is None:
+        return None
     is_stored = bool(command.item.queue) or command.HasField("redrive")
     return quotas.rejection(state, command.environment, time_ms=time_ms, is_stored=is_stored)
 
@@ -323,7 +324,7 @@ def new_execution(
         group=group,
         origin=command.origin,
         actor=sys.intern(actor_text(command.actor)),
-        track=tuple((sys.intern(name), value) for name, value in sorted(command.track.items())),
+        track=_business_keys(command) if command.track else (),
         input=payload,
         priority=overlap_policy.priority_of(version, command),
         accepted_at_ms=state.time_ms,
@@ -337,8 +338,14 @@ def new_execution(
     )
 
 
+def _business_keys(command: wire.SubmitExecution) -> tuple[tuple[str, str], ...]:
+    return tuple((sys.intern(name), value) for name, value in sorted(command.track.items()))
+
+
 def _expires_at_ms(state: ClusterState, command: wire.SubmitExecution, version: Version) -> int:
     """Return the earliest expiry set by the submission or its process; 0 if neither sets one."""
+    if not (command.expires_in_ms or command.expires_at_ms or version.expires_ms):
+        return 0
     spans = [span for span in (command.expires_in_ms, version.expires_ms) if span > 0]
     instants = [state.time_ms + clamp_duration(span) for span in spans]
     instants += [command.expires_at_ms] if command.expires_at_ms > 0 else []

@@ -34,7 +34,7 @@ def store_payload(
     state: ClusterState, changes: Changes, owner: str, *, slot: str, payload: wire.Payload
 ) -> PayloadSummary:
     """Write a payload row, count its references and return its summary."""
-    changes.payloads.append(PayloadRow(owner, slot, payload.SerializeToString(deterministic=True)))
+    changes.payloads.append(PayloadRow(owner, slot, payload))
     return count_references(state, changes, payload)
 
 

@@ -20,9 +20,6 @@ from molecule.model.naming.ids import LetterId
 from molecule.model.runtime import document_samples, sent_to
 from molecule.wire.v1 import commands_pb2 as wire
 
-_STEP_FIELDS = ("type", "started_at_ms", "duration_us", "documents_in", "documents_out", "retries")
-_STEP_TEXTS = ("error", "error_code", "detail")
-
 
 def truncate(state: ClusterState, value: str) -> str:
     """Truncate a display string to the timeline's length limit."""
@@ -33,17 +30,21 @@ def record_sent(execution: Execution, sent: Sequence[wire.SentTo]) -> None:
     """Add the requests that the owner sent since its last report to the execution's totals."""
     if sent:
         progress = ensure_progress(execution)
-        progress.sent_to = sent_to.merge(progress.sent_to, sent)
+        progress.sent_to = sent_to.merge(progress.sent_to, sent[:])
 
 
 def record_steps(
     state: ClusterState, execution: Execution, steps: Sequence[wire.StepRecord], changes: Changes
 ) -> None:
     """Add a timeline event for each finished step."""
-    if steps and execution.progress is not None and execution.progress.lost_with:
+    if not steps:
+        return
+    progress = ensure_progress(execution)
+    if progress.lost_with:
         failover_tracking.record_resumed(state, execution, changes)
-    for step in steps:
-        ensure_progress(execution).steps += 1
+    # Slicing a repeated field is much faster than iterating over it.
+    for step in steps[:]:
+        progress.steps += 1
         # Always record compensations: a retry looks them up here so that it does not repeat them.
         is_compensation = step.detail.startswith(COMPENSATION_PREFIX)
         changes.add_event(state, execution, "step", step_facts(state, step), always=is_compensation)
@@ -59,8 +60,8 @@ def store_samples(
     execution: Execution, samples: Sequence[wire.StepSample], changes: Changes
 ) -> None:
     """Store document samples as payloads, which are purged with the execution's other documents."""
-    for sample in samples:
-        content = wire.Payload(inline=sample.content).SerializeToString(deterministic=True)
+    for sample in samples[:]:
+        content = wire.Payload(inline=sample.content)
         changes.payloads.append(
             PayloadRow(execution.id, document_samples.slot(sample.step), content)
         )
@@ -68,12 +69,21 @@ def store_samples(
 
 def step_facts(state: ClusterState, step: wire.StepRecord) -> dict[str, Any]:
     """Return the details to store in the timeline event of a finished step."""
-    event_facts: dict[str, Any] = {"step": step.step}
-    event_facts.update((name, getattr(step, name)) for name in _STEP_FIELDS)
-    for name in _STEP_TEXTS:
-        value = getattr(step, name)
-        if value:
-            event_facts[name] = truncate(state, value)
+    event_facts: dict[str, Any] = {
+        "step": step.step,
+        "type": step.type,
+        "started_at_ms": step.started_at_ms,
+        "duration_us": step.duration_us,
+        "documents_in": step.documents_in,
+        "documents_out": step.documents_out,
+        "retries": step.retries,
+    }
+    if step.error:
+        event_facts["error"] = truncate(state, step.error)
+    if step.error_code:
+        event_facts["error_code"] = truncate(state, step.error_code)
+    if step.detail:
+        event_facts["detail"] = truncate(state, step.detail)
     return event_facts
 
 
@@ -97,9 +107,10 @@ def store_dead_letters(
     changes: Changes,
 ) -> None:
     """Write an execution's dead letters; those of a child execution belong to its parent."""
+    if not dead_letters:
+        return
     part, execution = execution, child_executions.parent_or_self(state, execution)
-    if dead_letters:
-        changes.touch(execution)
+    changes.touch(execution)
     for letter in dead_letters:
         ensure_progress(execution).dead_letters += 1
         if part is not execution:

@@ -146,7 +146,8 @@ def put_in_lane(state: ClusterState, execution: Execution) -> None:
 
 def share_of(state: ClusterState, execution: Execution) -> Share:
     """Return the fair-share counters of the execution's process, creating them if necessary."""
-    return state.shares.setdefault((execution.environment, execution.process), Share())
+    name = (execution.environment, execution.process)
+    return state.shares.get(name) or state.shares.setdefault(name, Share())
 
 
 def count_open(state: ClusterState, execution: Execution, change: int) -> None:

@@ -36,8 +36,8 @@ def execution_of(replica: Replica, outcome: Outcome) -> Execution:
 
 def input_of(result: EntryResult) -> list[bytes]:
     """What the executions begin with that this entry accepted."""
-    rows = [row for row in result.changes.payloads if row.slot == "input" and row.payload]
-    return [wire.Payload.FromString(row.payload or b"").inline for row in rows]
+    rows = [row for row in result.changes.payloads if row.slot == "input"]
+    return [row.payload.inline for row in rows if row.payload is not None]
 
 
 def planned(replica: Replica) -> list[wire.Command]:

@@ -108,7 +108,7 @@ def test_payload_rows_follow_the_life_of_an_execution() -> None:
     assert slots(placed.changes.payloads) == [("e1", "position", False)]
     assert slots(ended.changes.payloads) == [("e1", "result", False), ("e1", "position", True)]
     body = ended.changes.payloads[0].payload
-    assert wire.Payload.FromString(body or b"").inline == b"done"
+    assert body == wire.Payload(inline=b"done")
 
 
 def test_documents_are_counted_until_nothing_refers_to_them() -> None:

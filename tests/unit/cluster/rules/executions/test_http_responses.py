@@ -28,7 +28,7 @@ def test_first_answer_is_kept_and_waiters_are_told() -> None:
     assert result.changes.answered == [ExecutionId("e1")]
     kept = [row.payload for row in result.changes.payloads if row.slot == http_responses.SLOT]
     assert len(kept) == 1
-    actual = wire.HttpAnswer.FromString(wire.Payload.FromString(kept[0] or b"").inline)
+    actual = wire.HttpAnswer.FromString((kept[0] or wire.Payload()).inline)
     assert actual == an_answer()
 
 
