@@ -12,7 +12,13 @@ from typing import Any, Final, NamedTuple
 
 from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage import audit_sql, timeline_packs
-from molecule.storage.row_checksums import body_checksum, checksum, payload_checksum, snapshot_checksum, with_track
+from molecule.storage.row_checksums import (
+    body_checksum,
+    checksum,
+    payload_checksum,
+    snapshot_checksum,
+    with_track,
+)
 from molecule.storage.row_encryption import encrypt_rows
 from molecule.storage.row_types import Batch, HistoryRow, Mark
 
@@ -86,7 +92,8 @@ def merge_batches(
             ],
         ),
         Statement(
-            _PUT_PAYLOAD, [(*row, payload_checksum(row)) for row in payloads.values() if _has_body(row)]
+            _PUT_PAYLOAD,
+            [(*row, payload_checksum(row)) for row in payloads.values() if _has_body(row)],
         ),
         Statement(_DROP_PAYLOAD, [key for key, row in payloads.items() if not _has_body(row)]),
         Statement(
@@ -167,7 +174,10 @@ def _with_checksum(row: tuple[Any, ...]) -> tuple[Any, ...]:
 
 def _history_values(row: HistoryRow) -> tuple[Any, ...]:
     values = (*row[:7], row.body)
-    return (*values, checksum(with_track(values, row.track)) if row.track else body_checksum(values))
+    return (
+        *values,
+        checksum(with_track(values, row.track)) if row.track else body_checksum(values),
+    )
 
 
 def _has_body(row: tuple[Any, ...]) -> bool:

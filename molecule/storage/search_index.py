@@ -59,7 +59,7 @@ def summarize_block(cipher: StorageCipher) -> tuple[str, str]:
     value = "CAST(decrypt(value) AS TEXT)" if cipher.is_active else "value"
     keys = f"SELECT group_concat(json_quote({value}), '') FROM history_track"  # noqa: S608
     code, error = (sql_queries.body_field(name, cipher) for name in ("error_code", "error"))
-    # Quoting escapes line breaks, and a substring of a value stays a substring when both are quoted.
+    # Quoting escapes line breaks, and a substring stays a substring when both strings are quoted.
     line = (
         f"json_quote(h.execution) || coalesce(({keys} WHERE execution = h.execution), '') "
         f"|| iif(h.state = 'COMPLETED', '', json_quote({code}) || json_quote({error}))"
@@ -71,11 +71,11 @@ def summarize_block(cipher: StorageCipher) -> tuple[str, str]:
     )
     fields = ("h.execution", "h.submitted_at_ms", "h.ended_at_ms")
     ranges = (f"min({each}), max({each})" for each in (*fields, f"{fields[2]} - {fields[1]}"))
-    return (
+    insert = (
         "INSERT INTO history_summaries SELECT ?1, h.environment, h.process, h.state, "  # noqa: S608
         f"instr(h.execution, '{part_ids.SEPARATOR}') > 0, {', '.join(ranges)}, "
         f"group_concat(h.rowid), {lines} FROM history AS h NOT INDEXED "
         f"WHERE h.rowid >= ?1 * {BLOCK_ROWS} AND h.rowid < (?1 + 1) * {BLOCK_ROWS} "
-        "GROUP BY 2, 3, 4, 5",
-        "DELETE FROM stale_blocks WHERE block = ?",
+        "GROUP BY 2, 3, 4, 5"
     )
+    return insert, "DELETE FROM stale_blocks WHERE block = ?"

@@ -175,7 +175,7 @@ def _text_condition(search: TextSearch, cipher: StorageCipher) -> tuple[str, *tu
     may_match = f"h.state != 'COMPLETED' AND {_body_text(cipher)} {like}"
     prefilter = re.sub(r'["\\\x00-\x1f]', "%", pattern)  # JSON escapes these characters.
     condition = (
-        f"(h.execution {like} OR {readable} AND "  # noqa: S608
+        f"(h.execution {like} OR {readable} AND "
         f"EXISTS ({_OWN_KEYS} AND {key}) "
         f"OR {may_match} AND ({body_field('error_code', cipher)} {like} "
         f"OR {readable} AND {body_field('error', cipher)} {like}))"

@@ -34,6 +34,7 @@ from tests.bench import (
 )
 from tests.bench.applications import workload as applications
 from tests.bench.bench_cluster import BenchCluster, Disturbed
+from tests.bench.depth import workload as depth
 from tests.bench.figures import Figures, Scale
 from tests.bench.growth import plot
 from tests.bench.growth import workload as growth
@@ -73,6 +74,8 @@ WORKLOADS: Final = {
     "W13": Workload(hybrid.w13, is_repeated=False, settings=hybrid.SETTINGS),
     "W14": Workload(applications.w14, is_repeated=False),
     "W15": Workload(executions.w15),
+    # W17 stops the nodes to fill their state stores.
+    "W17": Workload(depth.w17, keeps_processes=False, keeps_leader=False, is_repeated=False),
 }
 
 
@@ -97,6 +100,7 @@ workloads:
   W14  change data capture from PostgreSQL, HL7 parsing and imported APIs
   W15  throughput and latency of a map step and of three durable HTTP calls
   W16  throughput and leader CPU by callers, voters, worker nodes and document size
+  W17  searches over a million finished executions, and a backlog of a million
 """
 
 

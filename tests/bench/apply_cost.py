@@ -144,7 +144,9 @@ def main() -> None:
     gc.set_threshold(10_000, 5, 2_000)  # As in the node process.
     for name, (calls, runs_first) in _CASES.items():
         with tempfile.TemporaryDirectory(prefix="molecule-bench-") as folder:
-            apply_us, flush_us = asyncio.run(cpu_us_each(Path(folder), calls=calls, runs_first=runs_first))
+            apply_us, flush_us = asyncio.run(
+                cpu_us_each(Path(folder), calls=calls, runs_first=runs_first)
+            )
         sys.stdout.write(
             f"{name}: {apply_us + flush_us:.0f} µs (apply {apply_us:.0f}, flush {flush_us:.0f})\n"
         )

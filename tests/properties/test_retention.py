@@ -10,7 +10,6 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import PayloadRow
 from molecule.cluster.state.execution import Execution
 from molecule.model.runtime.retention_classes import RetentionClass
-from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties import logs
 
 Kept = dict[str, tuple[str, int, list[str], str]]

@@ -1,4 +1,4 @@
-"""Multiply the backlog in a stopped voter's state store, which is much faster than submitting it."""
+"""Multiply the backlog in a stopped voter's state store, which is faster than submitting it."""
 
 import random
 from itertools import cycle, islice
