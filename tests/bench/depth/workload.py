@@ -11,7 +11,7 @@ import time
 from collections.abc import AsyncIterator
 from pathlib import Path
 from statistics import median
-from typing import Final
+from typing import Final, NamedTuple
 from urllib.parse import parse_qsl
 
 from molecule.config import Limits
@@ -29,15 +29,22 @@ MEMORY: Final = Goal("W17", "node process memory (PSS) with 1,000,000 pending", 
 DRAIN: Final = Goal("W17", "drain rate with 1,000,000 pending, relative", "%", 80, at_least=True)
 
 _KEYS_PER_PROCESS: Final = 50
+_DRAIN_S_MAX: Final = 60
 _FLUSHED_S: Final = 1.5
 """An idle voter has flushed its last entry after this time."""
+
+
+class _Drained(NamedTuple):
+    seconds: float
+    rate: float
+    cpu_us_each: int
 
 
 async def w17(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Run W17 once."""
     count, sample = (50_000, 2_000) if scale.is_quick else (1_000_000, 15_000)
     await _submit_paused(site, sample + 3_000)
-    empty_rate, empty_cpu_us = await _drain(site, sample)
+    empty = await _drain(site, sample, poll_s=0.25)
     while (await site.counts())["PENDING"]:  # noqa: ASYNC110
         await asyncio.sleep(0.25)
 
@@ -46,14 +53,15 @@ async def w17(site: BenchCluster, figures: Figures, scale: Scale) -> None:
 
     await _submit_paused(site, 2 * BACKLOG_PROCESSES * _KEYS_PER_PROCESS)
     await _grow_backlog(site, count, source=next(name for name in site.nodes if name != searched))
-    rate, cpu_us = await _drain(site, sample)
+    # Each poll makes the leader recount the whole backlog.
+    deep = await _drain(site, sample, poll_s=empty.seconds * 0.6)
     figures.note(
         DRAIN,
-        100 * rate / empty_rate,
-        rate=round(rate),
-        empty_rate=round(empty_rate),
-        cpu_us_each=cpu_us,
-        empty_cpu_us_each=empty_cpu_us,
+        100 * deep.rate / empty.rate,
+        rate=round(deep.rate),
+        empty_rate=round(empty.rate),
+        cpu_us_each=deep.cpu_us_each,
+        empty_cpu_us_each=empty.cpu_us_each,
     )
     sizes = [round(machine.pss_mb(pid)) for pid, role in site.pids().items() if role == "node"]
     figures.note(MEMORY, max(sizes), pending=count, nodes=sizes)
@@ -113,27 +121,19 @@ async def _control(site: BenchCluster, verb: str) -> None:
             group.create_task(site.post(node, f"/processes/{backlog_name(number)}/{verb}", body))
 
 
-async def _drain(site: BenchCluster, sample: int) -> tuple[float, int]:
-    """Resume the processes, and return the rate and CPU microseconds of `sample` executions."""
-    leader, roles = await site.leader(), site.pids()
-
-    async def completed() -> int:
-        # The cluster status recounts the whole backlog, so polling it would slow the drain.
-        lines = (await site.get(leader, "/metrics")).text.splitlines()
-        finished = (line for line in lines if line.startswith("molecule_executions_total{"))
-        return sum(int(float(line.split()[-1])) for line in finished if "COMPLETED" in line.upper())
-
+async def _drain(site: BenchCluster, sample: int, *, poll_s: float) -> _Drained:
+    """Resume the processes, and measure until `sample` executions have completed."""
+    leader, roles = site.nodes[await site.leader()], site.pids()
     await _control(site, "resume")
-    await asyncio.sleep(0.5)
-    first = last = await completed()
+    before = counts = (await site.status(leader))["counts"]
     started_s, cpu_before = time.monotonic(), machine.cpu_seconds(roles)
-    while last - first < sample:
-        await asyncio.sleep(0.25)
-        last = await completed()
-        if time.monotonic() - started_s > 60:
-            raise Disturbed(f"only {last - first} executions were drained in a minute")
+    while (drained := counts["COMPLETED"] - before["COMPLETED"]) < sample:
+        await asyncio.sleep(poll_s)
+        counts = (await site.status(leader))["counts"]
+        if not counts["PENDING"] or time.monotonic() - started_s > _DRAIN_S_MAX:
+            raise Disturbed(f"the sample is incomplete: from {before} to {counts}")
     seconds, cpu_s = time.monotonic() - started_s, machine.cpu_seconds(roles) - cpu_before
-    return (last - first) / seconds, round(sum(cpu_s.values()) * 1e6 / (last - first))
+    return _Drained(seconds, drained / seconds, round(sum(cpu_s.values()) * 1e6 / drained))
 
 
 async def _stop(site: BenchCluster, *nodes: str) -> None:
