@@ -17,6 +17,8 @@ from molecule.telemetry.node_metrics import NodeMetrics
 
 _log = structlog.get_logger()
 _EVERY_S: Final = 5.0
+_RECOUNTED_PER_S: Final = 10_000
+"""A larger backlog is recounted less often, so that the recount's share of the CPU stays small."""
 
 
 class ConservationCheck:
@@ -31,7 +33,8 @@ class ConservationCheck:
         """Check periodically, until cancelled."""
         while True:
             self.check()
-            await aligned_timers.sleep(_EVERY_S)
+            backlog = len(self._replica.state.executions)
+            await aligned_timers.sleep(max(_EVERY_S, backlog // _RECOUNTED_PER_S))
 
     def check(self) -> None:
         """Recount once. No log entry can be applied during the recount."""
