@@ -107,7 +107,7 @@ async def _submit_paused(site: BenchCluster, count: int) -> None:
     await _control(site, "pause")
     node = await site.leader()
     keys = (f"key{number % _KEYS_PER_PROCESS}" for number in range(count // BACKLOG_PROCESSES))
-    items = [{"input": {"key": key}} for key in keys]
+    items = [{"input": {"key": key, "blocks": False}} for key in keys]
     for number in range(BACKLOG_PROCESSES):
         for start in range(0, len(items), 500):
             body = {"process": backlog_name(number), "submissions": items[start : start + 500]}
