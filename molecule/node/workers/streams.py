@@ -337,7 +337,7 @@ class WorkerStreams:
                 message = await anext(incoming)
             except StopAsyncIteration:
                 return
-            # gRPC raises various errors on a broken stream
+            # any transport or decoding error ends the stream
             except Exception as error:  # noqa: BLE001
                 _log.debug("worker_stream_ended", worker=stream.worker, reason=repr(error))
                 return
@@ -350,7 +350,7 @@ class WorkerStreams:
             messages = await stream.outgoing.take()
             try:
                 await write(messages)
-            # gRPC raises various errors on a broken stream
+            # any transport or decoding error ends the stream
             except Exception as error:  # noqa: BLE001
                 # A worker may die at any moment. End the stream whatever the cause was.
                 _log.info("worker_stream_broke", worker=stream.worker, reason=repr(error))

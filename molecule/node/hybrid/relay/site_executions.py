@@ -28,7 +28,7 @@ WAITS_MAX: Final = 32
 
 @dataclass(frozen=True, slots=True)
 class _Deadline:
-    """The part of a gRPC context that `Await` uses."""
+    """The call context that `Await` uses."""
 
     left_s: float
 
