@@ -50,6 +50,7 @@ _SORT_FIELDS: Final = {
 
 SORT_FIELDS: Final = tuple(_SORT_FIELDS)
 
+_SETTINGS: Final = ("PRAGMA query_only=1", "PRAGMA temp_store=MEMORY")
 _RARE_KEY_ROWS: Final = 2_000
 """A business key with fewer executions than this is looked up in its own index."""
 _SUMMARIES_AT_ONCE_MAX: Final = 32
@@ -87,8 +88,9 @@ def first_rows(
         schema.storage_errors(path),
         closing(sqlite3.connect(path, isolation_level=None)) as connection,
     ):
-        for setting in (*schema.connection_pragmas(), "PRAGMA query_only=1", "BEGIN"):
+        for setting in (*schema.connection_pragmas(), *_SETTINGS):
             connection.execute(setting)
+        connection.execute("BEGIN")
         connection.create_function("decrypt", 1, cipher.decrypt)
         row_ids = _Search(connection, cipher, query, order, limit).run()
         sql = f"{sql_queries.HISTORY} WHERE h.rowid {_IN_JSON}"

@@ -126,6 +126,8 @@ class StateStore:
                         await opened[-1].execute("PRAGMA query_only=1")
                     await opened[-1].create_function("decrypt", 1, cipher.decrypt)
                 writer, *readers = opened
+                # A statement that writes many rows would otherwise journal to a temporary file.
+                await writer.execute("PRAGMA temp_store=MEMORY")
                 await writer.create_function("encrypt", 1, cipher.encrypt)
                 mark = await read_mark(writer)
             store = cls(
