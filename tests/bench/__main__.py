@@ -29,6 +29,7 @@ from tests.bench import (
     large_file,
     machine,
     monitoring,
+    overload,
     rates,
     servers,
 )
@@ -76,6 +77,7 @@ WORKLOADS: Final = {
     "W15": Workload(executions.w15),
     # W17 stops the nodes to fill their state stores.
     "W17": Workload(depth.w17, keeps_processes=False, keeps_leader=False, is_repeated=False),
+    "W18": Workload(overload.w18),
 }
 
 
@@ -101,6 +103,7 @@ workloads:
   W15  throughput and latency of a map step and of three durable HTTP calls
   W16  throughput and leader CPU by callers, voters, worker nodes and document size
   W17  searches over a million finished executions, and a backlog of a million
+  W18  throughput and rejections at three times capacity
 """
 
 
