@@ -130,13 +130,10 @@ class WorkerHost:
             self._ended.set()
 
     async def _status_loop(self) -> None:
-        should_send = False
         while True:
-            await asyncio.sleep(_STATUS_S)
-            # While idle, every second report is enough as a sign of life.
-            should_send = not should_send or bool(self._executions)
-            if should_send:
-                self.send_status()
+            # While idle, half as many reports are enough as a sign of life.
+            await asyncio.sleep(_STATUS_S if self._executions else 2 * _STATUS_S)
+            self.send_status()
 
     async def _metrics_loop(self) -> None:
         metrics = self._services.metrics

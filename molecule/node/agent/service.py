@@ -286,9 +286,10 @@ class Agent:
     def _heartbeat_interval_s(self) -> float:
         core = self.core
         is_idle = core.is_empty and not core.draining.is_on
-        return idle_backoff.heartbeat_interval_s(
+        interval_s = idle_backoff.heartbeat_interval_s(
             self._heartbeat_s, lease_us=core.lease_us, is_idle=is_idle
         )
+        return aligned_timers.delay_s(interval_s) if is_idle else interval_s
 
     async def _receive(self, session: LeaderSession) -> None:
         try:

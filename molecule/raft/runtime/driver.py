@@ -348,11 +348,14 @@ class RaftDriver(MembershipApi):
             callback(configuration)
 
     def _set_timer(self, wake_at: float) -> None:
-        """Schedule the next tick, but keep an earlier timer.
+        """Schedule the next tick, but keep an earlier timer until it is about to fire.
 
-        An early tick costs less than resetting the timer for every message.
+        Resetting the timer for every message is too costly, and so is waking an idle process early.
         """
-        if wake_at >= self._timer_at and self._timer_at > self._loop.time():
+        left_s = self._timer_at - self._loop.time()
+        if wake_at == self._timer_at and left_s > 0:
+            return
+        if wake_at > self._timer_at and left_s > 1.5 * self._timing.keepalive:
             return
         if self._timer is not None:
             self._timer.cancel()
