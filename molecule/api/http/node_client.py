@@ -5,8 +5,7 @@ Failures are always raised as `MoleculeError`, never as transport errors.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from molecule.model.encoding import lossless_json
 from molecule.model.operations import ActionOperation, ArgumentsT, ReadOperation
@@ -49,8 +48,7 @@ class NodeClient(Protocol):
         ...
 
 
-@dataclass(frozen=True, slots=True)
-class Caller:
+class Caller(NamedTuple):
     """The unverified sender of an HTTP request. The node process authenticates it."""
 
     bearer: str

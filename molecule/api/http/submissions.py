@@ -6,11 +6,10 @@ share one code path.
 Invariant: a submission is only ever sent under the key that is returned to its caller.
 """
 
-import secrets
+import os
 import time
 from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import orjson
 
@@ -49,8 +48,7 @@ _OUTCOME_UNKNOWN_MESSAGE: Final = (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class SubmissionTarget:
+class SubmissionTarget(NamedTuple):
     """The process, environment and version to run. Empty strings select the default."""
 
     process: str
@@ -72,8 +70,7 @@ class SubmissionTarget:
     routes_tag: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class SubmissionOutcome:
+class SubmissionOutcome(NamedTuple):
     """The outcome of one submission: `result` if it was accepted, otherwise `problem`."""
 
     idempotency_key: str
@@ -122,7 +119,7 @@ def is_result_retained(result: SubmitResult) -> bool:
 def parse_or_generate_key(text: str | None, *, limits: Limits) -> str:
     """Validate and unquote the caller's idempotency key, or generate one if `text` is None."""
     if text is None:
-        return make_key(time.time_ns() // 1_000_000, secrets.token_bytes(10))
+        return make_key(time.time_ns() // 1_000_000, os.urandom(10))
     key = text[1:-1] if len(text) >= 2 and text[0] == text[-1] == '"' else text
     if len(key) > limits.idempotency_key_length_max:
         raise LimitExceeded(
@@ -228,7 +225,8 @@ async def submit(
         except MoleculeError as error:
             was_unknown = was_unknown or not error.definite
             raise
-        _record_results(answers, unresolved, reply.results)
+        if _record_results(answers, unresolved, reply.results):
+            return True
         was_unknown = was_unknown or any(map(_is_unknown, answers.values()))
         return not any(_should_retry(answer) for answer in answers.values())
 
@@ -253,7 +251,8 @@ async def submit(
     outcomes = [answers[item.idempotency_key] for item in submissions]
     return [
         answer
-        if not was_unknown and (keep_rejections or _had_no_leader(answer))
+        if answer.problem is None
+        or (not was_unknown and (keep_rejections or _had_no_leader(answer)))
         else _final_outcome(answer)
         for answer in outcomes
     ]
@@ -263,17 +262,21 @@ def _record_results(
     answers: dict[str, SubmissionOutcome],
     sent: Sequence[Submission],
     results: Sequence[SubmitResult],
-) -> None:
+) -> bool:
+    """Store each submission's outcome in `answers`. Return True if all were accepted."""
     if len(results) != len(sent):
         message = f"the node process returned {len(results)} results for {len(sent)} submissions"
         raise OutcomeUnknown(message)
+    are_accepted = True
     for item, result in zip(sent, results, strict=True):
         key = item.idempotency_key
         if result.refused_code:
             problem = problem_from_rejection(result, idempotency_key=key)
             answers[key] = SubmissionOutcome(key, problem=problem, is_volatile=result.volatile)
+            are_accepted = False
         else:
-            answers[key] = SubmissionOutcome(key, result=result)
+            answers[key] = SubmissionOutcome(key, result)
+    return are_accepted
 
 
 def _should_retry(answer: SubmissionOutcome) -> bool:

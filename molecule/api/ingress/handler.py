@@ -9,7 +9,6 @@ Invariant: an execution's error message is never returned to a listener's caller
 
 import contextlib
 import time
-from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
@@ -127,7 +126,7 @@ async def _handle_request(
     if route.auth == "mtls":
         certificate = request.scope.get(client_certificate.SCOPE_KEY)
         name = client_certificate.caller_name(certificate, now_s=time.time())
-        caller = replace(caller, bearer="", certificate=name)
+        caller = caller._replace(bearer="", certificate=name)
     key = submissions.request_key(request, limits=limits)
     content_type = request_parser.parse_content_type(request, body_mode=route.body)
     body = await _receive_body(request, api, route)

@@ -111,6 +111,8 @@ class RouteTable:
         self, method: str, parts: Sequence[str]
     ) -> tuple[ListenerRoute, dict[str, str]] | None:
         candidates = [match for match in self._matching_paths(parts) if match[0].method == method]
+        if len(candidates) == 1:
+            return candidates[0]
         return min(candidates, key=lambda match: http_path.precedence(match[0].path), default=None)
 
     def _matching_paths(self, parts: Sequence[str]) -> list[tuple[ListenerRoute, dict[str, str]]]:

@@ -5,7 +5,6 @@ A process name has no underscore, so a tool's name is unambiguous.
 
 import contextlib
 import hashlib
-from dataclasses import replace
 from typing import Any, Final
 
 from starlette.requests import Request
@@ -117,7 +116,7 @@ async def _wait_while_running(
     api: ApiContext, request: Request, result: SubmitResult
 ) -> SubmitResult:
     """Wait in short steps, because the node does not end a wait when an execution is WAITING."""
-    caller = replace(request_caller(request), tool="")  # The submission is already audited.
+    caller = request_caller(request)._replace(tool="")  # The submission is already audited.
     # The execution is accepted, so a failed wait must not turn the call into an error.
     with contextlib.suppress(MoleculeError):
         for _ in range(_WAIT_MS // _POLL_MS):

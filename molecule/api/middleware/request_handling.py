@@ -1,7 +1,7 @@
 """Provide ASGI middleware for request ids, concurrency limits, HEAD and unhandled errors."""
 
 import asyncio
-import secrets
+import os
 from collections.abc import Container
 from dataclasses import dataclass
 from typing import Final
@@ -29,7 +29,7 @@ _SECURITY_HEADERS: Final = (
 
 def new_request_id() -> str:
     """Return a random id for a request."""
-    return secrets.token_hex(8)
+    return os.urandom(8).hex()
 
 
 def standard_headers(existing: Container[bytes], request_id: bytes) -> list[tuple[bytes, bytes]]:

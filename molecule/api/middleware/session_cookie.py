@@ -7,7 +7,6 @@ gateway can check it, and a page on another origin can neither read nor compute 
 
 import contextlib
 import hmac
-from dataclasses import replace
 from typing import Final
 
 from starlette.requests import Request
@@ -80,7 +79,7 @@ class SessionCookieMiddleware:
         report = build_read_request(
             audit.REPORT_CSRF_REFUSAL,
             f"{request.method} /{resource}",
-            caller=replace(request_caller(request), bearer=secret, reason="", site=""),
+            caller=request_caller(request)._replace(bearer=secret, reason="", site=""),
         )
         with contextlib.suppress(MoleculeError):
             await self._node_client.read(report, timeout_s=_REPORT_WAIT_S)
