@@ -53,7 +53,7 @@ class DirectRequest(RawRequest):
             return await work
         except asyncio.CancelledError:
             # A second cancellation comes from the server's shutdown.
-            if self._waiting_task is None and task.uncancel() == 0:
+            if self._cycle.disconnected and task.uncancel() == 0:
                 raise disconnect_error() from None
             raise
         finally:
