@@ -60,7 +60,8 @@ def _payload_row(row: cluster.PayloadRow) -> storage.PayloadRow:
 
 
 def _dead_letter_row(row: cluster.DeadLetterRow) -> storage.DeadLetterRow:
-    inline, digest, size = _payload_columns(c.Payload.FromString(row.payload) if row.payload else None)
+    payload = c.Payload.FromString(row.payload) if row.payload else None
+    inline, digest, size = _payload_columns(payload)
     return storage.DeadLetterRow(
         log_index=row.index,
         position=row.number,
