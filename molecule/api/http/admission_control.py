@@ -12,8 +12,8 @@ _BURST_S: Final = 0.5
 """How long the limit may be exceeded before submissions are rejected. After an equally long time
 below the limit, another burst is allowed.
 """
-_CONFIRMED_S: Final = 0.25
-"""How long the gateway rejects submissions on its own after the node process has rejected one."""
+_PROBE_EVERY_S: Final = 0.25
+"""How often a gateway that rejects submissions on its own lets the node process decide one."""
 
 
 class AdmissionControl:
@@ -22,7 +22,9 @@ class AdmissionControl:
     def __init__(self, limit: int) -> None:
         self.limit: Final = limit
         self._in_flight = 0
-        self._first_full_s = self._last_full_s = self._confirmed_s = float("-inf")
+        self._first_full_s = self._last_full_s = self._probed_s = float("-inf")
+        self.is_confirmed = False
+        """Whether the node process rejected the latest request that exceeded the limit."""
 
     def admit(self, now_s: float) -> bool:
         """Count a request until `release`, or return False if it exceeds the limit."""
@@ -35,18 +37,19 @@ class AdmissionControl:
         """Stop counting an admitted request, because it was answered or abandoned."""
         self._in_flight -= 1
 
-    def confirm(self, now_s: float) -> None:
-        """Record that the node process rejected a request that exceeded the limit."""
-        self._confirmed_s = now_s
-
     def is_shedding(self, now_s: float) -> bool:
         """Return whether a new submission can be rejected without asking the node process."""
-        return now_s - self._confirmed_s < _CONFIRMED_S and self._has_standing_queue(now_s)
+        if not self.is_confirmed or not self._has_standing_queue(now_s):
+            return False
+        if now_s - self._probed_s < _PROBE_EVERY_S:
+            return True
+        self._probed_s = now_s
+        return False
 
     def _has_standing_queue(self, now_s: float) -> bool:
         if self._in_flight < self.limit:
             return False
         if now_s - self._last_full_s > _BURST_S:
-            self._first_full_s = now_s
+            self._first_full_s, self.is_confirmed = now_s, False
         self._last_full_s = now_s
         return now_s - self._first_full_s >= _BURST_S

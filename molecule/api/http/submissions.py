@@ -237,7 +237,7 @@ async def submit(
         )
     except MoleculeError as error:
         if error.facts.get("limit") == overload.LIMIT:
-            admission.confirm(retry_timing.now_s())
+            admission.is_confirmed = True
         is_transient = should_retry(type(error), repeat_unknown=True)
         if error.definite and was_unknown:
             error, is_transient = _as_outcome_unknown(error), len(submissions) > 1
@@ -245,6 +245,9 @@ async def submit(
             raise _with_key(error, submissions) from None
         for item in submissions:
             answers.setdefault(item.idempotency_key, _failed_outcome(item, error))
+    else:
+        if not is_admitted:
+            admission.is_confirmed = False
     finally:
         if is_admitted:
             admission.release()

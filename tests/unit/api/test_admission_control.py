@@ -23,17 +23,16 @@ def test_burst_is_admitted_but_a_standing_queue_is_not() -> None:
 
 def test_callers_below_the_limit_are_admitted_however_slow_the_node_is() -> None:
     admission = AdmissionControl(3)
-    admission.confirm(0.0)
     assert all(admission.admit(now_s) for now_s in (0.0, 30.0, 60.0))
 
 
-def test_gateway_sheds_alone_only_shortly_after_the_node_did() -> None:
+def test_gateway_sheds_alone_once_the_node_did_and_keeps_probing() -> None:
     admission = AdmissionControl(1)
     assert all(admission.admit(now_s) for now_s in (0.0, 0.0, 0.3))
     assert not admission.is_shedding(0.6)
-    admission.confirm(0.6)
-    assert admission.is_shedding(0.7)
-    assert not admission.is_shedding(0.9)
+    admission.is_confirmed = True
+    decisions = [admission.is_shedding(now_s) for now_s in (0.6, 0.7, 0.9, 1.0)]
+    assert decisions == [False, True, False, True]
 
 
 def test_another_burst_is_admitted_after_a_calm_period() -> None:
@@ -64,11 +63,11 @@ async def test_only_a_request_with_a_key_reaches_a_node_that_sheds_load(
     http: httpx2.AsyncClient, node_client: FakeGatewayService
 ) -> None:
     node_client.down = overload.error(0)
-    for _ in range(2):
+    for _ in range(4):
         refused = await http.post(EXECUTIONS, json={"process": "echo"})
         assert (refused.status_code, refused.headers["retry-after"]) == (429, "1")
         assert refused.json()["limit"] == "submissions_in_flight_max"
-    assert len(node_client.calls) == 1
+    assert len(node_client.calls) == 2  # The first rejection, and one probe.
 
     await http.post(EXECUTIONS, json={"process": "echo"}, headers={"idempotency-key": "k1"})
-    assert [request.is_over_limit for request in node_client.calls] == [True, True]
+    assert [request.is_over_limit for request in node_client.calls] == [True] * 3
