@@ -210,6 +210,8 @@ class CallContext:
     """Needed only if the call is not one request to the connection's host. An operation that calls
     it must do so for each of its requests.
     """
+    is_once: bool = field(default=False, kw_only=True)
+    """True if the step's effect is `once`. A client must then resend nothing, not even a read."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -71,7 +71,7 @@ class _RequestState:
     before_send: Callable[[], None]
     report_sent: ReportSent
     is_safe: bool
-    """Whether the method is safe, so that the request may be resent."""
+    """Whether the request may be resent: its method is safe, and its step is not `once`."""
     base_url: str
     credential_header: str
     """The name of the credential header, which must not be sent to another origin."""
@@ -365,7 +365,7 @@ class Http:
         state = _RequestState(
             call.before_send,
             call.report_sent,
-            body["method"] in SAFE_METHODS,
+            body["method"] in SAFE_METHODS and not call.is_once,
             self.base_url,
             self._credential_header,
         )
@@ -382,7 +382,9 @@ class Http:
             deadline = min(call.deadline, asyncio.get_running_loop().time() + call.timeout_s)
             async with (
                 asyncio.timeout_at(deadline),
-                await self._request(self._session, body, url, state, headers=headers, data=data) as response,
+                await self._request(
+                    self._session, body, url, state, headers=headers, data=data
+                ) as response,
             ):
                 state.status = response.status
                 if may_renew and response.status == 401 and not response.history:
@@ -445,7 +447,7 @@ async def _send_simple(
         state.sent = (method, template.url)
         state.report_sent(template.url.raw_host, template.url.port, size_bytes=size_bytes)
 
-    return await simple.send(method, encoded, before_write)
+    return await simple.send(method, encoded, before_write, may_resend=state.is_safe)
 
 
 async def read_at_most(response: "HttpResponse", size_bytes: int) -> bytes:

@@ -98,16 +98,20 @@ class SimpleRequests:
         return "\r\n".join(head).encode() + b"\r\n\r\n" + body
 
     async def send(
-        self, method: str, encoded: bytes, before_write: Callable[["Connection"], None]
+        self,
+        method: str,
+        encoded: bytes,
+        before_write: Callable[["Connection"], None],
+        *,
+        may_resend: bool,
     ) -> SimpleResponse:
         """Send a request and return once the headers of its response have arrived.
 
         `before_write` runs immediately before the request is written, and may raise to prevent
-        that. Only a safe request is resent if the connection is lost, and only once.
+        that. With `may_resend`, the request is sent a second time if the connection is lost.
         """
         import aiohttp
 
-        may_resend = method in SAFE_METHODS
         while True:
             connection = await self._pool.connect(self.template, [], self._no_timeout)
             try:

@@ -186,6 +186,7 @@ class RequestSender:
                 may_repeat=item.may_repeat,
                 fetch=self._internal_clients.fetch_chunk,
                 report_sent=meter.report,
+                is_once=item.step.effect is Effect.ONCE,
             )
             try:
                 result = await component_calls.perform(item, client, call)

@@ -23,7 +23,9 @@ def is_simple(request, monkeypatch):
     """Run a test on both paths, and check that it took the intended one."""
     sent = []
     send = SimpleRequests.send
-    monkeypatch.setattr(SimpleRequests, "send", lambda *args: sent.append(1) or send(*args))
+    monkeypatch.setattr(
+        SimpleRequests, "send", lambda *args, **options: sent.append(1) or send(*args, **options)
+    )
     yield request.param
     assert bool(sent) is request.param
 
@@ -59,8 +61,10 @@ async def serving(*responses, on_request=lambda: None):
                 writer.close()
 
 
-async def send(client, method, *, is_simple, content=None, headers=None, check=lambda: None):
-    call = CallContext("key", 30, asyncio.get_running_loop().time() + 30, check)
+async def send(
+    client, method, *, is_simple, content=None, headers=None, check=lambda: None, **options
+):
+    call = CallContext("key", 30, asyncio.get_running_loop().time() + 30, check, **options)
     request = {"method": method, "path": "/a%20b?c=d", "redirects": not is_simple}
     return await client.send(request | {"content": content, "headers": headers or {}}, call)
 
@@ -124,6 +128,14 @@ async def test_a_write_is_not_resent_after_a_lost_connection(is_simple, method):
         with pytest.raises(StepError) as raised:
             await send(client, method, is_simple=is_simple, content=b"{}")
     assert (raised.value.error_class, len(received)) == (ErrorClass.TRANSIENT_UNKNOWN, 1)
+
+
+async def test_a_get_marked_once_is_not_resent_after_a_lost_connection(is_simple):
+    async with serving(OK, DISCONNECT, OK) as (client, received):
+        await send(client, "GET", is_simple=is_simple)
+        with pytest.raises(StepError) as raised:
+            await send(client, "GET", is_simple=is_simple, is_once=True)
+    assert (raised.value.error_class, len(received)) == (ErrorClass.TRANSIENT_UNKNOWN, 2)
 
 
 async def test_a_failed_fencing_check_sends_nothing_and_frees_the_pool(is_simple):

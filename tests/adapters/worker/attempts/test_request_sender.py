@@ -99,6 +99,21 @@ async def test_a_request_that_grew_old_while_the_work_is_handed_back_leaves_no_d
     assert found.target.keys() == ["e1/tell/0"]
 
 
+@pytest.mark.parametrize("effect", ["once", "idempotent"])
+async def test_the_connector_learns_whether_the_step_is_once(
+    monkeypatch: pytest.MonkeyPatch, effect: str
+) -> None:
+    perform, calls = component_calls.perform, []
+
+    def record(item: PerformRequest, client: object, call: CallContext) -> Awaitable[object]:
+        calls.append(call)
+        return perform(item, client, call)
+
+    monkeypatch.setattr(component_calls, "perform", record)
+    await owners(f"steps: [{{id: tell, type: target.tell, effect: {effect}}}]", 1).run()
+    assert [call.is_once for call in calls] == [effect == "once"]
+
+
 class Held(Target):
     """Answers nobody before `hold` is set, and tells when so many effects have arrived."""
 
