@@ -10,7 +10,12 @@ from dataclasses import asdict
 from typing import Final
 
 from molecule.cluster.lifecycle import failover, transitions
-from molecule.cluster.node_handlers import drain_commands, membership_commands, upgrade_commands
+from molecule.cluster.node_handlers import (
+    drain_commands,
+    membership_commands,
+    reachability_commands,
+    upgrade_commands,
+)
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.executions import fencing, step_records, stragglers
 from molecule.cluster.rules.reporting import failover_tracking
@@ -183,13 +188,9 @@ def report_node_death(
 
 def expire_node(state: ClusterState, command: wire.ExpireNode, changes: Changes) -> Outcome:
     """Fail over a node that has been silent for its lease plus the margin."""
-    if command.epoch != state.epoch:
-        return Rejected("stale_epoch", {"current": state.epoch})
-    node = state.nodes.get(NodeId(command.node))
-    if node is None:
-        return Rejected("unknown_node")
-    if node.incarnation != command.incarnation or not node.is_up:
-        return Rejected("stale_incarnation", {"current": node.incarnation, "up": node.is_up})
+    node = reachability_commands.current_node(state, command)
+    if isinstance(node, Rejected):
+        return node
     evidence = LossEvidence("lease_expired", silent_for_ms=command.silent_for_ms)
     moved = declare_lost(state, node, changes, evidence)
     return Applied(node.incarnation, {"moved": moved})

@@ -24,7 +24,7 @@ def mark_unreachable(
     state: ClusterState, command: wire.MarkUnreachable, changes: Changes
 ) -> Outcome:
     """Stop placing work on a node, and fail over its executions that have `fast_failover`."""
-    node = _current_node(state, command)
+    node = current_node(state, command)
     if isinstance(node, Rejected):
         return node
 
@@ -38,7 +38,7 @@ def mark_unreachable(
 
 def mark_reachable(state: ClusterState, command: wire.MarkReachable, changes: Changes) -> Outcome:
     """Let a node that was unreachable receive work again."""
-    node = _current_node(state, command)
+    node = current_node(state, command)
     if isinstance(node, Rejected):
         return node
 
@@ -46,9 +46,10 @@ def mark_reachable(state: ClusterState, command: wire.MarkReachable, changes: Ch
     return Applied(node.incarnation)
 
 
-def _current_node(
-    state: ClusterState, command: wire.MarkUnreachable | wire.MarkReachable
+def current_node(
+    state: ClusterState, command: wire.MarkUnreachable | wire.MarkReachable | wire.ExpireNode
 ) -> Node | Rejected:
+    """Return the node that a leader's verdict names, or a rejection if the verdict is stale."""
     if command.epoch != state.epoch:
         return Rejected("stale_epoch", {"current": state.epoch})
     node = state.nodes.get(NodeId(command.node))
