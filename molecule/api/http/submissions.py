@@ -236,7 +236,7 @@ async def submit(
             attempt, retry_timing=retry_timing, within_s=within_s, is_settled=bool
         )
     except MoleculeError as error:
-        if error.facts.get("limit") == overload.LIMIT:
+        if overload.is_shed(error):
             admission.is_confirmed = True
         is_transient = should_retry(type(error), repeat_unknown=True)
         if error.definite and was_unknown:

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from molecule.model.errors import Overloaded
+from molecule.model.errors import MoleculeError, Overloaded
 
 LIMIT: Final = "submissions_in_flight_max"
 
@@ -15,3 +15,8 @@ def error(allowed: int) -> Overloaded:
         limit=LIMIT,
         allowed=allowed,
     )
+
+
+def is_shed(refusal: MoleculeError | None) -> bool:
+    """Return whether a submission was refused with `error`, and not because of another limit."""
+    return refusal is not None and refusal.facts.get("limit") == LIMIT

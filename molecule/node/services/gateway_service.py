@@ -25,6 +25,7 @@ from molecule.model.errors import (
     StorageFull,
 )
 from molecule.model.naming.ids import ExecutionId
+from molecule.model.runtime import overload
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.audit import submissions
@@ -208,7 +209,7 @@ class GatewayService:
         try:
             outcome = await self._try_submit(request, volatile_ms)
         except (*_STALE_REPLICA_ERRORS, Overloaded) as error:
-            is_early = "quota" in error.facts or request.is_over_limit
+            is_early = "quota" in error.facts or overload.is_shed(error)
             if isinstance(error, Overloaded) and not is_early:
                 raise
             # Nothing was proposed. A deployment, or a submission with the same key, may have gone
@@ -216,8 +217,7 @@ class GatewayService:
             await self._barrier.catch_up()
             return await self._try_submit(request, volatile_ms)
         if isinstance(outcome, d.SubmitReply) or not any(
-            isinstance(item.refusal, (InMaintenance, StorageFull))
-            or (request.is_over_limit and isinstance(item.refusal, Overloaded))
+            isinstance(item.refusal, (InMaintenance, StorageFull)) or overload.is_shed(item.refusal)
             for item in outcome[0]
         ):
             return outcome

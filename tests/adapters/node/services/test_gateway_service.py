@@ -306,3 +306,16 @@ async def test_a_key_is_settled_once_and_only_when_it_is_held(gateway: GatewayFi
         await gateway.service.Act(
             acts("settle_key", "ledger", concurrency_key="N14228"), CallContext()
         )
+
+
+async def test_a_partly_accepted_batch_over_the_gateways_limit_is_not_reported_as_repeated(
+    tmp_path: Path,
+) -> None:
+    batch = [d.Submission(idempotency_key=key, input=b"[1]") for key in ("k1", "k2")]
+    request = d.SubmitRequest(
+        credentials=ADMIN, process="orders", submissions=batch, is_over_limit=True
+    )
+    async with one_node(tmp_path, Limits(pending_per_process_max=1)) as node:
+        accepted, refused = (await GatewayFixture(node).service.submit(request, 5.0)).results
+    assert accepted == d.SubmitResult(execution=accepted.execution, state=accepted.state)
+    assert refused.refused_code == "overloaded"

@@ -8,6 +8,7 @@ import pytest
 
 from molecule.access.policy import ADMIN, Actor
 from molecule.cluster.state.command_outcome import Rejected
+from molecule.cluster.state.quota import QUOTA_KIND
 from molecule.config import Limits
 from molecule.model.errors import (
     Conflict,
@@ -310,6 +311,27 @@ async def test_refusal_under_load_names_the_limit(tmp_path: Path) -> None:
         (refused,) = await submitted(node, a_request("k2"))
     assert isinstance(refused.refusal, Overloaded)
     assert "pending_per_process_max" in refused.refusal.message
+
+
+async def test_a_backlog_that_no_node_can_run_sheds_nothing(node: OneNode) -> None:
+    await node.deploy("elsewhere", zone="far")
+    await submitted(node, a_request("k1", process="elsewhere"))
+    request = a_request("k2")
+    request.is_over_limit = True
+    (answer,) = await submitted(node, request)
+    assert node.state.lanes
+    assert answer.refusal is None
+
+
+async def test_a_backlog_at_its_running_quota_sheds_nothing(node: OneNode) -> None:
+    quota = c.AccessChange(kind=QUOTA_KIND, name=ENVIRONMENT, value=b'{"running":1}')
+    await node.commit_command(change_access=c.ChangeAccess(changes=[quota]))
+    await submitted(node, a_request("k1", "k2"))
+    request = a_request("k3")
+    request.is_over_limit = True
+    (answer,) = await submitted(node, request)
+    assert node.state.lanes
+    assert answer.refusal is None
 
 
 async def test_under_overload_only_known_keys_are_answered(node: OneNode) -> None:
