@@ -128,11 +128,11 @@ class ReadOnlyGatewayService:
         """Reject the submission with `ReadOnly`."""
         raise ReadOnly(_READ_ONLY_MESSAGE)
 
-    async def Act(self, _request: d.ActRequest, _context: Any) -> d.ReadReply:  # noqa: N802
+    async def act(self, _request: d.ActRequest) -> d.ReadReply:
         """Reject the action with `ReadOnly`."""
         raise ReadOnly(_READ_ONLY_MESSAGE)
 
-    async def Await(self, request: d.AwaitRequest, _context: Any) -> d.AwaitReply:  # noqa: N802
+    async def wait_for(self, request: d.AwaitRequest, _left_s: float) -> d.AwaitReply:
         """Return the executions' status immediately, since they make no progress here."""
         await self._guard.check_executions(
             request.credentials, operations.GET_EXECUTION.permission, request.executions
@@ -141,7 +141,7 @@ class ReadOnlyGatewayService:
         await self._completions.wait(results, 0, accepted=False)
         return d.AwaitReply(results=results)
 
-    async def Read(self, request: d.ReadRequest, _context: Any) -> d.ReadReply:  # noqa: N802
+    async def read(self, request: d.ReadRequest) -> d.ReadReply:
         """Return a resource from this node's stored data, with the age of that data."""
         open_to_all: Mapping[str, Mapping[str, Any]] = {
             operations.GET_HEALTH.name: self._health(),

@@ -18,15 +18,15 @@ from molecule.wire.v1 import door_pb2 as d
 class ApiService(Protocol):
     """The methods of `GatewayService`."""
 
-    async def Read(self, request: d.ReadRequest, _context: Any) -> d.ReadReply:  # noqa: N802
+    async def read(self, request: d.ReadRequest) -> d.ReadReply:
         """Return a resource as JSON."""
         ...
 
-    async def Act(self, request: d.ActRequest, _context: Any) -> d.ReadReply:  # noqa: N802
+    async def act(self, request: d.ActRequest) -> d.ReadReply:
         """Carry out an action."""
         ...
 
-    async def Await(self, request: d.AwaitRequest, context: Any) -> d.AwaitReply:  # noqa: N802
+    async def wait_for(self, request: d.AwaitRequest, left_s: float) -> d.AwaitReply:
         """Wait for executions to finish."""
         ...
 
@@ -70,7 +70,7 @@ class LocalApi:
             request = d.ReadRequest(
                 credentials=credentials, resource=operation.name, id=name, query=query
             )
-            return lossless_json.loads_stored((await self.service.Read(request, None)).json)
+            return lossless_json.loads_stored((await self.service.read(request)).json)
 
     async def act(
         self,
@@ -91,4 +91,4 @@ class LocalApi:
                 json=lossless_json.dumps(arguments),
                 files=files,
             )
-            return lossless_json.loads_stored((await self.service.Act(request, None)).json)
+            return lossless_json.loads_stored((await self.service.act(request)).json)

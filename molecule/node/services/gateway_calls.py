@@ -1,8 +1,7 @@
 """Dispatch the gateway's calls on the node's Unix socket to the gateway service."""
 
-import asyncio
 from functools import partial
-from typing import Any, Protocol
+from typing import Protocol
 
 from molecule.config import Limits
 from molecule.rpc.local.call_client import Method
@@ -18,35 +17,25 @@ class GatewayCalls(Protocol):
         """Accept submissions within `left_s` seconds."""
         ...
 
-    async def Await(self, request: d.AwaitRequest, context: Any, /) -> d.AwaitReply:  # noqa: N802
-        """Wait for executions to finish, for at most `context.time_remaining()` seconds."""
+    async def wait_for(self, request: d.AwaitRequest, left_s: float, /) -> d.AwaitReply:
+        """Wait for executions to finish, for at most `left_s` seconds."""
         ...
 
-    async def Read(self, request: d.ReadRequest, context: Any, /) -> d.ReadReply:  # noqa: N802
+    async def read(self, request: d.ReadRequest, /) -> d.ReadReply:
         """Return a resource as JSON."""
         ...
 
-    async def Act(self, request: d.ActRequest, context: Any, /) -> d.ReadReply:  # noqa: N802
+    async def act(self, request: d.ActRequest, /) -> d.ReadReply:
         """Carry out an action."""
         ...
-
-
-class _Deadline:
-    def __init__(self, timeout_s: float) -> None:
-        self._at_s = asyncio.get_running_loop().time() + timeout_s
-
-    def time_remaining(self) -> float:
-        return max(0.0, self._at_s - asyncio.get_running_loop().time())
 
 
 def socket_service(calls: GatewayCalls, limits: Limits) -> Service:
     """Return the service that serves a gateway's connection."""
     handlers: dict[int, Handler] = {
         Method.SUBMIT: lambda data, left_s: calls.submit(d.SubmitRequest.FromString(data), left_s),
-        Method.AWAIT: lambda data, left_s: calls.Await(
-            d.AwaitRequest.FromString(data), _Deadline(left_s)
-        ),
-        Method.READ: lambda data, _: calls.Read(d.ReadRequest.FromString(data), None),
-        Method.ACT: lambda data, _: calls.Act(d.ActRequest.FromString(data), None),
+        Method.AWAIT: lambda data, left_s: calls.wait_for(d.AwaitRequest.FromString(data), left_s),
+        Method.READ: lambda data, _: calls.read(d.ReadRequest.FromString(data)),
+        Method.ACT: lambda data, _: calls.act(d.ActRequest.FromString(data)),
     }
     return partial(serve_calls, handlers=handlers, limits=limits)

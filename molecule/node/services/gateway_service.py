@@ -283,33 +283,33 @@ class GatewayService:
                 f"confirmed: {error.message}"
             ) from None
 
-    async def Await(self, request: d.AwaitRequest, context: Any) -> d.AwaitReply:  # noqa: N802
+    async def wait_for(self, request: d.AwaitRequest, left_s: float) -> d.AwaitReply:
         """Wait for executions to finish, and return their status when the wait ends."""
         if request.credentials.site and self._relay is not None:
             return await self._relay.wait(request)
+        deadline_s = asyncio.get_running_loop().time() + left_s
         call = ApiCall(submissions.WAIT, ",".join(request.executions), {}, request.credentials)
         async with self._guard.audited(call) as audited:
             audited.actor = await self._authenticator.authenticate(request.credentials)
             await self._guard.authorizer.authorize_executions(
                 audited.actor, call.operation.permission, request.executions
             )
-            reply = await self._wait(audited.actor, request, context)
+            reply = await self._wait(audited.actor, request, deadline_s)
             audited.revealed_payloads = any(result.result for result in reply.results)
             return reply
 
-    async def _wait(self, actor: Actor, request: d.AwaitRequest, context: Any) -> d.AwaitReply:
+    async def _wait(self, actor: Actor, request: d.AwaitRequest, deadline_s: float) -> d.AwaitReply:
         if any(not self._is_known(execution) for execution in request.executions):
             # It was either just accepted through another node, or never existed.
             await self._barrier.catch_up()
         reply = d.AwaitReply()
         results = [reply.results.add(execution=execution) for execution in request.executions]
-        left_s = context.time_remaining()
-        wait_ms = request.wait_ms if left_s is None else _clamp_wait(request.wait_ms, left_s)
+        wait_ms = _clamp_wait(request.wait_ms, deadline_s - asyncio.get_running_loop().time())
         await self._completions.wait(results, wait_ms, accepted=False)
         await self._guard.payloads.filter_results(actor, results)
         return reply
 
-    async def Read(self, request: d.ReadRequest, _context: Any) -> d.ReadReply:  # noqa: N802
+    async def read(self, request: d.ReadRequest) -> d.ReadReply:
         """Return a resource as JSON."""
         if request.credentials.site and self._relay is not None:
             return await self._relay.read(request)
@@ -377,7 +377,7 @@ class GatewayService:
             return int(age_s * 1000)
         return max(0, wall_ms() - self._replica.state.time_ms)
 
-    async def Act(self, request: d.ActRequest, _context: Any) -> d.ReadReply:  # noqa: N802
+    async def act(self, request: d.ActRequest) -> d.ReadReply:
         """Carry out an action and return what it changed."""
         if request.credentials.site and self._relay is not None:
             return await self._relay.act(request)

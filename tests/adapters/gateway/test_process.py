@@ -43,13 +43,13 @@ class Calls:
     async def submit(self, request: Any, left_s: float) -> Any:
         return await self._node_client.submit(request, timeout_s=left_s)
 
-    async def Await(self, request: Any, context: Any) -> Any:
-        return await self._node_client.wait_for(request, timeout_s=context.time_remaining())
+    async def wait_for(self, request: Any, left_s: float) -> Any:
+        return await self._node_client.wait_for(request, timeout_s=left_s)
 
-    async def Read(self, request: Any, _context: Any) -> Any:
+    async def read(self, request: Any) -> Any:
         return await self._node_client.read(request, timeout_s=0)
 
-    async def Act(self, request: Any, _context: Any) -> Any:
+    async def act(self, request: Any) -> Any:
         return await self._node_client.act(request, timeout_s=0)
 
 

@@ -52,13 +52,6 @@ TOKEN = "mol_test"
 ADMIN = d.Credentials(bearer=TOKEN)
 
 
-class CallContext:
-    """A gRPC call context without a deadline."""
-
-    def time_remaining(self) -> float | None:
-        return None
-
-
 def single_voter_locator(node: OneNode) -> ReplicaLocator:
     """Return a replica locator for a single voter that stores every document."""
 
@@ -286,7 +279,7 @@ class GatewayFixture:
 
     async def act(self, action: str, name: str, /, **fields: object) -> Any:
         request = d.ActRequest(credentials=ADMIN, action=action, id=name, json=orjson.dumps(fields))
-        return orjson.loads((await self.service.Act(request, CallContext())).json)
+        return orjson.loads((await self.service.act(request)).json)
 
     async def retry(self, execution: str) -> str:
         """Resubmit the input of an execution and return the ID of the new execution."""
@@ -322,4 +315,4 @@ class GatewayFixture:
         request = d.ReadRequest(
             credentials=d.Credentials(bearer=bearer), resource=resource, id=name, query=query
         )
-        return orjson.loads((await self.service.Read(request, CallContext())).json)
+        return orjson.loads((await self.service.read(request)).json)

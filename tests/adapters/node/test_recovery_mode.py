@@ -13,7 +13,7 @@ from molecule.model.errors import Conflict, InvalidConfig, ReadOnly, Unauthentic
 from molecule.node import recovery_mode
 from molecule.node.recovery_mode import ReadOnlyGatewayService
 from molecule.wire.v1 import door_pb2 as d
-from tests.adapters.node.gateway_fixture import ADMIN, TOKEN, CallContext
+from tests.adapters.node.gateway_fixture import ADMIN, TOKEN
 from tests.adapters.node.one_node import OneNode
 
 
@@ -28,7 +28,7 @@ def shown(node: OneNode, folder: Path) -> ReadOnlyGatewayService:
 
 async def read(service: ReadOnlyGatewayService, resource: str, name: str = "", **more: Any) -> Any:
     request = d.ReadRequest(**{"credentials": ADMIN, "resource": resource, "id": name, **more})
-    return orjson.loads((await service.Read(request, CallContext())).json)
+    return orjson.loads((await service.read(request)).json)
 
 
 async def test_executions_and_timelines_are_shown_without_a_leader(
@@ -42,7 +42,7 @@ async def test_executions_and_timelines_are_shown_without_a_leader(
     cluster = await read(service, "cluster")
     assert (cluster["leader"], cluster["accepted"]) == ("", 1)
     asked = d.AwaitRequest(credentials=ADMIN, executions=["e1"], wait_ms=60_000)
-    assert (await service.Await(asked, CallContext())).results[0].state == "ASSIGNED"
+    assert (await service.wait_for(asked, 60.0)).results[0].state == "ASSIGNED"
 
 
 async def test_every_change_is_refused_and_says_why(node: OneNode, tmp_path: Path) -> None:
@@ -50,7 +50,7 @@ async def test_every_change_is_refused_and_says_why(node: OneNode, tmp_path: Pat
     with pytest.raises(ReadOnly, match="read-only recovery mode"):
         await service.submit(d.SubmitRequest(credentials=ADMIN, process="orders"), 1.0)
     with pytest.raises(ReadOnly):
-        await service.Act(d.ActRequest(credentials=ADMIN, action="cancel", id="e1"), CallContext())
+        await service.act(d.ActRequest(credentials=ADMIN, action="cancel", id="e1"))
     assert (ReadOnly.http, ReadOnly.retryable, ReadOnly.definite) == (409, False, True)
     with pytest.raises(Conflict, match="needs a leader"):
         await read(service, "executions", fresh=True)

@@ -173,4 +173,4 @@ class SiteListeners:
             json=lossless_json.dumps(arguments),
             files={"body": relayed.unverified.body},
         )
-        await self._context.api.service.Act(check, None)
+        await self._context.api.service.act(check)

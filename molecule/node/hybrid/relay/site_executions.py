@@ -3,7 +3,6 @@
 import contextlib
 import hashlib
 from collections.abc import Iterator
-from dataclasses import dataclass
 from typing import Final
 
 from molecule.model.errors import Forbidden, Overloaded
@@ -24,16 +23,6 @@ from molecule.wire.v1 import door_pb2 as d
 
 WAITS_MAX: Final = 32
 """Each wait occupies a call of the link, which deployments need too."""
-
-
-@dataclass(frozen=True, slots=True)
-class _Deadline:
-    """The call context that `Await` uses."""
-
-    left_s: float
-
-    def time_remaining(self) -> float:
-        return self.left_s
 
 
 class SiteExecutions:
@@ -77,8 +66,7 @@ class SiteExecutions:
             request = d.AwaitRequest(
                 credentials=credentials, executions=relayed.executions, wait_ms=relayed.wait_ms
             )
-            deadline = _Deadline(message.within_ms / 1000)
-            reply = await self._context.api.service.Await(request, deadline)
+            reply = await self._context.api.service.wait_for(request, message.within_ms / 1000)
         results = [filter_result(result, disclosure) for result in reply.results]
         return BinaryMessage(body=d.AwaitReply(results=results).SerializeToString())
 

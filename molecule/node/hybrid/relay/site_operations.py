@@ -50,7 +50,7 @@ class SiteOperations:
                     id=name,
                     json=lossless_json.dumps(parameters),
                 )
-                reply = await service.Act(action, None)
+                reply = await service.act(action)
             else:
                 read = d.ReadRequest(
                     credentials=credentials,
@@ -59,7 +59,7 @@ class SiteOperations:
                     query=parameters,
                     fresh=request.fresh,
                 )
-                reply = await service.Read(read, None)
+                reply = await service.read(read)
         if len(reply.json) > _INLINE_BYTES_MAX:
             return await asyncio.to_thread(_filter, reply, allowed.shape, disclosure)
         return _filter(reply, allowed.shape, disclosure)

@@ -8,7 +8,7 @@ from molecule.access.grants import Grant, Right
 from molecule.access.policy import Actor, ActorKind
 from molecule.api.application import build
 from molecule.wire.v1 import door_pb2 as d
-from tests.adapters.node.gateway_fixture import CallContext, GatewayFixture
+from tests.adapters.node.gateway_fixture import GatewayFixture
 from tests.fakes.virtual_time import VirtualTime
 
 
@@ -43,10 +43,10 @@ class Api:
         return await self.service.submit(request, timeout_s)
 
     async def wait_for(self, request, *, timeout_s):
-        return await self.service.Await(request, CallContext())
+        return await self.service.wait_for(request, 60.0)
 
     async def read(self, request, *, timeout_s):
-        return await self.service.Read(request, CallContext())
+        return await self.service.read(request)
 
     async def act(self, request, *, timeout_s):
-        return await self.service.Act(request, CallContext())
+        return await self.service.act(request)

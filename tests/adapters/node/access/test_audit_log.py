@@ -35,7 +35,7 @@ from molecule.storage.snapshot_stream import SnapshotSink
 from molecule.storage.state_store import StateStore
 from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.wire.v1 import door_pb2 as d
-from tests.adapters.node.gateway_fixture import TOKEN, CallContext, GatewayFixture
+from tests.adapters.node.gateway_fixture import TOKEN, GatewayFixture
 from tests.adapters.node.one_node import ENVIRONMENT
 from tests.fakes.metric_values import figure
 
@@ -210,9 +210,7 @@ async def test_denied_submissions_and_waits_are_recorded(site):
     with pytest.raises(Forbidden):
         await service.submit(d.SubmitRequest(credentials=credentials, process="orders"), 1)
     with pytest.raises(Forbidden):
-        await service.Await(
-            d.AwaitRequest(credentials=credentials, executions=["e"]), CallContext()
-        )
+        await service.wait_for(d.AwaitRequest(credentials=credentials, executions=["e"]), 60.0)
     submission, wait = await site.records(actor="user:ben", outcome="denied")
     assert (submission["action"], submission["environment"]) == ("execution.submit", ENVIRONMENT)
     assert (wait["action"], wait["target"]) == ("execution.read", "e")
@@ -323,7 +321,7 @@ async def test_a_denied_scrape_is_recorded(site):
         credentials=d.Credentials(bearer="ben"),
     )
     with pytest.raises(Forbidden):
-        await site.gateway.service.Read(request, CallContext())
+        await site.gateway.service.read(request)
     (record,) = await site.records(actor="ben")
     assert (record["action"], record["outcome"]) == ("metrics.read", "denied")
 

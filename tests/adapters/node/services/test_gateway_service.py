@@ -18,7 +18,7 @@ from molecule.model.errors import (
 from molecule.node.submission.submitter import SubmissionResult
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
-from tests.adapters.node.gateway_fixture import ADMIN, CallContext, GatewayFixture
+from tests.adapters.node.gateway_fixture import ADMIN, GatewayFixture
 from tests.adapters.node.one_node import ENVIRONMENT, one_node
 
 
@@ -81,7 +81,7 @@ async def test_waiting_gives_the_result_of_an_execution_that_has_ended(
         )
     )
     asked = d.AwaitRequest(credentials=ADMIN, executions=["e1"], wait_ms=1000)
-    (result,) = (await gateway.service.Await(asked, CallContext())).results
+    (result,) = (await gateway.service.wait_for(asked, 60.0)).results
     assert (result.state, result.result) == ("COMPLETED", b'["done"]')
 
 
@@ -95,11 +95,11 @@ async def test_results_that_are_too_large_together_are_read_one_by_one(tmp_path:
             actual = c.EndAttempt(execution=name, token=token, state="COMPLETED", result=result)
             await node.commit_command(end_attempt=actual)
         asked = d.AwaitRequest(credentials=ADMIN, executions=["e1", "e2", "e3"])
-        results = (await gateway.service.Await(asked, CallContext())).results
+        results = (await gateway.service.wait_for(asked, 60.0)).results
         assert [one.result for one in results] == [b'["done"]', b"", b"[]"]
         assert [one.error_code for one in results] == ["", "limit_exceeded", ""]
         asked = d.AwaitRequest(credentials=ADMIN, executions=["e2"])
-        assert (await gateway.service.Await(asked, CallContext())).results[0].result == b'["done"]'
+        assert (await gateway.service.wait_for(asked, 60.0)).results[0].result == b'["done"]'
 
 
 async def test_results_of_volatile_ones_that_are_too_large_together_are_left_out(
@@ -121,7 +121,7 @@ async def test_cancelling_answers_with_the_execution_as_it_is_now(gateway: Gatew
     asked = d.ActRequest(
         credentials=ADMIN, action="cancel", id="e1", json=b'{"reason": "not needed"}'
     )
-    answer = orjson.loads((await gateway.service.Act(asked, CallContext())).json)
+    answer = orjson.loads((await gateway.service.act(asked)).json)
     assert answer["state"] == "CANCELLED"
 
 
@@ -186,13 +186,11 @@ def acts(action: str, process: str, **fields: str) -> d.ActRequest:
 async def test_pausing_and_resuming_answer_with_the_process_as_it_is_now(
     gateway: GatewayFixture,
 ) -> None:
-    paused = await gateway.service.Act(
-        acts("pause", "orders", reason="a fault there"), CallContext()
-    )
+    paused = await gateway.service.act(acts("pause", "orders", reason="a fault there"))
     (result,) = orjson.loads(paused.json)["deployments"]
     assert (result["paused"], result["pause_reason"]) == (True, "a fault there")
 
-    resumed = await gateway.service.Act(acts("resume", "orders"), CallContext())
+    resumed = await gateway.service.act(acts("resume", "orders"))
     assert orjson.loads(resumed.json)["deployments"][0]["paused"] is False
 
 
@@ -236,7 +234,7 @@ async def test_a_part_that_may_be_accepted_by_now_is_not_refused_for_certain(
 
 
 async def test_what_only_waits_is_told_without_an_error(gateway: GatewayFixture) -> None:
-    await gateway.service.Act(acts("pause", "orders", reason="a fault there"), CallContext())
+    await gateway.service.act(acts("pause", "orders", reason="a fault there"))
     request = d.SubmitRequest(
         credentials=ADMIN,
         process="orders",
@@ -274,7 +272,7 @@ async def test_a_row_that_was_written_and_cannot_be_shown_is_not_refused(
 
 async def test_pausing_what_is_not_deployed_names_it(gateway: GatewayFixture) -> None:
     with pytest.raises(NotFound, match="nothing"):
-        await gateway.service.Act(acts("pause", "nothing"), CallContext())
+        await gateway.service.act(acts("pause", "nothing"))
 
 
 async def test_what_another_node_deployed_a_moment_ago_can_be_paused(
@@ -298,14 +296,10 @@ async def test_a_key_is_settled_once_and_only_when_it_is_held(gateway: GatewayFi
     result = await gateway.read("process", "ledger")
     assert [held["concurrency_key"] for held in result["held_keys"]] == ["N14228"]
 
-    settled = await gateway.service.Act(
-        acts("settle_key", "ledger", concurrency_key="N14228"), CallContext()
-    )
+    settled = await gateway.service.act(acts("settle_key", "ledger", concurrency_key="N14228"))
     assert orjson.loads(settled.json)["held_keys"] == []
     with pytest.raises(NotFound, match="on hold for dead letters"):
-        await gateway.service.Act(
-            acts("settle_key", "ledger", concurrency_key="N14228"), CallContext()
-        )
+        await gateway.service.act(acts("settle_key", "ledger", concurrency_key="N14228"))
 
 
 async def test_a_partly_accepted_batch_over_the_gateways_limit_is_not_reported_as_repeated(

@@ -109,7 +109,7 @@ def admit(listener: str = "POST /o/{id}") -> d.ActRequest:
 async def test_who_has_the_key_of_a_listener_submits_in_its_name(gateway: GatewayFixture) -> None:
     await listen(gateway, auth="hmac")
     gateway.node.replies = [w.WorkerReply()]
-    await gateway.service.Act(admit(), None)
+    await gateway.service.act(admit())
     (asked,) = gateway.node.worker_requests
     assert (asked.door.version, asked.door.environment) == ("v1", ENVIRONMENT)
     assert asked.door.came == w.CameRequest(headers={"x-signature": "s"}, body=b'{"a": 1}')
@@ -143,7 +143,7 @@ async def test_who_has_no_key_hears_so_and_nothing_of_what_is_wrong_inside(
     await listen(gateway, auth="basic")
     gateway.node.replies = [w.WorkerReply(code=code, message="why")]
     with pytest.raises(error, match=told) as refused:
-        await gateway.service.Act(admit(), None)
+        await gateway.service.act(admit())
     assert type(refused.value) is error
 
 
@@ -153,7 +153,7 @@ async def test_a_listener_without_a_key_admits_nobody_by_one(
 ) -> None:
     await listen(gateway, auth=auth)
     with pytest.raises(NotFound):
-        await gateway.service.Act(admit(), None)
+        await gateway.service.act(admit())
 
 
 async def test_dedup_gives_the_key_of_the_process_and_the_caller_is_told(

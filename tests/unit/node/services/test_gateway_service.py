@@ -79,9 +79,6 @@ class Parts:
     ) -> contextlib.AbstractContextManager[None]:
         raise Overloaded("waiters_max")
 
-    def time_remaining(self) -> float:
-        return 30.0
-
 
 def make_service(parts: Parts, *, age_s: float | None = 0.0) -> GatewayService:
     anything: Any = parts
@@ -144,15 +141,15 @@ async def test_a_failure_after_acceptance_is_never_definite() -> None:
 async def test_a_read_tells_how_old_the_copy_is_and_a_fresh_one_is_not() -> None:
     service = make_service(Parts(), age_s=1.25)
     asked = d.ReadRequest(resource="execution", id="e1")
-    assert (await service.Read(asked, None)).age_ms == 1250
+    assert (await service.read(asked)).age_ms == 1250
     asked.fresh = True
-    assert (await service.Read(asked, None)).age_ms == 0
+    assert (await service.read(asked)).age_ms == 0
 
 
 async def test_without_any_leader_a_read_is_as_old_as_the_newest_entry() -> None:
     parts = Parts()
     parts.state.time_ms = wall_ms() - 60_000
-    reply = await make_service(parts, age_s=None).Read(d.ReadRequest(resource="execution"), None)
+    reply = await make_service(parts, age_s=None).read(d.ReadRequest(resource="execution"))
     assert reply.age_ms >= 60_000
 
 

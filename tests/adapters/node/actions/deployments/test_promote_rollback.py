@@ -227,7 +227,7 @@ async def test_a_node_applies_an_activation_before_it_responds(node: OneNode, ac
         request = d.ActRequest(
             credentials=gateway_fixture.ADMIN, action="apply", id="dev", files=files
         )
-        await gateway.service.Act(request, gateway_fixture.CallContext())
+        await gateway.service.act(request)
     else:
         fields = TO_PROD if action == "promote" else {"environment": "dev"}
         await gateway.act(action, "greet", **fields)

@@ -21,7 +21,7 @@ from molecule.node.documents.package_cache import PackageCache, StoredPackages
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w
 from tests.adapters.node.deployment_site import DEV, Site
-from tests.adapters.node.gateway_fixture import CallContext, GatewayFixture
+from tests.adapters.node.gateway_fixture import GatewayFixture
 from tests.adapters.node.one_node import ENVIRONMENT, SETTINGS_DIGEST, OneNode
 
 VALUE = "found-nowhere-else"
@@ -81,7 +81,7 @@ async def test_what_cannot_be_kept_is_refused_by_name_and_limit(gateway: Gateway
 async def test_nobody_sets_one_without_the_right(gateway: GatewayFixture) -> None:
     asked = d.ActRequest(action="credential_set", id=NAME, json=b'{"value": "v"}')
     with pytest.raises(Unauthenticated, match=r"credential\.set"):
-        await gateway.service.Act(asked, CallContext())
+        await gateway.service.act(asked)
 
 
 async def test_another_master_key_takes_over_for_all(gateway: GatewayFixture) -> None:

@@ -18,7 +18,7 @@ from molecule.model.errors import (
 from molecule.node.replication.proposer import GroupResult
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
-from tests.adapters.node.gateway_fixture import CallContext, GatewayFixture
+from tests.adapters.node.gateway_fixture import GatewayFixture
 from tests.adapters.node.one_node import one_node
 
 
@@ -135,4 +135,4 @@ async def test_places_that_are_none_are_named(gateway: GatewayFixture) -> None:
 async def test_rows_are_changed_with_a_token_only(gateway: GatewayFixture) -> None:
     request = d.ActRequest(action="table_delete", id="test/orders/1")
     with pytest.raises(Unauthenticated):
-        await gateway.service.Act(request, CallContext())
+        await gateway.service.act(request)

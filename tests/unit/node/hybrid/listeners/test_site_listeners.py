@@ -44,7 +44,7 @@ class Site:
         self.actors.append(await self.api.authenticate(request.credentials))
         return d.SubmitReply(results=[{"execution": "e"}])
 
-    async def Act(self, _request, _context):
+    async def act(self, _request):
         raise Unauthenticated("the signature is wrong")
 
     async def call(self, auth, caller=None):
