@@ -58,7 +58,8 @@ async def w18(site: BenchCluster, figures: Figures, scale: Scale) -> None:
         if not wait:
             figures.note(ACCEPTED, len(result.accepted_ms) / seconds / capacity * 100)
         if result.rejected_ms:
-            figures.note(REJECTION, quantile(result.rejected_ms, 0.99))
+            p50_ms = round(median(result.rejected_ms))
+            figures.note(REJECTION, quantile(result.rejected_ms, 0.99), p50_ms=p50_ms)
 
 
 async def _overload(
