@@ -71,6 +71,7 @@ class Sqlite:
         from sqlalchemy.ext.asyncio import create_async_engine
 
         from molecule.connectors.sql.dialects._sqlite_connection import SqliteFile
+        from molecule.connectors.sql.dialects._sqlite_cursors import reuse_cursors
 
         engine = create_async_engine(
             URL.create("sqlite+aiosqlite", database=self._path),
@@ -84,6 +85,7 @@ class Sqlite:
         # The driver starts transactions too late to keep writers apart, so start them here.
         event.listen(engine.sync_engine, "connect", _no_driver_transactions)
         event.listen(engine.sync_engine, "begin", _begin)
+        event.listen(engine.sync_engine, "connect", reuse_cursors)
         return engine
 
     def check_file(self) -> None:
