@@ -40,6 +40,7 @@ from molecule.worker.runtime.step_executor import StepExecutor
 from molecule.worker.services import node_requests
 from tests.adapters.node.gateway_fixture import ADMIN, GatewayFixture, query_dispatcher
 from tests.adapters.node.one_node import ENVIRONMENT, OneNode, one_node
+from tests.fakes.metric_values import figure
 from tests.fakes.node_side import HeldLease
 from tests.simulation.whole import processes
 
@@ -76,7 +77,7 @@ class Node:
             agent=self.agent,
             least_busy=lambda: self,
             limits=node.limits,
-            on_run=self.runs.append,
+            on_run=self._record_run,
         )
         self.service = GatewayFixture(node, speculator.run if speculates else None).service
         self.metrics = NodeMetrics(software="1", limits=node.limits)
@@ -89,6 +90,10 @@ class Node:
             throttled=dict,
         )
         node.replica.add_listener(self._start_assigned)
+
+    def _record_run(self, outcome: str) -> None:
+        self.runs.append(outcome)
+        self.metrics.volatile.speculated(outcome)
 
     async def deploy(self, text: str, settings: str = "") -> None:
         trigger = "" if "trigger:" in text else "trigger: {type: manual}\n"
@@ -233,6 +238,7 @@ async def test_both_paths_leave_the_same_execution(
     assert seen[1]["metrics"]
     assert not seen[1]["violations"]
     assert node.runs == [outcome]
+    assert figure(node.metrics.registry, "speculative_runs_total", outcome=outcome) == 1
     assert node.is_live == (outcome == "abandoned")
 
 
