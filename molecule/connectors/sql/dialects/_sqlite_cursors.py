@@ -6,7 +6,7 @@ busy event loop, those round trips take far longer than the statements.
 Invariant: a cursor is reused only after its statement has run to the end, so it holds no lock.
 """
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Generator
 from typing import Any, Self
 
 
@@ -19,6 +19,10 @@ class ReusedCursor:
         self._is_finished = False
         self.description: Any = None
         self.rowcount, self.lastrowid = -1, None
+
+    def __await__(self) -> Generator[Any, None, Self]:
+        # SQLAlchemy 2.0 awaits a new cursor, and 2.1 enters it.
+        return self.__aenter__().__await__()
 
     async def __aenter__(self) -> Self:
         self._cursor = self._spare.pop() if self._spare else await self._open_cursor()
