@@ -17,7 +17,13 @@ def batches_of(pending: int, keys: int) -> Iterator[dict[str, Any]]:
         mine = [key for key in range(keys) if key % BACKLOG_PROCESSES == number]
         turn = start // BATCH // used * BATCH
         items = [
-            {"input": {"key": f"key{mine[(turn + each) % len(mine)]}", "pad": _PAD}}
+            {
+                "input": {
+                    "key": f"key{mine[(turn + each) % len(mine)]}",
+                    "blocks": False,
+                    "pad": _PAD,
+                }
+            }
             for each in range(BATCH)
         ]
         yield {"process": backlog_name(number), "submissions": items}
