@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.dialects import _sqlite_short_waits
 from molecule.connectors.sql.dialects._sqlite_connection import BEGIN_WRITING, SqliteFile
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StaleToken, StepError
@@ -109,6 +110,23 @@ async def test_many_at_once_in_one_process_write_each_row_once(client: Sql, path
     ]
     await asyncio.gather(*calls)
     assert len(rows(path)) == 5
+
+
+@pytest.mark.parametrize(("blocking_s", "is_interleaved"), [(60, False), (0, True)])
+async def test_the_write_lock_is_held_across_loop_iterations_only_after_the_blocking_limit(
+    path: Path, monkeypatch: pytest.MonkeyPatch, blocking_s: float, is_interleaved: bool
+) -> None:
+    monkeypatch.setattr(_sqlite_short_waits, "_BLOCKING_S_MAX", blocking_s)
+    client = a_client("sql", f'{{url: "sqlite:///{path}"}}')
+    await client.open()
+    iterations: list[str] = []
+    async with client.write_transaction(a_call()) as connection:
+        asyncio.get_running_loop().call_soon(iterations.append, "another callback")
+        await connection.exec_driver_sql("INSERT INTO late (flight) VALUES ('UA1')")
+        assert (await connection.exec_driver_sql("SELECT count(*) FROM late")).scalar() == 1
+        assert bool(iterations) == is_interleaved
+    await client.close()
+    assert rows(path) == [("UA1", None, None)]
 
 
 async def test_a_locked_database_is_definite_and_nothing_was_written(

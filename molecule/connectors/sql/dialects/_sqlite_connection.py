@@ -44,6 +44,13 @@ class SqliteFile(sqlite3.Connection):
         self._busy_s = float(options.get("timeout", 0))
         self.pause: Callable[[float], None] = time.sleep
         self._should_abort: Callable[[], int | None] = bool
+        self.began_writing = False
+        """Whether the latest transaction was started with `BEGIN_WRITING`."""
+
+    @property
+    def is_writing(self) -> bool:
+        """Whether this connection holds the database's write lock."""
+        return self.in_transaction and self.began_writing
 
     def cursor(self, factory: Any = None) -> Any:
         """Return a cursor that polls for the write lock on `BEGIN IMMEDIATE`."""
@@ -81,6 +88,8 @@ class _Cursor(sqlite3.Cursor):
     # Positional only.
     def execute(self, statement: str, *values: Any) -> sqlite3.Cursor:  # type: ignore[override]
         begin = super().execute
+        if statement.startswith("BEGIN"):
+            self.connection.began_writing = statement == BEGIN_WRITING
         if statement != BEGIN_WRITING:
             return begin(statement, *values)
         return self.connection.begin_writing(lambda: begin(statement))

@@ -72,6 +72,7 @@ class Sqlite:
 
         from molecule.connectors.sql.dialects._sqlite_connection import SqliteFile
         from molecule.connectors.sql.dialects._sqlite_cursors import reuse_cursors
+        from molecule.connectors.sql.dialects._sqlite_short_waits import block_during_writes
 
         engine = create_async_engine(
             URL.create("sqlite+aiosqlite", database=self._path),
@@ -86,6 +87,7 @@ class Sqlite:
         event.listen(engine.sync_engine, "connect", _no_driver_transactions)
         event.listen(engine.sync_engine, "begin", _begin)
         event.listen(engine.sync_engine, "connect", reuse_cursors)
+        event.listen(engine.sync_engine, "connect", block_during_writes)
         return engine
 
     def check_file(self) -> None:
