@@ -1,7 +1,8 @@
 """Forward commands from any node to the leader.
 
 A caller proposes a group of commands and receives its outcome, whichever node leads. Groups
-proposed concurrently share one request.
+proposed concurrently share one request, but submissions never share one with other commands, which
+the leader commits sooner.
 
 Invariant: a group is retried only if that is harmless, because each of its commands carries its own
 ID or is a compare-and-set.
@@ -10,12 +11,12 @@ ID or is a compare-and-set.
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from molecule.config import Limits
 from molecule.model.errors import MoleculeError, NoLeader, OutcomeUnknown, Overloaded
 from molecule.node.replication import upgrade_guard
-from molecule.node.replication.proposer import GroupResult, Proposer, check_size
+from molecule.node.replication.proposer import GroupResult, Proposer, check_size, is_new_work
 from molecule.wire.v1 import commands_pb2 as c
 
 Commands = Sequence[c.Command]
@@ -41,6 +42,12 @@ class _QueuedGroup:
     result: asyncio.Future[GroupResult]
 
 
+@dataclass(slots=True)
+class _Lane:
+    queue: deque[_QueuedGroup] = field(default_factory=deque)
+    wake: asyncio.Event = field(default_factory=asyncio.Event)
+
+
 class Forwarder:
     """Sends commands to the leader for the API, the agent and the leader loop. Requires `run`."""
 
@@ -58,8 +65,7 @@ class Forwarder:
         self._proposer = proposer
         self._send = send
         self._limits = limits
-        self._queue: deque[_QueuedGroup] = deque()
-        self._wake = asyncio.Event()
+        self._submissions, self._others = _Lane(), _Lane()
         self._leader_known = asyncio.Event()
         self._in_flight: dict[asyncio.Timeout, str] = {}
 
@@ -94,7 +100,8 @@ class Forwarder:
         # Check the size here too, because one oversized group would make the leader reject the
         # whole batch.
         size = check_size(commands, self._limits)
-        if len(self._queue) >= self._limits.proposals_queued_max:
+        lane = self._submissions if is_new_work(commands) else self._others
+        if len(lane.queue) >= self._limits.proposals_queued_max:
             raise Overloaded(
                 "too many commands are waiting to be sent to the leader (limit: "
                 "proposals_queued_max)"
@@ -103,8 +110,8 @@ class Forwarder:
         queued = _QueuedGroup(
             commands, size, newest_kind, asyncio.get_running_loop().create_future()
         )
-        self._queue.append(queued)
-        self._wake.set()
+        lane.queue.append(queued)
+        lane.wake.set()
         return await queued.result
 
     async def propose_with_retry(
@@ -153,25 +160,26 @@ class Forwarder:
             # Use enough concurrent requests to hide the round trip, but few enough that groups are
             # batched.
             for _ in range(self._limits.forward_requests_max):
-                group.create_task(self._send_loop())
+                group.create_task(self._send_loop(self._submissions))
+                group.create_task(self._send_loop(self._others))
 
-    async def _send_loop(self) -> None:
+    async def _send_loop(self, lane: _Lane) -> None:
         while True:
-            while not self._queue:
-                self._wake.clear()
-                await self._wake.wait()
-            await self._send_batch(self._next_batch())
+            while not lane.queue:
+                lane.wake.clear()
+                await lane.wake.wait()
+            await self._send_batch(self._next_batch(lane.queue))
 
-    def _next_batch(self) -> list[_QueuedGroup]:
+    def _next_batch(self, queue: deque[_QueuedGroup]) -> list[_QueuedGroup]:
         batch: list[_QueuedGroup] = []
         count = size = 0
-        while self._queue:
-            count += len(self._queue[0].commands)
-            size += self._queue[0].size_bytes
+        while queue:
+            count += len(queue[0].commands)
+            size += queue[0].size_bytes
             over = count > self._limits.entry_commands_max or size > self._limits.entry_bytes_max
-            if batch and (over or self._queue[0].newest_kind):
+            if batch and (over or queue[0].newest_kind):
                 break
-            batch.append(self._queue.popleft())
+            batch.append(queue.popleft())
             if batch[-1].newest_kind:
                 break  # An older leader would reject the whole batch.
         return batch

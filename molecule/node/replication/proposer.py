@@ -2,6 +2,9 @@
 
 While one entry is being committed, arriving groups are collected for the next one. A group is never
 split, so its commands commit together.
+
+New submissions have their own queue. Under overload it grows long, and the commands that finish
+accepted work must not wait in it. Groups keep their order only within a queue.
 """
 
 import asyncio
@@ -17,7 +20,13 @@ from molecule.wire.v1 import commands_pb2 as c
 
 _ENTRY_OVERHEAD_BYTES: Final = 24
 """The size of an entry apart from its commands: the timestamp and the Raft header."""
-
+_SUBMISSION_KINDS: Final = frozenset({"submit_execution", "submit_completed"})
+_SUBMISSION_SHARE: Final = 10
+"""While submissions are throttled, they get one part in this many of each entry."""
+_THROTTLED_WAIT_S_MAX: Final = 5.0
+"""Submissions that have waited this long are not throttled, so that their callers get an answer."""
+_RECENT_ENTRIES: Final = 16
+"""Executions count as running for this many entries after a command that is not a submission."""
 
 Admit = Callable[[Sequence[c.Command]], None]
 
@@ -44,11 +53,17 @@ class GroupResult:
 class _QueuedGroup:
     commands: Sequence[c.Command]
     size_bytes: int
+    queued_at_s: float
     result: asyncio.Future[GroupResult]
 
 
 def _needs_time(command: c.Command) -> bool:
     return command.WhichOneof("kind") != "claim_leadership"
+
+
+def is_new_work(commands: Sequence[c.Command]) -> bool:
+    """Return whether a group consists of submissions."""
+    return all(command.WhichOneof("kind") in _SUBMISSION_KINDS for command in commands)
 
 
 def check_size(commands: Sequence[c.Command], limits: Limits) -> int:
@@ -84,8 +99,10 @@ class Proposer:
         self._has_time = has_time
         self._limits = limits
         self._admit = admit
-        self._queue: deque[_QueuedGroup] = deque()
+        self._submissions: deque[_QueuedGroup] = deque()
+        self._others: deque[_QueuedGroup] = deque()
         self._queued = 0
+        self._entries_without_others = _RECENT_ENTRIES
         self._wake = asyncio.Event()
 
     async def propose(self, commands: Sequence[c.Command]) -> GroupResult:
@@ -130,8 +147,9 @@ class Proposer:
         if not self._has_time() and any(_needs_time(command) for command in commands):
             # Entries proposed before cluster time starts would be dated 1970.
             raise NoLeader("the cluster's first leader has not claimed leadership yet")
-        queued = _QueuedGroup(commands, size, asyncio.get_running_loop().create_future())
-        self._queue.append(queued)
+        loop = asyncio.get_running_loop()
+        queued = _QueuedGroup(commands, size, loop.time(), loop.create_future())
+        (self._submissions if is_new_work(commands) else self._others).append(queued)
         self._queued += len(commands)
         self._wake.set()
         return queued.result
@@ -139,7 +157,7 @@ class Proposer:
     async def run(self) -> None:
         """Commit one entry at a time until cancelled, batching groups that arrive meanwhile."""
         while True:
-            while not self._queue:
+            while not self._submissions and not self._others:
                 self._wake.clear()
                 await self._wake.wait()
             await self._send(self._next_batch())
@@ -150,15 +168,36 @@ class Proposer:
         batch_max = min(limits.entry_commands_gathered_max, limits.entry_commands_max)
         batch: list[_QueuedGroup] = []
         count = size = 0
-        while self._queue:
-            head = self._queue[0]
-            count += len(head.commands)
-            size += head.size_bytes
-            if batch and (count > batch_max or size > limits.entry_bytes_max):
-                break
-            batch.append(self._queue.popleft())
-            self._queued -= len(head.commands)
+        self._entries_without_others = 0 if self._others else self._entries_without_others + 1
+        for queue, count_max in self._turns(batch_max):
+            while queue:
+                head = queue[0]
+                new_count, new_size = count + len(head.commands), size + head.size_bytes
+                if batch and (new_count > count_max or new_size > limits.entry_bytes_max):
+                    break
+                batch.append(queue.popleft())
+                count, size = new_count, new_size
+        self._queued -= count
         return batch
+
+    def _turns(self, batch_max: int) -> list[tuple[deque[_QueuedGroup], int]]:
+        """Return the queues to take from, each with the entry size at which its turn ends."""
+        submissions, others = self._submissions, self._others
+        turns = [(others, batch_max)]
+        if not submissions:
+            return turns
+        oldest_s = submissions[0].queued_at_s
+        # The oldest group always gets in, so that neither queue can starve the other.
+        if not others or oldest_s < others[0].queued_at_s:
+            turns.insert(0, (submissions, batch_max // _SUBMISSION_SHARE))
+        # Running an execution takes several entries in a row. If a standing queue of submissions
+        # filled each of them, the cluster would spend its time accepting work and finish little.
+        is_throttled = (
+            len(submissions) > batch_max
+            and self._entries_without_others < _RECENT_ENTRIES
+            and asyncio.get_running_loop().time() - oldest_s < _THROTTLED_WAIT_S_MAX
+        )
+        return turns if is_throttled else [*turns, (submissions, batch_max)]
 
     async def _send(self, batch: list[_QueuedGroup]) -> None:
         clock = self._clock

@@ -192,3 +192,10 @@ async def test_leaders_that_change_faster_than_a_try_ends_give_it_up_once() -> N
             await asyncio.sleep(0)
         running.cancel()
     assert isinstance(call.exception(), OutcomeUnknown)
+
+
+async def test_submissions_do_not_share_a_request_with_other_commands() -> None:
+    cluster = Cluster("n2")
+    submission = c.Command(version=1, submit_execution=c.SubmitExecution(execution="s"))
+    await with_running(cluster, [submission], [a_command()], [submission], [submission])
+    assert sorted(cluster.remote) == [1, 3]

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import itertools
 
 import pytest
 
@@ -188,3 +189,51 @@ async def test_nothing_but_a_claim_is_said_before_the_time_of_the_cluster_has_be
         "claim_leadership",
         "cancel_execution",
     ]
+
+
+def a_submission(name: str = "s") -> c.Command:
+    return c.Command(version=1, submit_execution=c.SubmitExecution(execution=name))
+
+
+async def entries_of(*groups: list[c.Command]) -> list[str]:
+    """Queue all groups at once, and return each entry as one letter per command."""
+    log = Log()
+    proposer = a_proposer(log, Limits(entry_commands_gathered_max=20))
+    async with asyncio.TaskGroup() as group:
+        calls = []
+        for commands in groups:
+            calls.append(group.create_task(proposer.propose(commands)))
+            await asyncio.sleep(0)
+        running = group.create_task(proposer.run())
+        await asyncio.wait(calls)
+        running.cancel()
+    return [
+        "".join(x.submit_execution.execution or x.cancel_execution.execution for x in e.commands)
+        for e in log.entries
+    ]
+
+
+async def test_other_commands_overtake_submissions_and_keep_their_own_order() -> None:
+    submissions = [[a_submission(letter)] for letter in "abcdef"]
+    assert await entries_of(*submissions, [a_command("X")], [a_command("Y")]) == ["abXYcdef"]
+
+
+async def test_a_standing_queue_of_submissions_is_throttled_only_while_executions_run() -> None:
+    submissions = [[a_submission()]] * 80
+    assert await entries_of(*submissions) == ["s" * 20] * 4
+    entries = await entries_of(*submissions, [a_command("X")])
+    assert entries == ["ssX", *["ss"] * 15, "s" * 20, "s" * 20, "s" * 8]
+
+
+async def test_throttling_ends_when_submissions_have_waited_long(monkeypatch) -> None:
+    monkeypatch.setattr("molecule.node.replication.proposer._THROTTLED_WAIT_S_MAX", 0)
+    entries = await entries_of(*[[a_submission()]] * 39, [a_command("X")])
+    assert entries == ["ssX" + "s" * 17, "s" * 20]
+
+
+async def test_groups_that_fill_an_entry_do_not_starve_the_other_queue(monkeypatch) -> None:
+    loop = asyncio.get_running_loop()
+    monkeypatch.setattr(loop, "time", itertools.count(int(loop.time()), 0.001).__next__)
+    submissions, others = [a_submission()] * 20, [a_command("X")] * 20
+    entries = await entries_of(submissions, others, submissions, others)
+    assert [entry[0] for entry in entries] == ["s", "X", "s", "X"]

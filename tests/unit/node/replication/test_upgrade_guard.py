@@ -58,7 +58,8 @@ async def test_an_older_leader_refuses_a_newer_command_and_nothing_that_was_said
     nodes = Cluster("n2")
     nodes.fails = [InvalidInput("n1 sent a command of a kind that this version does not know")]
     async with asyncio.TaskGroup() as group:
-        asked = [group.create_task(_said(nodes, command)) for command in (FINALIZE, SUBMIT, SUBMIT)]
+        cancel = c.Command(version=1, cancel_execution=c.CancelExecution(execution="e"))
+        asked = [group.create_task(_said(nodes, command)) for command in (FINALIZE, cancel, cancel)]
         running = group.create_task(nodes.forwarder.run())
         refused, *others = [await one for one in asked]
         running.cancel()
