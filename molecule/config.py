@@ -261,7 +261,7 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
     purge_command_executions_max: int = 500
     purge_pages_max: int = 512
     storage_full_pause_ms: int = 500
-    snapshot_chunk_bytes_max: int = 256 * 1024
+    snapshot_chunk_bytes_max: int = 2 * 1024 * 1024
     link_queue_bytes_max: int = 32 * 1024 * 1024
     link_batch_bytes_max: int = 1024 * 1024
     rpc_message_bytes_max: int = 24 * 1024 * 1024

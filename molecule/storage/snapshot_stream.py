@@ -262,6 +262,8 @@ class SnapshotSink:
         schema.create_tables(self._connection)
         self._connection.execute("PRAGMA journal_mode=OFF")
         self._connection.execute("PRAGMA synchronous=OFF")
+        # Rows arrive in the order of their table, which is a random order for its indexes.
+        self._connection.execute("PRAGMA cache_size=-32768")
         self._connection.execute("BEGIN")
 
     @property

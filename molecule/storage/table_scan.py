@@ -12,8 +12,8 @@ from typing import Any, Final
 from molecule.model.errors import DamagedData
 
 _ROWS_FIRST: Final = 200
-_ROWS_MAX: Final = 2_000
-_BATCH_BYTES: Final = 1024 * 1024
+_ROWS_MAX: Final = 8_000
+_BATCH_BYTES: Final = 1536 * 1024
 _DECODERS: Final[dict[str, Callable[[bytes], Any]]] = {
     "i": int,
     "t": bytes.decode,
