@@ -78,6 +78,8 @@ class RaftDriver(MembershipApi):
             state_machine, self._waiters.deliver_result, slice_seconds=apply_slice_seconds
         )
         self._is_started = self._is_running = False
+        self._has_replica = False
+        """False until the journal is recovered. A shutdown may ask for the leader before that."""
         self.preferred_successor: Callable[[], str | None] = lambda: None
         """Returns the target of a leadership transfer that names none, or None for any voter."""
         self._tick_is_due = self._slice_is_due = False
@@ -121,7 +123,7 @@ class RaftDriver(MembershipApi):
             journal.head.index,
             journal.archive_buffer,
         )
-        self._is_started = self._is_running = True
+        self._is_started = self._is_running = self._has_replica = True
         # This task runs until stop(), because snapshot transfers outlast any single call.
         self._sender = self._loop.create_task(
             self._transfers.send_all(journal.log.configuration_at, self._snapshot_ended),
@@ -162,16 +164,16 @@ class RaftDriver(MembershipApi):
     @property
     def is_leader(self) -> bool:
         """Whether this node won the latest election that it knows of."""
-        return self._replica.is_leader
+        return self._has_replica and self._replica.is_leader
 
     @property
     def leader_id(self) -> str | None:
         """The leader of the current term, or None if it is not known."""
-        return self._replica.leader_id
+        return self._replica.leader_id if self._has_replica else None
 
     def has_live_leader(self) -> bool:
         """Return whether the leader was heard from recently. `leader_id` may name a dead node."""
-        return self._replica.has_live_leader(self._loop.time())
+        return self._has_replica and self._replica.has_live_leader(self._loop.time())
 
     @property
     def commit_index(self) -> int:

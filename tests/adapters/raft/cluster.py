@@ -93,6 +93,10 @@ class Member:
             bounds=self.network.bounds,
         )
         self.folder = folder
+        # A shutdown that is requested during startup asks these questions.
+        assert not self.driver.is_leader
+        assert not self.driver.has_live_leader()
+        assert self.driver.leader_id is None
         await self.driver.start()
 
     async def stop(self) -> None:
