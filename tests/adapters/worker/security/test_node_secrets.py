@@ -27,7 +27,11 @@ class Host:
         except PermissionError as error:
             print(error)
 
+async def connect(*_, **__):
+    return open(os.devnull)
+
 worker.WorkerHost = Host
+worker.frames.connect = connect
 config = worker.NodeConfig.model_validate_json(os.environ["CONFIG"])
 asyncio.run(worker._run(config, "w1", worker.Redactor(), None))
 """
