@@ -247,6 +247,7 @@ class Runtime:
             test=with_probe_switch(config.network, worker_tester(self._ask_worker)),
             disk=self._retention.disk_monitor.heartbeat_report,
             wall=launch.wall,
+            catch_up=self._catch_up,
             on_worker_death=self.metrics.worker_died,
             on_fatal=self._on_fatal,
             on_removed=self._on_refused,

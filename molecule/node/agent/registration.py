@@ -4,13 +4,22 @@ Invariant: a delayed registration from a dead process never replaces a later inc
 registration names the incarnation that it follows, which only a running process can learn.
 """
 
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable
 from importlib.metadata import entry_points
 from importlib.util import find_spec
+from typing import Final
 
 from molecule.cluster.state.command_outcome import Outcome, Rejected
+from molecule.model.errors import MoleculeError
 from molecule.model.settings import node_software, optional_extras
 from molecule.node.replication.forwarder import Forwarder
 from molecule.wire.v1 import commands_pb2 as c
+
+_CATCH_UP_S_MAX: Final = 30.0
+"""A replica that cannot catch up, such as on a full disk, must not keep its node from working."""
+_CATCH_UP_RETRY_S: Final = 0.05
 
 
 def installed_software() -> list[str]:
@@ -35,3 +44,17 @@ async def register(
         if not isinstance(outcome, Rejected) or outcome.reason != "stale_incarnation":
             return outcome
         follows = int(outcome.facts["current"])
+
+
+async def wait_for_replica(catch_up: Callable[[], Awaitable[None]]) -> None:
+    """Wait for a limited time until the local replica has caught up with the leader.
+
+    A replica that is far behind receives a snapshot, and the node then restarts. If it had accepted
+    work by then, the restart would leave `once` steps in doubt.
+    """
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(_CATCH_UP_S_MAX):
+            while True:
+                with contextlib.suppress(MoleculeError):
+                    return await catch_up()
+                await asyncio.sleep(_CATCH_UP_RETRY_S)

@@ -19,7 +19,7 @@ from molecule.node.agent.assignments import AgentOutbox
 from molecule.node.agent.death_causes import describe_death
 from molecule.node.agent.decisions import AgentCore
 from molecule.node.agent.lost_links import LostLinks
-from molecule.node.agent.registration import register
+from molecule.node.agent.registration import register, wait_for_replica
 from molecule.node.agent.supervisor_channel import SupervisorChannel, WorkerDied
 from molecule.node.clocks import aligned_timers, idle_backoff
 from molecule.node.clocks.cluster_clock import ClusterClock, boottime_us, wall_ms
@@ -97,7 +97,9 @@ class Agent:
         test: LocalConnectionTest = connection_tests.no_worker_tester,
         disk: Callable[[], p.Heartbeat.Disk | None] = lambda: None,
         wall: Callable[[], int] = wall_ms,
+        catch_up: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
+        self._catch_up = catch_up
         self._clock: ClusterClock | None = None
         self.readings: Callable[[], Iterable[p.Heartbeat.Reading]] = tuple
         """Returns the metric values to attach to the next heartbeat, from which the leader
@@ -194,8 +196,13 @@ class Agent:
 
         `is_free` means that the log already shows the node as draining with nothing assigned.
         """
-        if is_free and self.core.is_empty:
-            return
+        if is_free:
+            # If the whole cluster is stopping, no leader may be left to request this.
+            out = AgentOutbox()
+            self.core.triggers.stop_all(out)
+            self.perform(out)
+            if self.core.is_empty:
+                return
         self._update_drained()
         await self._is_empty.wait()
 
@@ -312,6 +319,8 @@ class Agent:
             await session.send(p.FromAgent(tested=p.Tested(number=request.number, told=result)))
 
     async def _keep_registered(self) -> None:
+        if self._catch_up is not None:
+            await wait_for_replica(self._catch_up)
         while True:
             await self._register_now.wait()
             self._register_now.clear()

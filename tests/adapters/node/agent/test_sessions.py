@@ -115,3 +115,12 @@ async def test_what_a_leader_says_was_set_of_its_time_is_known_to_the_next_one(
     clock.claim(state_ms=1_000)
 
     assert clock.now_ms() == 60_000
+
+
+async def test_a_free_node_stops_its_triggers_without_waiting_for_a_leader(agent: Agent) -> None:
+    run = p.ToAgent(run_trigger={"process": "orders", "token": 1})
+    agent.core.handle_leader_message(run, now_us=0)
+    assert not agent.core.is_empty
+    async with asyncio.timeout(60):
+        await agent.wait_until_drained(is_free=True)
+    assert agent.core.is_empty
