@@ -304,7 +304,9 @@ class KeepAlive(_message.Message):
     round: _builtins.int
     """Increases with every heartbeat round of one leader."""
     commit_index: _builtins.int
-    """Never exceeds what this follower has acknowledged, unless `snapshot_path` is set."""
+    """Never exceeds what was sent to this follower, unless `snapshot_path` is set. The follower caps
+    it at the last entry that it knows to match.
+    """
     leader_commit_index: _builtins.int
     """The leader's full commit index. It shows whether the follower has caught up, and is never used
     to apply entries.
