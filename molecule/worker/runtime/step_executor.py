@@ -145,7 +145,7 @@ def _was_only_preempted(*, since: resource.struct_rusage) -> bool:
     """
     now = resource.getrusage(resource.RUSAGE_THREAD)
     cpu_s = now.ru_utime + now.ru_stime - since.ru_utime - since.ru_stime
-    return cpu_s < min(_SLICE_S, _SLOW_S) and now.ru_nvcsw == since.ru_nvcsw
+    return cpu_s < _SLICE_S and now.ru_nvcsw == since.ru_nvcsw
 
 
 def _is_large(value: Any) -> bool:

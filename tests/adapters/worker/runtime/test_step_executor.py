@@ -84,6 +84,7 @@ async def test_a_step_that_turns_out_to_be_slow_takes_the_loop_with_one_document
     count: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(tried, "_SLOW_S", 0)
+    monkeypatch.setattr(tried, "_was_only_preempted", lambda **_: False)
     processing = StepExecutor()
     try:
         assert await places(processing, a_run(Where, "document", count)) == [True] + [False] * (
