@@ -142,6 +142,7 @@ class Runtime:
             leadership=self._driver,
             limits=limits,
             flush_audit_log=self._gateway_service.flush_audit_log,
+            flush_state=self._replica.until_flushed,
         )
         self._build_monitors()
 

@@ -21,6 +21,7 @@ _DRAIN_REQUEST_S_MAX = 4.0
 """The longest time to retry the drain command. It is short because the supervisor allows little
 time for a shutdown beyond the drain itself.
 """
+_FLUSH_S_MAX = 1.0
 _FINAL_ACK_S = 1.0
 """Extra time for executions to acknowledge an immediate stop."""
 
@@ -66,8 +67,9 @@ class GracefulShutdown:
         leadership: Leadership,
         limits: Limits,
         flush_audit_log: Callable[[], Awaitable[None]] | None = None,
+        flush_state: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
-        self._flush_audit_log = flush_audit_log
+        self._flush_audit_log, self._flush_state = flush_audit_log, flush_state
         self._node = node
         self._life = life
         self._forwarder = forwarder
@@ -98,6 +100,11 @@ class GracefulShutdown:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(self._limits.hand_over_ms_max / 1000):
                     await self.not_leading.wait()
+        if self._flush_state is not None:
+            # Recovery mode reads only the state store, not the journal.
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(_FLUSH_S_MAX):
+                    await self._flush_state()
 
     async def _flush(self) -> None:
         if self._flush_audit_log is not None:

@@ -90,6 +90,8 @@ class Replica:
         self._applied = asyncio.Event()
         self._unflushed = 0
         self._flush_now = asyncio.Event()
+        self._flushed_index = machine.state.index
+        self._flushed = asyncio.Event()
 
     @property
     def state(self) -> ClusterState:
@@ -223,16 +225,24 @@ class Replica:
             slice_rows += slice_rows // 8
             await asyncio.sleep(0)
 
+    async def until_flushed(self) -> None:
+        """Have `flush_loop` write the entries applied so far now, and wait until it has."""
+        index = self.state.index
+        while self._flushed_index < index:
+            self._flushed.clear()
+            self._flush_now.set()
+            await self._flushed.wait()
+
     async def flush_loop(self) -> AsyncIterator[Mark]:
         """Flush changes periodically, and yield each durable snapshot's log index and term."""
         interval_s = self._limits.flush_interval_ms / 1000
-        flushed = self.state.index
+        self._flushed_index = self.state.index
         while True:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(interval_s):
                     await self._flush_now.wait()
             self._flush_now.clear()
-            if self.state.index == flushed:
+            if self.state.index == self._flushed_index:
                 # The node is idle, so sleep until an entry is applied instead of polling.
                 self._applied.clear()
                 await self._applied.wait()
@@ -243,6 +253,7 @@ class Replica:
             self._store.stage(storage_rows.snapshot_batch(self._machine.take_dirty()))
             mark = await self._flush_with_retry()
             if mark is not None:
-                flushed = mark.index
-                self.on_snapshot(flushed, time.monotonic() - started_s)
+                self._flushed_index = mark.index
+                self._flushed.set()
+                self.on_snapshot(mark.index, time.monotonic() - started_s)
                 yield mark

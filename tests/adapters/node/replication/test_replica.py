@@ -93,3 +93,17 @@ async def test_flush_saves_what_was_applied_with_the_index_it_is_true_for(node: 
     assert b"e1" in rows
     assert b"e2" in rows
     await marks.aclose()  # type: ignore[attr-defined]  # an async generator
+
+
+async def test_a_caller_can_wait_until_everything_applied_is_flushed(node: OneNode) -> None:
+    async def flush_forever() -> None:
+        async for _ in node.replica.flush_loop():
+            pass
+
+    async with asyncio.TaskGroup() as group, asyncio.timeout(60):
+        flushing = group.create_task(flush_forever())
+        await asyncio.sleep(0)
+        await node.submit("e1")
+        await node.replica.until_flushed()
+        assert node.store.mark.index == node.state.index
+        flushing.cancel()
