@@ -32,9 +32,14 @@ async def test_a_frozen_leader_is_replaced_and_follows_after_waking(cluster: Clu
     name = cluster.name("frozen-leader")
     answer = await cluster.submit("nothing", name, at=follower, wait="60s")
     assert answer.json()["state"] == "COMPLETED", answer.text
-    after = await cluster.status(at=follower)
+
+    async def claimed():
+        # A pure process can complete before the new leader's claim is committed.
+        status = await cluster.status(at=follower)
+        return status if status["epoch"] > before else None
+
+    after = await poll_until(claimed, what="a new epoch", within_s=MOVED_WITHIN_S)
     assert after["leader"] != leader
-    assert after["epoch"] > before
     cluster.thaw(leader)
     await cluster.start(leader)
 
