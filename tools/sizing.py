@@ -47,18 +47,17 @@ class BenchmarkResult:
         return match
 
 
-FAST: Final = BenchmarkResult("performance")
-SLOW: Final = BenchmarkResult("performance-slower-machine")
+CLUSTER: Final = BenchmarkResult("performance")
 DOCUMENTS: Final = BenchmarkResult("performance-documents")
 DISK: Final = BenchmarkResult("performance-room")
 
 
 def measurements() -> str:
     """Return the table of measured costs."""
-    cpu_ms = sum(FAST.details("W1", "no-op, 128")["cpu_us_each"].values()) / 1_000
+    cpu_ms = sum(CLUSTER.details("W1", "no-op, 128")["cpu_us_each"].values()) / 1_000
     mapped = DOCUMENTS.median("W6", "a map of ten")
-    restart_s = FAST.median("W4", "a voter killed")
-    failover_s = FAST.median("W3", "another node killed") / 1_000
+    restart_s = CLUSTER.median("W4", "a voter killed")
+    failover_s = CLUSTER.median("W3", "another node killed") / 1_000
     rows = (
         ("Cluster throughput, one request per execution", _throughput("no-op, 128"), "W1"),
         (
@@ -123,13 +122,13 @@ def retention_limit_gb() -> float:
 
 
 def _idle_node_mb() -> float:
-    return FAST.median("W5", "three idle nodes with") / 3
+    return CLUSTER.median("W5", "three idle nodes with") / 3
 
 
 def _backlog_mb() -> float:
     """Return the memory that 100,000 pending executions of 1 kB add to a voter's node process."""
-    idle_mb = float(FAST.details("W5", "three idle nodes with a worker")["by_role"]["node"]) / 3
-    return FAST.median("W4", "node process of a voter") - idle_mb
+    idle_mb = float(CLUSTER.details("W5", "three idle nodes with a worker")["by_role"]["node"]) / 3
+    return CLUSTER.median("W4", "node process of a voter") - idle_mb
 
 
 def _execution_kb() -> float:
@@ -137,4 +136,4 @@ def _execution_kb() -> float:
 
 
 def _throughput(prefix: str) -> str:
-    return f"{SLOW.median('W1', prefix):,.0f} to {FAST.median('W1', prefix):,.0f} per second"
+    return f"{CLUSTER.median('W1', prefix):,.0f} per second"
