@@ -194,7 +194,8 @@ async def submit(
     """
     answers: dict[str, SubmissionOutcome] = {}
     was_unknown = False
-    is_admitted = admission.admit(retry_timing.now_s())
+    started_s = retry_timing.now_s()
+    is_admitted = admission.admit(started_s)
 
     async def attempt(left_s: float) -> bool:
         """Send the submissions that have no final outcome yet. Return True if all now have one."""
@@ -237,7 +238,7 @@ async def submit(
         )
     except MoleculeError as error:
         if overload.is_shed(error):
-            admission.is_confirmed = True
+            admission.record_shed(retry_timing.now_s())
         is_transient = should_retry(type(error), repeat_unknown=True)
         if error.definite and was_unknown:
             error, is_transient = _as_outcome_unknown(error), len(submissions) > 1
@@ -247,10 +248,10 @@ async def submit(
             answers.setdefault(item.idempotency_key, _failed_outcome(item, error))
     else:
         if not is_admitted:
-            admission.is_confirmed = False
+            admission.record_accepted(sent_s=started_s)
     finally:
         if is_admitted:
-            admission.release()
+            admission.release(retry_timing.now_s())
     outcomes = [answers[item.idempotency_key] for item in submissions]
     return [
         answer

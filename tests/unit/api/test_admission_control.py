@@ -16,7 +16,7 @@ def test_burst_is_admitted_but_a_standing_queue_is_not() -> None:
     assert all(admission.admit(now_s) for now_s in (0.0, 0.0, 0.0, 0.25))
     assert not admission.admit(0.5)
     for _ in range(3):
-        admission.release()
+        admission.release(0.5)
     assert admission.admit(0.6)
     assert not admission.admit(0.6)
 
@@ -30,7 +30,7 @@ def test_gateway_sheds_alone_once_the_node_did_and_keeps_probing() -> None:
     admission = AdmissionControl(1)
     assert all(admission.admit(now_s) for now_s in (0.0, 0.0, 0.3))
     assert not admission.is_shedding(0.6)
-    admission.is_confirmed = True
+    admission.record_shed(0.6)
     decisions = [admission.is_shedding(now_s) for now_s in (0.6, 0.7, 0.9, 1.0)]
     assert decisions == [False, True, False, True]
 
@@ -39,7 +39,33 @@ def test_another_burst_is_admitted_after_a_calm_period() -> None:
     admission = AdmissionControl(1)
     assert all(admission.admit(now_s) for now_s in (0.0, 0.0, 0.3))
     assert not admission.admit(0.6)
+    for _ in range(3):
+        admission.release(0.7)
     assert all(admission.admit(now_s) for now_s in (5.0, 5.0, 5.3))
+
+
+def test_a_pause_in_arrivals_does_not_end_a_standing_queue() -> None:
+    admission = AdmissionControl(1)
+    assert admission.admit(0.0)
+    assert not admission.admit(5.0)
+
+
+def test_a_batch_of_answers_does_not_end_a_confirmed_overload() -> None:
+    admission = AdmissionControl(1)
+    assert admission.admit(0.0)
+    admission.record_shed(1.0)
+    admission.release(1.0)
+    assert [admission.admit(2.0), admission.admit(2.0)] == [True, False]
+
+
+@pytest.mark.parametrize(("sent_s", "is_shedding"), [(0.9, True), (1.1, False)])
+def test_only_a_request_accepted_after_the_last_rejection_ends_shedding(sent_s, is_shedding):
+    admission = AdmissionControl(1)
+    assert admission.admit(0.0)
+    admission.record_shed(1.0)
+    assert not admission.is_shedding(2.0)  # A probe.
+    admission.record_accepted(sent_s=sent_s)
+    assert admission.is_shedding(2.1) == is_shedding
 
 
 @pytest.fixture
