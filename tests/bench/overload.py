@@ -1,6 +1,7 @@
 """W18: throughput and rejections when submissions arrive at three times the cluster's capacity.
 
-Capacity is the throughput of 128 closed-loop callers. The run fails if the leader changes or a
+Capacity is the throughput of 128 closed-loop callers. A machine's speed drifts, so each overload is
+compared with the mean capacity before and after it. The run fails if the leader changes or a
 process exits, as a worker does when its node loses its lease.
 """
 
@@ -26,6 +27,7 @@ CAPACITY: Final = Goal("W18", "capacity, 128 callers", "executions/s")
 WAITING: Final = Goal("W18", "waiting callers, completed", "% of capacity", 80, at_least=True)
 ACCEPTED: Final = Goal("W18", "other callers, accepted", "% of capacity", 80, at_least=True)
 COMPLETED: Final = Goal("W18", "other callers, completed", "% of capacity", 80, at_least=True)
+REJECTION_P50: Final = Goal("W18", "time to a 429, p50", "ms")
 REJECTION: Final = Goal("W18", "time to a 429, p99", "ms", 250)
 
 
@@ -33,19 +35,20 @@ async def w18(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     """Measure capacity, then overload the cluster with callers that wait and callers that don't."""
     seconds = 4.0 if scale.is_quick else 15.0
     await site.load("callers", process=_PROCESS, callers=128, seconds=1.5)
-    capacity = (await site.load("callers", process=_PROCESS, callers=128, seconds=seconds)).rate
-    figures.note(CAPACITY, capacity, load_average=machine.load_average())
+    before = await _capacity(site, figures, seconds / 2)
     for wait in (True, False):
         job = OpenLoopJob(
             ca=str(site.local.files.ca),
             token=site.local.files.token,
             addresses=[node.http for node in site.nodes.values()],
             process=_PROCESS,
-            per_second=capacity * _OVERLOAD_FACTOR,
+            per_second=before * _OVERLOAD_FACTOR,
             seconds=seconds,
             wait=wait,
         )
         result, completed_per_s, cores = await _overload(site, job)
+        after = await _capacity(site, figures, seconds / 2)
+        capacity, before = (before + after) / 2, after
         figures.note(
             WAITING if wait else COMPLETED,
             completed_per_s / capacity * 100,
@@ -58,8 +61,16 @@ async def w18(site: BenchCluster, figures: Figures, scale: Scale) -> None:
         if not wait:
             figures.note(ACCEPTED, len(result.accepted_ms) / seconds / capacity * 100)
         if result.rejected_ms:
-            p50_ms = round(median(result.rejected_ms))
-            figures.note(REJECTION, quantile(result.rejected_ms, 0.99), p50_ms=p50_ms)
+            figures.note(REJECTION_P50, median(result.rejected_ms))
+            figures.note(REJECTION, quantile(result.rejected_ms, 0.99))
+
+
+async def _capacity(site: BenchCluster, figures: Figures, seconds: float) -> float:
+    while (await site.counts())["PENDING"]:  # noqa: ASYNC110
+        await asyncio.sleep(0.25)
+    rate = (await site.load("callers", process=_PROCESS, callers=128, seconds=seconds)).rate
+    figures.note(CAPACITY, rate, load_average=machine.load_average())
+    return rate
 
 
 async def _overload(
