@@ -41,7 +41,7 @@ FORMER_LIMIT_NAMES: Final = {
 }
 """The name that each renamed limit had in release 0.2.0. Both names are accepted."""
 _MAY_BE_ZERO: Final = frozenset(
-    {"volatile_grace_ms", "volatile_sample_every", "volatile_steps_recorded_max"}
+    {"cpu_slice_ms", "volatile_grace_ms", "volatile_sample_every", "volatile_steps_recorded_max"}
 )
 """Limits for which 0 means "none" and cannot be mistaken for "unlimited"."""
 
@@ -178,6 +178,16 @@ class Limits(Settings, ExpressionLimits, WatchdogLimits):
         description=(
             "Maximum number of unanswered submission requests on one gateway while work is "
             "queueing. Once it has been reached for half a second, further submissions get 429."
+        ),
+    )
+    cpu_slice_ms: int = Field(
+        10,
+        ge=0,
+        le=100,
+        description=(
+            "Time slice that the node process, the gateway and the workers request under Linux's "
+            "batch scheduling policy. 0 keeps the default policy, which responds sooner on a "
+            "machine that other programs keep busy."
         ),
     )
     event_streams_max: int = 500

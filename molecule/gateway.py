@@ -21,6 +21,7 @@ from typing import Final
 import structlog
 import uvloop
 
+from molecule import kernel_calls
 from molecule.api import prebuilt
 from molecule.api import server as api_server
 from molecule.api.certificate_reloader import CertificateReloader
@@ -120,6 +121,7 @@ def main() -> int:
         # Die immediately with the supervisor, because the node's next gateway needs the port.
         kernel_lease.die_with_parent(settings.supervisor)
         config = settings.config
+        kernel_calls.use_batch_scheduling(config.limits.cpu_slice_ms)
         logs.configure(
             node=config.id, role="gateway", level=config.log_level, form=config.log_format
         )

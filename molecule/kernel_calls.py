@@ -1,13 +1,15 @@
-"""Fallbacks for system calls that some Python builds lack although the kernel has them.
+"""System calls that some or all Python builds lack although the kernel has them.
 
 Portable Python builds, such as those of conda and uv, are compiled for old Linux systems.
 
-Invariant: each function behaves like its standard library namesake and raises the same errors.
+Invariant: a function with a standard library namesake behaves like it and raises the same errors.
 """
 
+import contextlib
 import ctypes
 import os
 import signal
+import struct
 from typing import Final
 
 _LIBC: Final = ctypes.CDLL(None, use_errno=True)
@@ -15,6 +17,9 @@ _LIBC: Final = ctypes.CDLL(None, use_errno=True)
 _PIDFD_SEND_SIGNAL: Final = 424
 _PIDFD_OPEN: Final = 434
 _CLOSE_ON_EXEC: Final = 1
+_SCHED_SETATTR: Final = {"x86_64": 314, "aarch64": 274}
+_SCHED_ATTR: Final = struct.Struct("IIQiIQQQ")
+"""Size, policy, flags, nice value, priority, runtime (the slice in ns), deadline and period."""
 
 
 def pidfd_open(pid: int) -> int:
@@ -37,6 +42,25 @@ def memfd_create(name: str) -> int:
     if hasattr(os, "memfd_create"):
         return os.memfd_create(name)
     return _checked(_LIBC.memfd_create(name.encode(), _CLOSE_ON_EXEC))
+
+
+def use_batch_scheduling(slice_ms: int) -> None:
+    """Make this thread, and those that it starts, wait for a CPU instead of preempting others.
+
+    A node's processes wake each other constantly. If they outnumber the cores, each wake-up would
+    interrupt the sender, evict its code from the CPU's caches, and make the batches small. Linux
+    honours the slice from version 6.12. Nothing changes if `slice_ms` is 0, if an operator has
+    chosen another policy, or if the kernel refuses.
+    """
+    with contextlib.suppress(OSError):
+        if not slice_ms or os.sched_getscheduler(0) != os.SCHED_OTHER:
+            return
+        os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
+        number = _SCHED_SETATTR.get(os.uname().machine)
+        if number is not None and ctypes.sizeof(ctypes.c_void_p) == ctypes.sizeof(ctypes.c_int64):
+            nice, slice_ns = os.nice(0), slice_ms * 1_000_000
+            fields = _SCHED_ATTR.pack(_SCHED_ATTR.size, os.SCHED_BATCH, 0, nice, 0, slice_ns, 0, 0)
+            _checked(_LIBC.syscall(number, 0, fields, 0))
 
 
 def _checked(result: int) -> int:

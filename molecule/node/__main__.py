@@ -14,6 +14,7 @@ from pathlib import Path
 import structlog
 import uvloop
 
+from molecule import kernel_calls
 from molecule.config import NodeConfig
 from molecule.model.errors import BrokenInvariant, MoleculeError
 from molecule.node import exit_policy, recovery_mode
@@ -157,6 +158,7 @@ def main() -> int:
     The code is 78 if the configuration or the data is invalid, so that a restart would not help.
     """
     config = NodeConfig.model_validate_json(os.environ["MOLECULE_NODE_CONFIG"])
+    kernel_calls.use_batch_scheduling(config.limits.cpu_slice_ms)
     _die_with_parent(int(os.environ["MOLECULE_SUPERVISOR_PID"]))
     logs.configure(node=config.id, role="node", level=config.log_level, form=config.log_format)
     launch = LaunchParameters(

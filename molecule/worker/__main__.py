@@ -18,6 +18,7 @@ import structlog
 import uvloop
 
 import molecule
+from molecule import kernel_calls
 from molecule.component import registry as registries
 from molecule.component.formats import reading
 from molecule.component.registry import Registry
@@ -153,6 +154,7 @@ def main() -> int:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     kernel_lease.die_with_parent(int(os.environ["MOLECULE_SUPERVISOR_PID"]))
     config = NodeConfig.model_validate_json(os.environ["MOLECULE_NODE_CONFIG"])
+    kernel_calls.use_batch_scheduling(config.limits.cpu_slice_ms)
     worker = os.environ["MOLECULE_WORKER"]
     reading.MEMORY_LIMIT.load_from_environment(os.environ)
     redactor = Redactor()

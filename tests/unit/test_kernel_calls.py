@@ -3,6 +3,7 @@
 import os
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -40,3 +41,23 @@ def test_a_file_without_a_place_can_be_read_by_a_name_and_is_not_inherited() -> 
             assert file.read() == b"text"
     finally:
         os.close(held)
+
+
+@pytest.mark.parametrize(
+    ("before", "slice_ms", "after"),
+    [
+        (os.SCHED_OTHER, 10, os.SCHED_BATCH),
+        (os.SCHED_OTHER, 0, os.SCHED_OTHER),
+        (os.SCHED_IDLE, 10, os.SCHED_IDLE),
+    ],
+)
+def test_batch_scheduling_replaces_only_the_default_policy(before, slice_ms, after):
+    def in_own_thread():
+        os.sched_setscheduler(0, before, os.sched_param(0))
+        nice = os.nice(1)
+        kernel_calls.use_batch_scheduling(slice_ms)
+        assert os.nice(0) == nice
+        return os.sched_getscheduler(0)
+
+    with ThreadPoolExecutor(1) as thread:
+        assert thread.submit(in_own_thread).result() == after
