@@ -57,6 +57,10 @@ FIELDS: Final[dict[str, int]] = {
     "RecordCheckpoint.sent_to": 7,
     "EndAttempt.sent_to": 7,
     "VolatileRecord.sent_to": 7,
+    "ReleaseProcess.verify_for_ms": 8,
+    "VersionOptions.traits": 8,
+    "CollectDocument.refers_to": 8,
+    "PurgeEnded.versions": 8,
 }
 """The rules version that added each field to an existing protobuf message, keyed by
 `Message.field`. A test detects omissions.

@@ -1549,6 +1549,7 @@ class VersionOptions(_message.Message):
     REQUIRES_FIELD_NUMBER: _builtins.int
     PURE_FIELD_NUMBER: _builtins.int
     FAST_FAILOVER_FIELD_NUMBER: _builtins.int
+    TRAITS_FIELD_NUMBER: _builtins.int
     failover: _builtins.str
     """resume | restart | hold | fail"""
     keyed: _builtins.bool
@@ -1615,6 +1616,10 @@ class VersionOptions(_message.Message):
     def requires(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """The extras and extensions that its components need."""
 
+    @_builtins.property
+    def traits(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """See molecule/model/runtime/version_traits.py."""
+
     def __init__(
         self,
         *,
@@ -1647,10 +1652,11 @@ class VersionOptions(_message.Message):
         requires: _abc.Iterable[_builtins.str] | None = ...,
         pure: _builtins.bool = ...,
         fast_failover: _builtins.bool = ...,
+        traits: _abc.Iterable[_builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["deadline", b"deadline", "hearing", b"hearing", "listener", b"listener"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["concurrency_limit", b"concurrency_limit", "crash_budget", b"crash_budget", "deadline", b"deadline", "dedup_window_ms", b"dedup_window_ms", "durability", b"durability", "expires_ms", b"expires_ms", "failover", b"failover", "fast_failover", b"fast_failover", "gates", b"gates", "has_trigger", b"has_trigger", "hearing", b"hearing", "hold_for_ms", b"hold_for_ms", "isolation", b"isolation", "keyed", b"keyed", "listener", b"listener", "on_dead_letter", b"on_dead_letter", "on_park", b"on_park", "overlap", b"overlap", "prefer", b"prefer", "priority", b"priority", "pure", b"pure", "require", b"require", "requires", b"requires", "retain_ms", b"retain_ms", "share", b"share", "spread", b"spread", "timeout_ms", b"timeout_ms", "tracked", b"tracked", "zone", b"zone"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["concurrency_limit", b"concurrency_limit", "crash_budget", b"crash_budget", "deadline", b"deadline", "dedup_window_ms", b"dedup_window_ms", "durability", b"durability", "expires_ms", b"expires_ms", "failover", b"failover", "fast_failover", b"fast_failover", "gates", b"gates", "has_trigger", b"has_trigger", "hearing", b"hearing", "hold_for_ms", b"hold_for_ms", "isolation", b"isolation", "keyed", b"keyed", "listener", b"listener", "on_dead_letter", b"on_dead_letter", "on_park", b"on_park", "overlap", b"overlap", "prefer", b"prefer", "priority", b"priority", "pure", b"pure", "require", b"require", "requires", b"requires", "retain_ms", b"retain_ms", "share", b"share", "spread", b"spread", "timeout_ms", b"timeout_ms", "tracked", b"tracked", "traits", b"traits", "zone", b"zone"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -3472,6 +3478,7 @@ class PurgeEnded(_message.Message):
     SLICE_MAX_FIELD_NUMBER: _builtins.int
     ACTOR_FIELD_NUMBER: _builtins.int
     PROCESSES_FIELD_NUMBER: _builtins.int
+    VERSIONS_FIELD_NUMBER: _builtins.int
     epoch: _builtins.int
     """Epoch of the sending leader; 0: sent by `actor`."""
     slice_max: _builtins.int
@@ -3482,6 +3489,10 @@ class PurgeEnded(_message.Message):
     def actor(self) -> Global___Actor: ...
     @_builtins.property
     def processes(self) -> _containers.RepeatedCompositeFieldContainer[Global___ProcessHorizon]: ...
+    @_builtins.property
+    def versions(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """Versions to delete unless they are in use: PROCESS/VERSION."""
+
     def __init__(
         self,
         *,
@@ -3490,10 +3501,11 @@ class PurgeEnded(_message.Message):
         slice_max: _builtins.int = ...,
         actor: Global___Actor | None = ...,
         processes: _abc.Iterable[Global___ProcessHorizon] | None = ...,
+        versions: _abc.Iterable[_builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "epoch", b"epoch", "horizons", b"horizons", "processes", b"processes", "slice_max", b"slice_max"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "epoch", b"epoch", "horizons", b"horizons", "processes", b"processes", "slice_max", b"slice_max", "versions", b"versions"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -4172,6 +4184,7 @@ class CollectDocument(_message.Message):
     COUNT_FIELD_NUMBER: _builtins.int
     LAST_FIELD_NUMBER: _builtins.int
     TIMEOUT_MS_FIELD_NUMBER: _builtins.int
+    REFERS_TO_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     sequence: _builtins.int
@@ -4187,6 +4200,10 @@ class CollectDocument(_message.Message):
     """This document completes the list, regardless of the count."""
     timeout_ms: _builtins.int
     """The list is completed this long after its first document."""
+    @_builtins.property
+    def refers_to(self) -> _containers.RepeatedCompositeFieldContainer[Global___DocumentRef]:
+        """The parts of a `large` document."""
+
     def __init__(
         self,
         *,
@@ -4200,10 +4217,11 @@ class CollectDocument(_message.Message):
         count: _builtins.int = ...,
         last: _builtins.bool = ...,
         timeout_ms: _builtins.int = ...,
+        refers_to: _abc.Iterable[Global___DocumentRef] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["count", b"count", "document", b"document", "effect_key", b"effect_key", "execution", b"execution", "key", b"key", "last", b"last", "sequence", b"sequence", "step", b"step", "timeout_ms", b"timeout_ms", "token", b"token"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["count", b"count", "document", b"document", "effect_key", b"effect_key", "execution", b"execution", "key", b"key", "last", b"last", "refers_to", b"refers_to", "sequence", b"sequence", "step", b"step", "timeout_ms", b"timeout_ms", "token", b"token"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -5350,6 +5368,7 @@ class ReleaseProcess(_message.Message):
     TRIGGERS_FIELD_NUMBER: _builtins.int
     ACTOR_FIELD_NUMBER: _builtins.int
     REASON_FIELD_NUMBER: _builtins.int
+    VERIFY_FOR_MS_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     process: _builtins.str
     assume: _builtins.str
@@ -5359,6 +5378,8 @@ class ReleaseProcess(_message.Message):
     triggers: _builtins.bool
     """Also resume its trigger."""
     reason: _builtins.str
+    verify_for_ms: _builtins.int
+    """How long input of unknown age is verified. Absent: the process's dedup window."""
     @_builtins.property
     def actor(self) -> Global___Actor: ...
     def __init__(
@@ -5370,12 +5391,15 @@ class ReleaseProcess(_message.Message):
         triggers: _builtins.bool = ...,
         actor: Global___Actor | None = ...,
         reason: _builtins.str = ...,
+        verify_for_ms: _builtins.int | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_verify_for_ms", b"_verify_for_ms", "actor", b"actor", "verify_for_ms", b"verify_for_ms"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "assume", b"assume", "environment", b"environment", "process", b"process", "reason", b"reason", "triggers", b"triggers"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_verify_for_ms", b"_verify_for_ms", "actor", b"actor", "assume", b"assume", "environment", b"environment", "process", b"process", "reason", b"reason", "triggers", b"triggers", "verify_for_ms", b"verify_for_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    def WhichOneof(self, oneof_group: _Never) -> None: ...
+    _WhichOneofReturnType__verify_for_ms: _TypeAlias = _typing.Literal["verify_for_ms"]  # noqa: Y015
+    _WhichOneofArgType__verify_for_ms: _TypeAlias = _typing.Literal["_verify_for_ms", b"_verify_for_ms"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__verify_for_ms) -> _WhichOneofReturnType__verify_for_ms | None: ...
 
 Global___ReleaseProcess: _TypeAlias = ReleaseProcess  # noqa: Y015
 

@@ -316,6 +316,34 @@ class HeldRow(_message.Message):
 Global___HeldRow: _TypeAlias = HeldRow  # noqa: Y015
 
 @_typing.final
+class VerifyPeriodRow(_message.Message):
+    """The period after a release in which the `once` effects of input of unknown age are verified."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    DURATION_MS_FIELD_NUMBER: _builtins.int
+    CALLERS_UNTIL_MS_FIELD_NUMBER: _builtins.int
+    TRIGGER_UNTIL_MS_FIELD_NUMBER: _builtins.int
+    duration_ms: _builtins.int
+    callers_until_ms: _builtins.int
+    trigger_until_ms: _builtins.int
+    """0: the period starts with the trigger's next submission."""
+    def __init__(
+        self,
+        *,
+        duration_ms: _builtins.int = ...,
+        callers_until_ms: _builtins.int = ...,
+        trigger_until_ms: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["callers_until_ms", b"callers_until_ms", "duration_ms", b"duration_ms", "trigger_until_ms", b"trigger_until_ms"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___VerifyPeriodRow: _TypeAlias = VerifyPeriodRow  # noqa: Y015
+
+@_typing.final
 class UpgradeRow(_message.Message):
     """A finalized upgrade, keyed by the rules version that it enabled. Version 0.1.0 does not know
     these rows and stops if it finds one.
@@ -508,6 +536,7 @@ class VersionRow(_message.Message):
     REQUIRES_FIELD_NUMBER: _builtins.int
     PURE_FIELD_NUMBER: _builtins.int
     FAST_FAILOVER_FIELD_NUMBER: _builtins.int
+    TRAITS_FIELD_NUMBER: _builtins.int
     process: _builtins.str
     id: _builtins.str
     failover: _builtins.str
@@ -550,6 +579,8 @@ class VersionRow(_message.Message):
     def deadline(self) -> _commands_pb2.Deadline: ...
     @_builtins.property
     def requires(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
+    @_builtins.property
+    def traits(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
     def __init__(
         self,
         *,
@@ -587,10 +618,11 @@ class VersionRow(_message.Message):
         requires: _abc.Iterable[_builtins.str] | None = ...,
         pure: _builtins.bool = ...,
         fast_failover: _builtins.bool = ...,
+        traits: _abc.Iterable[_builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["deadline", b"deadline", "hearing", b"hearing", "listener", b"listener", "package", b"package"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "concurrency_limit", b"concurrency_limit", "crash_budget", b"crash_budget", "deadline", b"deadline", "dedup_window_ms", b"dedup_window_ms", "durability", b"durability", "expires_ms", b"expires_ms", "failover", b"failover", "fast_failover", b"fast_failover", "gates", b"gates", "has_trigger", b"has_trigger", "hearing", b"hearing", "hold_for_ms", b"hold_for_ms", "id", b"id", "isolation", b"isolation", "keyed", b"keyed", "listener", b"listener", "on_dead_letter", b"on_dead_letter", "on_park", b"on_park", "overlap", b"overlap", "package", b"package", "prefer", b"prefer", "priority", b"priority", "process", b"process", "pure", b"pure", "put_at_ms", b"put_at_ms", "require", b"require", "requires", b"requires", "retain_ms", b"retain_ms", "share", b"share", "spread", b"spread", "timeout_ms", b"timeout_ms", "tracked", b"tracked", "zone", b"zone"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "concurrency_limit", b"concurrency_limit", "crash_budget", b"crash_budget", "deadline", b"deadline", "dedup_window_ms", b"dedup_window_ms", "durability", b"durability", "expires_ms", b"expires_ms", "failover", b"failover", "fast_failover", b"fast_failover", "gates", b"gates", "has_trigger", b"has_trigger", "hearing", b"hearing", "hold_for_ms", b"hold_for_ms", "id", b"id", "isolation", b"isolation", "keyed", b"keyed", "listener", b"listener", "on_dead_letter", b"on_dead_letter", "on_park", b"on_park", "overlap", b"overlap", "package", b"package", "prefer", b"prefer", "priority", b"priority", "process", b"process", "pure", b"pure", "put_at_ms", b"put_at_ms", "require", b"require", "requires", b"requires", "retain_ms", b"retain_ms", "share", b"share", "spread", b"spread", "timeout_ms", b"timeout_ms", "tracked", b"tracked", "traits", b"traits", "zone", b"zone"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -652,6 +684,7 @@ class DeploymentRow(_message.Message):
     HELD_FIELD_NUMBER: _builtins.int
     REPEATS_FIELD_NUMBER: _builtins.int
     DELETED_AT_MS_FIELD_NUMBER: _builtins.int
+    VERIFY_PERIOD_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     process: _builtins.str
     version: _builtins.str
@@ -683,6 +716,10 @@ class DeploymentRow(_message.Message):
     def held(self) -> Global___HeldRow:
         """Absent if nothing is held."""
 
+    @_builtins.property
+    def verify_period(self) -> Global___VerifyPeriodRow:
+        """Absent unless it was released after the last restore."""
+
     def __init__(
         self,
         *,
@@ -702,10 +739,11 @@ class DeploymentRow(_message.Message):
         held: Global___HeldRow | None = ...,
         repeats: _builtins.int = ...,
         deleted_at_ms: _builtins.int = ...,
+        verify_period: Global___VerifyPeriodRow | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["held", b"held", "pause", b"pause"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["held", b"held", "pause", b"pause", "verify_period", b"verify_period"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["activated_at_ms", b"activated_at_ms", "actor", b"actor", "breaches", b"breaches", "deleted_at_ms", b"deleted_at_ms", "due_ms", b"due_ms", "environment", b"environment", "former", b"former", "held", b"held", "pause", b"pause", "process", b"process", "purged_before_ms", b"purged_before_ms", "repeats", b"repeats", "replaced", b"replaced", "trigger_on", b"trigger_on", "trigger_since_ms", b"trigger_since_ms", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["activated_at_ms", b"activated_at_ms", "actor", b"actor", "breaches", b"breaches", "deleted_at_ms", b"deleted_at_ms", "due_ms", b"due_ms", "environment", b"environment", "former", b"former", "held", b"held", "pause", b"pause", "process", b"process", "purged_before_ms", b"purged_before_ms", "repeats", b"repeats", "replaced", b"replaced", "trigger_on", b"trigger_on", "trigger_since_ms", b"trigger_since_ms", "verify_period", b"verify_period", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -965,6 +1003,46 @@ class StragglerRow(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___StragglerRow: _TypeAlias = StragglerRow  # noqa: Y015
+
+@_typing.final
+class LeftoversRow(_message.Message):
+    """What a finished execution keeps while it or a child execution is a straggler. Key: its id."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ENVIRONMENT_FIELD_NUMBER: _builtins.int
+    STATE_FIELD_NUMBER: _builtins.int
+    ITEMS_FIELD_NUMBER: _builtins.int
+    CLAIMS_FIELD_NUMBER: _builtins.int
+    ITEM_QUEUE_FIELD_NUMBER: _builtins.int
+    ITEM_KEY_FIELD_NUMBER: _builtins.int
+    environment: _builtins.str
+    state: _builtins.str
+    """The final state of the execution."""
+    item_queue: _builtins.str
+    """As in ExecutionRow."""
+    item_key: _builtins.str
+    @_builtins.property
+    def items(self) -> _containers.RepeatedCompositeFieldContainer[_commands_pb2.QueueItem]: ...
+    @_builtins.property
+    def claims(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
+    def __init__(
+        self,
+        *,
+        environment: _builtins.str = ...,
+        state: _builtins.str = ...,
+        items: _abc.Iterable[_commands_pb2.QueueItem] | None = ...,
+        claims: _abc.Iterable[_builtins.str] | None = ...,
+        item_queue: _builtins.str = ...,
+        item_key: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["claims", b"claims", "environment", b"environment", "item_key", b"item_key", "item_queue", b"item_queue", "items", b"items", "state", b"state"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___LeftoversRow: _TypeAlias = LeftoversRow  # noqa: Y015
 
 @_typing.final
 class TriggerRow(_message.Message):
@@ -1332,6 +1410,8 @@ class ExecutionRow(_message.Message):
     TRACE_FIELD_NUMBER: _builtins.int
     IS_RERUNNABLE_FIELD_NUMBER: _builtins.int
     LASTING_EFFECTS_FIELD_NUMBER: _builtins.int
+    ITEM_QUEUE_FIELD_NUMBER: _builtins.int
+    ITEM_KEY_FIELD_NUMBER: _builtins.int
     id: _builtins.str
     environment: _builtins.str
     process: _builtins.str
@@ -1369,6 +1449,9 @@ class ExecutionRow(_message.Message):
     """Its trigger may run it again after a failure."""
     lasting_effects: _builtins.int
     """Compensations, and `once` effects that may have happened."""
+    item_queue: _builtins.str
+    """The queue and the ordering key of the item that its trigger consumed; empty: no such key."""
+    item_key: _builtins.str
     @_builtins.property
     def track(self) -> _containers.RepeatedCompositeFieldContainer[Global___Pair]: ...
     @_builtins.property
@@ -1420,10 +1503,12 @@ class ExecutionRow(_message.Message):
         trace: _builtins.bytes = ...,
         is_rerunnable: _builtins.bool = ...,
         lasting_effects: _builtins.int = ...,
+        item_queue: _builtins.str = ...,
+        item_key: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["input", b"input", "progress", b"progress"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted_at_ms", b"accepted_at_ms", "accepted_serial", b"accepted_serial", "actor", b"actor", "attempts", b"attempts", "begins_at", b"begins_at", "body_digest", b"body_digest", "callers", b"callers", "changed_at_ms", b"changed_at_ms", "concurrency_key", b"concurrency_key", "deadline_at_ms", b"deadline_at_ms", "depth", b"depth", "environment", b"environment", "expires_at_ms", b"expires_at_ms", "group", b"group", "id", b"id", "idempotency_key", b"idempotency_key", "incarnation", b"incarnation", "input", b"input", "is_late", b"is_late", "is_rerunnable", b"is_rerunnable", "lasting_effects", b"lasting_effects", "node", b"node", "origin", b"origin", "priority", b"priority", "process", b"process", "progress", b"progress", "ready_serial", b"ready_serial", "reason", b"reason", "started_at_ms", b"started_at_ms", "state", b"state", "timeline_rows", b"timeline_rows", "token", b"token", "token_ended", b"token_ended", "trace", b"trace", "track", b"track", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted_at_ms", b"accepted_at_ms", "accepted_serial", b"accepted_serial", "actor", b"actor", "attempts", b"attempts", "begins_at", b"begins_at", "body_digest", b"body_digest", "callers", b"callers", "changed_at_ms", b"changed_at_ms", "concurrency_key", b"concurrency_key", "deadline_at_ms", b"deadline_at_ms", "depth", b"depth", "environment", b"environment", "expires_at_ms", b"expires_at_ms", "group", b"group", "id", b"id", "idempotency_key", b"idempotency_key", "incarnation", b"incarnation", "input", b"input", "is_late", b"is_late", "is_rerunnable", b"is_rerunnable", "item_key", b"item_key", "item_queue", b"item_queue", "lasting_effects", b"lasting_effects", "node", b"node", "origin", b"origin", "priority", b"priority", "process", b"process", "progress", b"progress", "ready_serial", b"ready_serial", "reason", b"reason", "started_at_ms", b"started_at_ms", "state", b"state", "timeline_rows", b"timeline_rows", "token", b"token", "token_ended", b"token_ended", "trace", b"trace", "track", b"track", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -1602,15 +1687,22 @@ class KeysForgottenRow(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
     MADE_MS_FIELD_NUMBER: _builtins.int
+    BATCH_MADE_MS_FIELD_NUMBER: _builtins.int
+    BATCH_POSITION_FIELD_NUMBER: _builtins.int
     made_ms: _builtins.int
+    batch_made_ms: _builtins.int
+    """The timestamp and position of the latest forgotten key of a batch."""
+    batch_position: _builtins.int
     def __init__(
         self,
         *,
         made_ms: _builtins.int = ...,
+        batch_made_ms: _builtins.int = ...,
+        batch_position: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["made_ms", b"made_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["batch_made_ms", b"batch_made_ms", "batch_position", b"batch_position", "made_ms", b"made_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2110,6 +2202,7 @@ class ItemRow(_message.Message):
     EFFECT_FIELD_NUMBER: _builtins.int
     TRIES_MAX_FIELD_NUMBER: _builtins.int
     DEPTH_FIELD_NUMBER: _builtins.int
+    DIGESTS_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     queue: _builtins.str
     serial: _builtins.int
@@ -2128,6 +2221,10 @@ class ItemRow(_message.Message):
     tries_max: _builtins.int
     depth: _builtins.int
     """Chain depth of the execution that a trigger starts for it."""
+    @_builtins.property
+    def digests(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """The parts of a collected `large` document."""
+
     def __init__(
         self,
         *,
@@ -2143,10 +2240,11 @@ class ItemRow(_message.Message):
         effect: _builtins.bytes = ...,
         tries_max: _builtins.int = ...,
         depth: _builtins.int = ...,
+        digests: _abc.Iterable[_builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["depth", b"depth", "due_at_ms", b"due_at_ms", "effect", b"effect", "environment", b"environment", "holder", b"holder", "key", b"key", "put_at_ms", b"put_at_ms", "queue", b"queue", "serial", b"serial", "tries", b"tries", "tries_max", b"tries_max", "value", b"value"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["depth", b"depth", "digests", b"digests", "due_at_ms", b"due_at_ms", "effect", b"effect", "environment", b"environment", "holder", b"holder", "key", b"key", "put_at_ms", b"put_at_ms", "queue", b"queue", "serial", b"serial", "tries", b"tries", "tries_max", b"tries_max", "value", b"value"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
