@@ -1,6 +1,7 @@
-"""`./dev install` never deletes files that it did not create."""
+"""`./dev install` uses the machine's package index and never deletes the user's files."""
 
 import os
+import runpy
 import shutil
 import subprocess
 import sys
@@ -42,3 +43,22 @@ def test_an_interrupted_install_starts_again(tmp_path: Path) -> None:
     (venv / "pyvenv.cfg").touch()
     (venv / "bin" / "python").symlink_to(sys.executable)
     assert "ensurepip is not available" in install(tmp_path, "new").stderr
+
+
+def test_uv_gets_the_settings_that_pip_would_use() -> None:
+    listing = """\
+:env:.index-url='https://user:a,b@mirror.example/simple'
+:env:.disable-pip-version-check='1'
+download.proxy='http://other-command.example'
+global.cert='/etc/company ca.pem'
+global.extra-index-url='\\nhttps://one.example/simple\\nhttps://two.example/simple'
+global.find-links='/overridden'
+global.index-url='https://overridden.example/simple'
+install.find-links='/wheels /more-wheels'
+"""
+    assert runpy.run_path(str(ROOT / "dev"))["uv_variables"](listing) == {
+        "UV_INDEX_URL": "https://user:a,b@mirror.example/simple",
+        "UV_EXTRA_INDEX_URL": "https://one.example/simple https://two.example/simple",
+        "UV_FIND_LINKS": "/wheels,/more-wheels",
+        "SSL_CERT_FILE": "/etc/company ca.pem",
+    }
