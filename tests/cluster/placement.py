@@ -49,7 +49,7 @@ def caller(cluster: Cluster, hold: Hold, name: str = "") -> tuple[str, int]:
     calls = zip(hold.waiting, hold.ports, strict=True)
     port = [port for called, port in calls if name in ("", called)][-1]
     workers = [(node, each.pid) for node in NODES for each in cluster.members(node, "worker")]
-    ((node, pid),) = [(node, pid) for node, pid in workers if port in _ports(pid)]
+    ((node, pid),) = [(node, pid) for node, pid in workers if port in local_ports(pid)]
     return node, pid
 
 
@@ -62,7 +62,7 @@ def kill_caller(cluster: Cluster, hold: Hold, name: str = "") -> None:
     os.kill(caller(cluster, hold, name)[1], signal.SIGKILL)
 
 
-def _ports(pid: int) -> set[int]:
+def local_ports(pid: int) -> set[int]:
     try:
         found = psutil.Process(pid).net_connections("inet")
     except psutil.NoSuchProcess:

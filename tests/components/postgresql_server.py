@@ -83,12 +83,14 @@ class Server:
         first.suspend()
         all_ = [first, *first.children(recursive=True)]
         for each in all_:
-            each.suspend()
+            with contextlib.suppress(psutil.NoSuchProcess):  # a backend may have just exited
+                each.suspend()
         try:
             yield
         finally:
             for each in all_:
-                each.resume()
+                with contextlib.suppress(psutil.NoSuchProcess):
+                    each.resume()
 
     async def run(self, *statements: str, database: str = "postgres") -> list[list[Any]]:
         """Run the statements on a separate connection and return the rows of each."""

@@ -8,6 +8,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+import psutil
 import pytest
 
 from molecule.cli.client.polling import poll_until
@@ -54,22 +55,16 @@ def commands(mark: ProcessIdentity) -> list[str]:
     return [member.command for member in process_sessions.members(mark)]
 
 
+def descendants(*, recursive: bool) -> dict[int, bytes]:
+    """Return command lines by PID. Other test runs on this machine have processes like these."""
+    found = psutil.Process().children(recursive=recursive)
+    return {each.pid: read(Path(f"/proc/{each.pid}/cmdline")) for each in found}
+
+
 def nursery() -> int:
-    found = [
-        int(entry.name)
-        for entry in Path("/proc").iterdir()
-        if entry.name.isdigit() and is_our_nursery(entry)
-    ]
-    assert len(found) == 1
-    return found[0]
-
-
-def is_our_nursery(process: Path) -> bool:
-    try:
-        parent = int((process / "stat").read_text().rpartition(")")[2].split()[1])
-        return parent == os.getpid() and b"molecule.nursery" in (process / "cmdline").read_bytes()
-    except OSError:
-        return False
+    children = descendants(recursive=False)
+    (pid,) = [pid for pid, command in children.items() if b"molecule.nursery" in command]
+    return pid
 
 
 async def test_a_forked_supervisor_is_what_its_command_would_be(nodes: Nodes) -> None:
@@ -173,11 +168,7 @@ shared_fork_server._start_node(told, theirs, os.dup(1))
 
 def supervisors(name: str) -> list[int]:
     words = f"molecule.serve\0{name}\0".encode()
-    return [
-        int(path.parent.name)
-        for path in Path("/proc").glob("[0-9]*/cmdline")
-        if words in read(path)
-    ]
+    return [pid for pid, command in descendants(recursive=True).items() if words in command]
 
 
 def read(path: Path) -> bytes:
