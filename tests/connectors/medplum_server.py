@@ -16,7 +16,7 @@ _INSTALLED: Final = _SERVERS / "applications"
 
 def _arguments(role: str, port: int) -> list[str]:
     if not (_INSTALLED / "node_modules" / "@medplum").is_dir() or not Path(_NODE).exists():
-        pytest.skip("Medplum is not installed (see install_application_servers in .ci/run)")
+        pytest.skip("Medplum is not installed (./dev servers medplum)")
     return [str(Path(__file__).with_suffix(".mjs")), str(_INSTALLED), role, str(port)]
 
 

@@ -107,7 +107,7 @@ class OidcServer:
 async def running() -> AsyncIterator[OidcServer]:
     """Run a provider, or skip the test if it is not installed."""
     if not (INSTALLED / "node_modules" / "oidc-provider").is_dir():
-        pytest.skip("oidc-provider is not installed (see install_npm_packages in .ci/run)")
+        pytest.skip("oidc-provider is not installed (./dev servers oidc-provider)")
 
     def arguments(folder: Path, port: int) -> list[str]:
         certificates.create_files(folder)

@@ -1,6 +1,7 @@
 """Run an example from docs/patterns against real servers and clusters.
 
-Everything runs on free ports and in temporary directories, and is removed at the end.
+Missing servers are installed into .servers where possible. Everything runs on free ports and in
+temporary directories, and is removed at the end.
 """
 
 import argparse
@@ -28,6 +29,7 @@ from tests.patterns import (
     price_and_stock,
 )
 from tests.patterns.hybrid import scenario as hybrid_scenario
+from tools import install_servers
 
 RUNNABLE_PATTERNS: Final = {
     pattern.PATTERN: pattern
@@ -91,11 +93,10 @@ def main() -> int:
     log = ProgressLog()
     interrupts = InterruptHandler(lambda: log("stopping all servers and nodes"))
     try:
+        install_servers.install(RUNNABLE_PATTERNS[arguments.name].SERVERS)
         asyncio.run(_run(arguments.name, log, interrupts, keep=arguments.keep))
-    except pytest.skip.Exception as missing:
-        sys.stderr.write(
-            f"pattern: {missing}\n         Install that package and run the command again.\n"
-        )
+    except (install_servers.InstallError, pytest.skip.Exception) as missing:
+        sys.stderr.write(f"pattern: {missing}\nThen run ./dev pattern {arguments.name} again.\n")
         return 2
     except (KeyboardInterrupt, asyncio.CancelledError):
         return 128 + (interrupts.first or signal.SIGINT)

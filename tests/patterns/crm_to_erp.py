@@ -18,6 +18,7 @@ from tests.fakes import salesforce
 from tests.patterns import folders
 
 PATTERN: Final = "crm-to-erp"
+SERVERS: Final = ()
 _PROCESSES: Final = ("send-account", "return-partner")
 _SERVICE: Final = "/sap/opu/odata/sap/API_BUSINESS_PARTNER_SRV"
 _PARTNERS: Final = f"{_SERVICE}/A_BusinessPartner"

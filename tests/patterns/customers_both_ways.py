@@ -15,6 +15,7 @@ from tests.patterns import crm, folders
 from tests.patterns.crm import Crm
 
 PATTERN: Final = "customers-both-ways"
+SERVERS: Final = ("postgresql",)
 _DATABASE: Final = "customers"
 
 Customers = dict[str, tuple[str, str]]

@@ -17,6 +17,7 @@ from tests.connectors import medplum_server, programs
 from tests.patterns import folders
 
 PATTERN: Final = "hl7-to-fhir"
+SERVERS: Final = ("medplum",)
 _PROCESS: Final = "record-admission"
 _MESSAGES: Final = 60
 """Few, because the in-memory FHIR server scans all resources for each conditional write."""

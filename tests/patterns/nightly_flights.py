@@ -21,6 +21,7 @@ from tests.connectors.file_servers import FileServer
 from tests.patterns import folders
 
 PATTERN: Final = "nightly-flights"
+SERVERS: Final = ("openssh-server", "seaweedfs")
 AIRPORTS: Final = ("EWR", "JFK", "LGA")
 _NAME: Final = "flights-2013-01-{}.csv.gz"
 _TOTALS: Final = "month=2013-01/airport={}/totals.parquet"

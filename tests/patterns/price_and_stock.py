@@ -8,16 +8,17 @@ from dataclasses import dataclass
 from typing import Final
 
 import httpx2
-import psutil
 
 from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import NODES, Cluster
+from tests.cluster.placement import local_ports
 from tests.cluster.polling import wait_for
 from tests.components import postgresql_server
 from tests.components.postgresql_server import Server
 from tests.patterns import folders
 
 PATTERN: Final = "price-and-stock"
+SERVERS: Final = ("postgresql",)
 DATABASES: Final = ("prices", "stock")
 _WAITS_FOR_A_LOCK: Final = (
     "SELECT client_port FROM pg_stat_activity"
@@ -77,10 +78,7 @@ def _node_at(cluster: Cluster, port: int) -> str:
     """Return the node whose worker has a connection from this port."""
     for node in NODES:
         for worker in cluster.members(node, "worker"):
-            connections = psutil.Process(worker.pid).net_connections("inet")
-            if any(
-                connection.laddr and connection.laddr.port == port for connection in connections
-            ):
+            if port in local_ports(worker.pid):
                 return node
     message = f"no worker calls from port {port}"
     raise AssertionError(message)

@@ -3,3 +3,4 @@
 from typing import Final
 
 PATTERN: Final = "hybrid"
+SERVERS: Final = ("postgresql",)

@@ -1,0 +1,198 @@
+"""Install the servers and system tools that the tests and examples use.
+
+Programs from conda-forge and npm go into `.servers`. Debian packages change the machine, so they
+are installed only with --system.
+"""
+
+import argparse
+import os
+import shlex
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+ROOT: Final = Path(__file__).resolve().parents[1]
+_CONDA_CLIENTS: Final = ("micromamba", "mamba", "conda")
+
+
+class InstallError(Exception):
+    """A program is still missing. The message says how to install it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Debian:
+    """A Debian package, named like its entry in `SERVERS`."""
+
+    file: str
+    """A glob pattern for one file of the package."""
+
+    def is_installed(self, _servers: Path) -> bool:
+        return any(Path("/").glob(self.file.removeprefix("/")))
+
+
+@dataclass(frozen=True, slots=True)
+class Conda:
+    """A conda-forge package."""
+
+    package: str
+    program: str
+    folder: str = ""
+    """A prefix of its own keeps the package off the tests' path, which includes `.servers/bin`."""
+
+    def is_installed(self, servers: Path) -> bool:
+        is_on_path = not self.folder and shutil.which(self.program) is not None
+        return is_on_path or (servers / self.folder / "bin" / self.program).exists()
+
+    def install(self, servers: Path) -> None:
+        prefix = servers / self.folder
+        client = next((name for name in _CONDA_CLIENTS if shutil.which(name)), None)
+        if client is None:
+            raise InstallError(
+                f"{self.package} comes from conda-forge, which needs micromamba, mamba or conda. "
+                'Install micromamba with:\n  "${SHELL}" <(curl -L https://micro.mamba.pm/install.sh)'
+            )
+        # `create` refuses a folder that has other content, but `install` accepts this marker.
+        (prefix / "conda-meta").mkdir(parents=True, exist_ok=True)
+        (prefix / "conda-meta" / "history").touch()
+        channel = ["--override-channels", "-c", "conda-forge"]
+        _run([client, "install", "-y", "-q", "-p", str(prefix), *channel, self.package])
+
+
+@dataclass(frozen=True, slots=True)
+class Npm:
+    """Packages from npm. None of them needs an install script."""
+
+    folder: str
+    packages: tuple[str, ...]
+
+    def is_installed(self, servers: Path) -> bool:
+        modules = servers / self.folder / "node_modules"
+        # npm writes its hidden lock file last.
+        names = [".package-lock.json", *(each.rpartition("@")[0] for each in self.packages)]
+        return _NODE.is_installed(servers) and all((modules / name).exists() for name in names)
+
+    def install(self, servers: Path) -> None:
+        if not _NODE.is_installed(servers):
+            _NODE.install(servers)
+        programs, prefix = servers / _NODE.folder / "bin", servers / self.folder
+        prefix.mkdir(parents=True, exist_ok=True)
+        options = ["--ignore-scripts", "--no-package-lock", "--no-audit", "--no-fund"]
+        options += ["--loglevel", "error", "--prefix", str(prefix)]
+        _run([str(programs / "npm"), "install", *options, *self.packages], first_on_path=programs)
+
+
+_NODE: Final = Conda("nodejs=24", "node", "node24")
+"""Several npm packages need a newer Node.js than Debian has."""
+
+SERVERS: Final[dict[str, Debian | Conda | Npm]] = {
+    "chromium-headless-shell": Debian("/usr/bin/chromium-headless-shell"),
+    "dovecot-imapd": Debian("/usr/lib/dovecot/imap"),
+    "gnupg": Debian("/usr/bin/gpg"),
+    "iptables": Debian("/usr/sbin/iptables-restore"),
+    "libltdl7": Debian("/usr/lib/*/libltdl.so.7"),
+    "mariadb-server": Debian("/usr/sbin/mariadbd"),
+    "mosquitto": Debian("/usr/sbin/mosquitto"),
+    "nats-server": Debian("/usr/sbin/nats-server"),
+    "nftables": Debian("/usr/sbin/nft"),
+    "nginx-light": Debian("/usr/sbin/nginx"),
+    "openssh-server": Debian("/usr/sbin/sshd"),
+    "pgbouncer": Debian("/usr/sbin/pgbouncer"),
+    "postgresql": Debian("/usr/lib/postgresql/*/bin/initdb"),
+    "prometheus": Debian("/usr/bin/promtool"),
+    "prometheus-alertmanager": Debian("/usr/bin/amtool"),
+    "redis-server": Debian("/usr/bin/redis-server"),
+    "strace": Debian("/usr/bin/strace"),
+    "systemd": Debian("/usr/bin/systemd-analyze"),
+    "tinyproxy": Debian("/usr/bin/tinyproxy"),
+    "vsftpd": Debian("/usr/sbin/vsftpd"),
+    "etcd": Conda("etcd", "etcd"),
+    "helm": Conda("kubernetes-helm", "helm"),
+    "kube-apiserver": Conda("kubernetes-server", "kube-apiserver"),
+    "kubectl": Conda("kubernetes-client", "kubectl"),
+    "seaweedfs": Conda("seaweedfs", "weed"),
+    "vault": Conda("vault", "vault"),
+    "gnupg-2.5": Conda("gnupg>=2.5", "gpg", "gnupg"),
+    "mysql": Conda("mysql-server=9", "mysqld", "mysql"),
+    "rabbitmq": Conda("rabbitmq-server>=4", "rabbitmq-server", "rabbitmq"),
+    "medplum": Npm(
+        "applications",
+        (
+            "@medplum/core@5.2.13",
+            "@medplum/definitions@5.2.13",
+            "@medplum/fhir-router@5.2.13",
+            "@medplum/hl7@5.0.10",
+        ),
+    ),
+    "node-soap": Npm("applications", ("soap@1.14.0",)),
+    "oidc-provider": Npm("oidc-provider", ("oidc-provider@9.16.1",)),
+    "prism": Npm("applications", ("@stoplight/prism-cli@5.16.0",)),
+}
+
+
+def install(
+    names: Iterable[str], *, system: bool = False, servers: Path = ROOT / ".servers"
+) -> None:
+    """Install the missing servers. Raise `InstallError` with a remedy for each one that is left."""
+    packages: list[str] = []
+    problems: list[str] = []
+    for name in names:
+        server = SERVERS[name]
+        if server.is_installed(servers):
+            continue
+        if isinstance(server, Debian):
+            packages.append(name)
+            continue
+        sys.stderr.write(f"installing {name} into {servers.name} (once)\n")
+        try:
+            server.install(servers)
+        except InstallError as error:
+            problems.append(str(error))
+    if packages and system:
+        try:
+            _run([str(ROOT / ".ci" / "apt-install"), *packages])
+        except InstallError as error:
+            problems.append(str(error))
+    elif packages:
+        problems.append(
+            "system packages are missing. On Debian or Ubuntu, install them with:\n"
+            f"  sudo apt-get update && sudo apt-get install {' '.join(packages)}"
+        )
+    if problems:
+        raise InstallError("\n".join(dict.fromkeys(problems)))
+
+
+def _run(command: list[str], *, first_on_path: Path | None = None) -> None:
+    environ = dict(os.environ)
+    if first_on_path is not None:
+        environ["PATH"] = f"{first_on_path}{os.pathsep}{environ['PATH']}"
+    if code := subprocess.run(command, env=environ, check=False).returncode:
+        raise InstallError(
+            f"this command failed with exit code {code}; fix the cause that it printed:\n"
+            f"  {shlex.join(command)}"
+        )
+
+
+def main() -> int:
+    """Return 0 if everything is installed, and 2 otherwise."""
+    parser = argparse.ArgumentParser(
+        prog="./dev servers", description=__doc__, epilog=f"Names: {', '.join(sorted(SERVERS))}."
+    )
+    parser.add_argument("names", nargs="*", metavar="NAME", help="what to install (default: all)")
+    parser.add_argument("--system", action="store_true", help="also install Debian packages")
+    arguments = parser.parse_args()
+    if unknown := sorted(set(arguments.names) - set(SERVERS)):
+        parser.error(f"unknown name {unknown[0]!r}; choose from {', '.join(sorted(SERVERS))}")
+    try:
+        install(arguments.names or SERVERS, system=arguments.system)
+    except InstallError as error:
+        sys.stderr.write(f"servers: {error}\n")
+        return 2
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
