@@ -28,6 +28,7 @@ pytest_plugins = [
     "tests.collection_gc",
     "tests.scheduling",
     "tests.selection",
+    "tests.sharding",
     "tests.skips",
     "tests.stall_tolerant_loop",
 ]

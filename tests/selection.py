@@ -1,27 +1,60 @@
 """Pytest plugin that selects the fast tests, the slow tests or both, and reports what it left out.
 
-A test belongs to the fast suite unless it has the marker `slow` or `server`. Without a flag, only
-the fast suite runs. Naming a path or passing `-m` runs everything that matches.
+A test belongs to the fast suite unless it has the marker `slow` or `server`, or is listed in
+tests/slow.txt. Without a flag, only the fast suite runs. Naming a path or passing `-m` runs
+everything that matches.
 """
 
+import re
 from collections import Counter
+from pathlib import Path
 from typing import Any, Final
 
 import pytest
 
 _REASONS: Final = {
-    "server": "need a server or system tool that .ci/run installs",
-    "slow": "are slow (real clusters, long simulations, large inputs)",
-    "fast": "belong to the fast suite",
+    "server": "tests need a server or system tool (see `./dev servers`)",
+    "slow": "tests are slow (real clusters, long simulations, large inputs)",
+    "file": "files have only slow or server tests",
+    "fast": "tests belong to the fast suite",
 }
-_LEFT_OUT: Final = pytest.StashKey[dict[str, int]]()
+_LEFT_OUT: Final = pytest.StashKey[dict[str, str]]()
+"""The reason for leaving out each test or file."""
+_MODULE_MARKER: Final = re.compile(
+    r"^pytestmark = (\[[^\]]*)?pytest\.mark\.(slow|server)\b", re.MULTILINE
+)
+
+
+class SlowList:
+    """The entries of tests/slow.txt, which describes their format."""
+
+    def __init__(self, text: str) -> None:
+        lines = [line for line in text.splitlines() if line and not line.startswith("#")]
+        self.entries = {line.removeprefix("!"): not line.startswith("!") for line in lines}
+        self._files_with_exceptions = {
+            line[1:].partition("::")[0] for line in lines if line.startswith("!")
+        }
+
+    def has(self, nodeid: str) -> bool:
+        """Return whether the most specific entry for a test or file lists it as slow."""
+        path = nodeid.partition("::")[0]
+        names = [nodeid.partition("[")[0], path]
+        while path := path.rpartition("/")[0]:
+            names.append(f"{path}/")
+        return next((self.entries[name] for name in names if name in self.entries), False)
+
+    def has_whole_file(self, path: str) -> bool:
+        return self.has(path) and path not in self._files_with_exceptions
+
+
+SLOW_LIST: Final = SlowList(Path(__file__).with_name("slow.txt").read_text(encoding="utf-8"))
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("molecule", "Molecule test suites")
     for suite, description in (
         ("fast", "run only tests that are quick and need nothing but Python (the default)"),
-        ("slow", "run only the tests marked `slow` or `server`"),
+        ("slow", "run only the slow and server tests"),
         ("all", "run fast, slow and server tests (the default when a path or -m is given)"),
     ):
         group.addoption(
@@ -29,20 +62,43 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         )
 
 
+def pytest_configure(config: pytest.Config) -> None:
+    config.stash[_LEFT_OUT] = {}
+    if hasattr(config, "workeroutput"):
+        config.workeroutput["left_out"] = config.stash[_LEFT_OUT]
+
+
 def category(item: pytest.Item) -> str:
     """Return `server`, `slow` or `fast`, according to the test's markers."""
     return next((name for name in ("server", "slow") if item.get_closest_marker(name)), "fast")
 
 
-def _selected_suite(config: pytest.Config) -> str:
+def selected_suite(config: pytest.Config) -> str:
+    """Return `fast`, `slow` or `all`."""
     is_explicit = config.args_source is pytest.Config.ArgsSource.ARGS or config.option.markexpr
     return config.option.suite or ("all" if is_explicit else "fast")
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Save the fast suite from importing files in which it would find nothing."""
+    if selected_suite(config) != "fast" or not collection_path.match("test_*.py"):
+        return None
+    path = str(collection_path).removeprefix(f"{config.rootpath}/")
+    if SLOW_LIST.has_whole_file(path) or _MODULE_MARKER.search(collection_path.read_text("utf-8")):
+        config.stash[_LEFT_OUT][path] = "file"
+        return True
+    return None
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    if SLOW_LIST.has(item.nodeid):
+        item.add_marker(pytest.mark.slow)
 
 
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Deselect the other suite. This runs last, after `conftest.py` files have added markers."""
-    suite = _selected_suite(config)
+    suite = selected_suite(config)
     selected: list[pytest.Item] = []
     left_out: list[pytest.Item] = []
     for item in items:
@@ -50,28 +106,25 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         (selected if is_selected else left_out).append(item)
     items[:] = selected
     config.hook.pytest_deselected(items=left_out)
-    config.stash[_LEFT_OUT] = dict(Counter(map(category, left_out)))
-    if hasattr(config, "workeroutput"):
-        config.workeroutput["left_out"] = config.stash[_LEFT_OUT]
+    config.stash[_LEFT_OUT].update({item.nodeid: category(item) for item in left_out})
 
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_testnodedown(node: Any) -> None:
-    """Take the counts from an xdist worker, because the controller does not collect tests."""
-    if left_out := getattr(node, "workeroutput", {}).get("left_out"):
-        node.config.stash[_LEFT_OUT] = left_out
+    """Merge what an xdist worker left out, because the controller does not collect tests."""
+    node.config.stash[_LEFT_OUT].update(getattr(node, "workeroutput", {}).get("left_out", {}))
 
 
 def pytest_terminal_summary(
     terminalreporter: pytest.TerminalReporter, config: pytest.Config
 ) -> None:
-    left_out = config.stash.get(_LEFT_OUT, {})
+    left_out = Counter(config.stash[_LEFT_OUT].values())
     if not left_out:
         return
     terminalreporter.section("tests left out")
     for name, reason in _REASONS.items():
         if name in left_out:
-            terminalreporter.write_line(f"{left_out[name]} tests {reason}")
+            terminalreporter.write_line(f"{left_out[name]} {reason}")
     command = "./dev test" if "fast" in left_out else "./dev test --slow"
     terminalreporter.write_line(
         f"Run them with `{command}`, or everything with `./dev test --all`."

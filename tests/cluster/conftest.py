@@ -30,13 +30,11 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark these tests as slow unless they are `quick`, and run them all on one event loop."""
+    """Mark these tests as `cluster`, and run them all on one event loop."""
     for item in items:
         if not str(item.path).startswith(_HERE):
             continue
         item.add_marker(pytest.mark.cluster)
-        if not item.get_closest_marker("quick"):
-            item.add_marker(pytest.mark.slow)
         if inspect.iscoroutinefunction(getattr(item, "function", None)):
             item.add_marker(_SESSION_LOOP, append=False)
 

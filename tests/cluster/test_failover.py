@@ -12,7 +12,6 @@ pytestmark = pytest.mark.asyncio(loop_scope="session")
 WORK = 20
 
 
-@pytest.mark.quick
 async def test_the_leader_dies_and_its_work_goes_on_elsewhere(cluster: Cluster) -> None:
     leader = await cluster.leader()
     name = cluster.name("leader")
@@ -25,7 +24,6 @@ async def test_the_leader_dies_and_its_work_goes_on_elsewhere(cluster: Cluster) 
     await cluster.conserved()
 
 
-@pytest.mark.quick
 async def test_a_submission_during_an_election_waits_and_is_accepted(cluster: Cluster) -> None:
     leader = await cluster.leader()
     follower = await cluster.follower()
@@ -59,7 +57,6 @@ async def test_an_answer_lost_after_the_effect_is_settled_by_asking(cluster: Clu
     assert cluster.recorder.questions[name] >= 1
 
 
-@pytest.mark.quick
 async def test_a_worker_dies_and_its_executions_are_tried_again(cluster: Cluster) -> None:
     follower = await cluster.follower()
     prefix = cluster.name("worker")
@@ -78,7 +75,6 @@ async def test_a_worker_dies_and_its_executions_are_tried_again(cluster: Cluster
     assert (await cluster.ended(execution))["state"] == "COMPLETED"
 
 
-@pytest.mark.quick
 async def test_the_node_process_dies_alone_and_its_end_is_reported(cluster: Cluster) -> None:
     follower = await cluster.follower()
     prefix = cluster.name("node")
@@ -113,7 +109,6 @@ async def test_a_caller_waits_while_the_node_process_starts_again(cluster: Clust
     assert cluster.recorder.count(name) == 1
 
 
-@pytest.mark.quick
 async def test_the_gateway_dies_and_the_same_key_gives_the_first_answer(cluster: Cluster) -> None:
     follower = await cluster.follower()
     name = cluster.name("gateway")

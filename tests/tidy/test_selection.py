@@ -7,7 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.tidy.source import ROOT
+from tests.selection import SLOW_LIST, SlowList
+from tests.tidy.source import ROOT, assert_none
+from tests.tidy.test_contract import missing_tests
 
 _TESTS = """
 import pytest
@@ -55,7 +57,31 @@ def test_arguments_select_tests(tmp_path: Path, arguments: str, expected: str) -
 
 
 def test_the_summary_says_what_was_left_out_and_how_to_run_it(tmp_path: Path) -> None:
-    output = run_pytest(tmp_path, "-n 1")
+    (tmp_path / "test_never_imported.py").write_text(
+        "pytestmark = [\n    pytest.mark.cluster,\n    pytest.mark.slow,\n]\n"
+    )
+    output = run_pytest(tmp_path, "-n 2")
+    assert "1 files have only slow or server tests" in output
     assert "1 tests need a server" in output
     assert "1 tests are slow" in output
     assert "./dev test --slow" in output
+
+
+def test_the_most_specific_entry_of_the_slow_list_decides() -> None:
+    listed = SlowList("# note\na/\n!a/b/\n!a/test_c.py::test_d\na/b/test_e.py::test_f\n")
+    expected = {
+        "a/test_c.py::test_d[x/y]": False,
+        "a/test_c.py::test_dd": True,
+        "a/z/test_c.py::test_d": True,
+        "a/b/test_e.py::test_f[1]": True,
+        "a/b/test_e.py::test_g": False,
+        "aa/test_c.py::test_d": False,
+    }
+    assert {nodeid: listed.has(nodeid) for nodeid in expected} == expected
+    files = ("a/test_c.py", "a/test_z.py", "a/b/test_e.py")
+    assert [path for path in files if listed.has_whole_file(path)] == ["a/test_z.py"]
+
+
+def test_every_entry_of_the_slow_list_exists() -> None:
+    entries = [entry for entry in SLOW_LIST.entries if not (ROOT / entry).is_dir()]
+    assert_none(missing_tests({"tests/slow.txt": entries}))

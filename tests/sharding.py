@@ -1,0 +1,69 @@
+"""Pytest plugin that gives each xdist worker its own share of the fast suite's files.
+
+Normally every worker imports every file, which takes longer than most fast tests do. The slow suite
+keeps the dynamic scheduling of `tests.scheduling`, because its tests differ widely in duration.
+"""
+
+import zlib
+from pathlib import Path
+from typing import Any, Final
+
+import pytest
+from xdist.scheduler import EachScheduling
+
+from tests.selection import selected_suite
+
+_COUNT: Final = pytest.StashKey[int]()
+_NUMBERS: Final = pytest.StashKey[dict[int, int]]()
+"""The shard of each worker, by the identity of its spec."""
+_WHOLE_FOLDERS: Final = ("tests/cluster/", "tests/tidy/")
+"""Folders whose files share a cluster or the parsed sources. Each goes to a different worker."""
+
+
+def shard_of(path: str, count: int) -> int:
+    """Return the number of the worker that runs a file, given by its path in the checkout."""
+    folders = (number for number, folder in enumerate(_WHOLE_FOLDERS) if path.startswith(folder))
+    return next(folders, zlib.crc32(path.encode())) % count
+
+
+class ShardScheduler(EachScheduling):
+    """Scheduler that makes each worker run everything that it collected."""
+
+    def schedule(self) -> None:
+        # xdist would report progress against the size of one shard.
+        session = self.config.pluginmanager.get_plugin("session")
+        session.testscollected = sum(map(len, self.node2collection.values()))
+        super().schedule()
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_setupnodes(config: pytest.Config, specs: list[object]) -> None:
+    # Pytest never ignores a file that is an argument, and -x cannot stop the other shards.
+    has_only_folders = all((config.invocation_params.dir / each).is_dir() for each in config.args)
+    if selected_suite(config) == "fast" and has_only_folders and not config.option.maxfail:
+        config.stash[_COUNT] = len(specs)
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_configure_node(node: Any) -> None:
+    """Assign the shard. The replacement of a crashed worker has its spec, and gets its shard."""
+    if _COUNT in node.config.stash:
+        numbers = node.config.stash.setdefault(_NUMBERS, {})
+        number = numbers.setdefault(id(node.gateway.spec), len(numbers))
+        node.workerinput["shard"] = (number, node.config.stash[_COUNT])
+
+
+@pytest.hookimpl(optionalhook=True, tryfirst=True)
+def pytest_xdist_make_scheduler(config: pytest.Config, log: object) -> ShardScheduler | None:
+    return ShardScheduler(config, log) if _COUNT in config.stash else None
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Ignore the files of the other workers."""
+    shard = getattr(config, "workerinput", {}).get("shard")
+    if shard is None or collection_path.is_dir():
+        return None
+    number, count = shard
+    path = str(collection_path).removeprefix(f"{config.rootpath}/")
+    return shard_of(path, count) != number or None
