@@ -4,8 +4,9 @@ A protocol, such as OpenAPI, is a class with the `registry.api_protocol` decorat
 API description into operations, and creates the `Operation` that runs one of them as a step.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
+from itertools import groupby
 from typing import Any, Final, Protocol
 
 from molecule.component.config import Config
@@ -28,6 +29,23 @@ STEP_FIELDS: Final = frozenset(
     }
 )
 """The fields that every operation step has, and that an input therefore cannot be named."""
+
+
+def operation_name(text: str, *, merge: bool = False) -> str:
+    """Replace each character that a name cannot have with `_`, or each run of them with `merge`.
+
+    Letters and digits of every script are kept, so that different names stay different.
+    """
+    name = ""
+    for is_allowed, run in groupby(text, lambda one: one in ".-" or f"_{one}".isidentifier()):
+        characters = "".join(run)
+        name += characters if is_allowed else "_" * (1 if merge else len(characters))
+    return name
+
+
+def unique_name(name: str, taken: Collection[str]) -> str:
+    """Return `name`, with a number appended if it is taken."""
+    return name if name not in taken else unique_name(f"{name}_{len(taken)}", taken)
 
 
 @dataclass(frozen=True, slots=True)

@@ -113,7 +113,8 @@ class ODataBatch:
         results: list[Any] = [None] * len(records)
         for write, response in zip(writes, responses, strict=False):
             if response.is_success:
-                results[write.position] = write_result(response, client.version)
+                types = self.resource.types
+                results[write.position] = write_result(response, client.version, types)
             elif call.may_repeat and await self._was_applied(client, write, response, call):
                 results[write.position] = {}
             else:

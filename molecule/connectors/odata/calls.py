@@ -11,6 +11,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.http.messages import sanitize_path
 from molecule.connectors.odata import urls
 from molecule.connectors.odata.connector import OData
+from molecule.connectors.odata.next_links import PAGES_MAX, LinkFollower
 from molecule.connectors.odata.resource import (
     COMMON_FIELDS,
     ERRORS,
@@ -20,13 +21,12 @@ from molecule.connectors.odata.resource import (
     Resource,
 )
 from molecule.connectors.odata.responses import read_result
-from molecule.connectors.odata.values import literal
+from molecule.connectors.odata.values import is_v2_list, literal, to_wire
 from molecule.connectors.odata.writes import encode_entity, write_reply
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
-from molecule.model.effect import Effect, ErrorClass
+from molecule.model.effect import Effect
 from molecule.model.encoding import lossless_json
-from molecule.model.errors import StepError
 
 _FIELDS: Final = {
     "name": Field.text("Name to call. If it is bound to an entity, include its namespace."),
@@ -57,10 +57,11 @@ class _Call:
         return self.resource.path(body, version) + sanitize_path(f"/{self._name}")
 
     def _literals(self, body: Mapping[str, Any], version: int) -> dict[str, str]:
+        types = self.resource.types
         return {
-            urls.check_property(name): lossless_json.dumps(value).decode()
+            urls.check_property(name): lossless_json.dumps(to_wire(value, types, 4, name)).decode()
             if version == 4 and isinstance(value, dict | list)
-            else literal(value, self.resource.types.get(name, ""), version, name)
+            else literal(value, types.get(name, ""), version, name)
             for name, value in sorted(body["parameters"].items())
         }
 
@@ -73,7 +74,7 @@ class _Call:
         effect=None,
         connection=True,
         reads_outside=True,
-        errors=f"{ERRORS} limit: the result has more than one page.",
+        errors=f"{ERRORS} limit: a collection in the result has more than {PAGES_MAX} pages.",
         across_failover=READ_FAILOVER,
         example=Example(
             config="{type: odata.function, connection: crm, name: WhoAmI}",
@@ -98,13 +99,12 @@ class ODataFunction(_Call):
             options = {f"@{name}": value for name, value in options.items()}
         path = urls.with_options(path, options)
         body, headers = await client.read(path, call, request.body["headers"])
-        if "@odata.nextLink" in body or (isinstance(body.get("d"), dict) and "__next" in body["d"]):
-            raise StepError(
-                f"{self._name} returned only the first page of its result; narrow its parameters",
-                error_class=ErrorClass.LIMIT,
-                error_code="pages_max",
-            )
-        return Reply((read_result(body, headers, client.version),), f"GET {path}")
+        result = read_result(body, headers, client.version, self.resource.types)
+        follower = LinkFollower(client, call, request.body["headers"], self.resource.types)
+        await follower.complete(result, path)
+        if client.version == 2 and is_v2_list(body.get("d")) and isinstance(result, dict):
+            result = result["value"]
+        return Reply((result,), f"GET {path}")
 
 
 @operation(
@@ -139,4 +139,4 @@ class ODataAction(_Call):
             content = encode_entity(body["parameters"], self.resource.types, 4)
         headers = {"If-Match": "*", **body["headers"]} if "key" in body else body["headers"]
         response = await client.request("POST", path, call, headers=headers, content=content)
-        return write_reply(client, "POST", path, response)
+        return write_reply(client, "POST", path, response, self.resource.types)

@@ -10,9 +10,17 @@ from molecule.connectors.http.json_api import standalone_call
 from molecule.connectors.http.messages import sanitize_path
 from molecule.connectors.http.paginate import relative_path
 from molecule.connectors.odata.connector import OData
+from molecule.connectors.odata.next_links import LinkFollower
 from molecule.connectors.odata.responses import read_page
 from molecule.connectors.odata.urls import with_options
-from molecule.connectors.odata.values import ETAG, Types, format_instant, from_wire, literal
+from molecule.connectors.odata.values import (
+    ETAG,
+    Types,
+    format_instant,
+    from_wire,
+    literal,
+    parse_instant,
+)
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
@@ -59,6 +67,7 @@ class DeltaSource:
     entity_set: str
     options: Mapping[str, str]
     page_size: int
+    types: Types
 
     def start(self, _now: datetime, /, *, from_end: bool) -> Position:
         """Return a position before all entities. To skip them, they are read and dropped."""
@@ -83,15 +92,21 @@ class DeltaSource:
         }
         if position.get("skip"):
             return ChangePage((), following | {"skip": bool(page.next_link)}, bool(page.next_link))
-        changes = [_change(entry, client.version, path) for entry in page.entities]
+        changes = [_change(entry, client.version, self.types, path) for entry in page.entities]
+        await _complete(changes, client, self.types, path)
         return ChangePage(changes, following, bool(page.next_link))
 
 
 @dataclass(frozen=True, slots=True)
 class TimestampSource:
-    """Pages by timestamp and key, because `$skip` misses entities while others change.
+    """Reads the entities that changed in a time window, in pages by key.
 
-    The position holds the values of the `order` properties that the next entity comes `after`.
+    `$skip` would miss entities while others change. Timestamps cannot mark a page's end either,
+    because services return them less exactly than they store them.
+
+    The position's `after` holds the window's start, which earlier releases followed with a key.
+    Between pages, it also holds the window's end (`until`), the last `key`, and the `latest`
+    timestamp that was read.
     """
 
     entity_set: str
@@ -107,43 +122,72 @@ class TimestampSource:
         return {"after": [format_instant(now)] if from_end else []}
 
     async def read(self, client: OData, position: Position, now: datetime, /) -> ChangePage:
-        """Read the oldest changes after the position that are older than the margin."""
-        until = format_instant(now - timedelta(milliseconds=self.margin_ms))
+        """Read the next page of the changes after the position that are older than the margin."""
+        until = position.get("until") or format_instant(
+            now - timedelta(milliseconds=self.margin_ms)
+        )
+        path = self._path(position, until, client.version)
+        body, _ = await client.read(path, standalone_call())
+        page = read_page(body, client.version)
+        changes = [_change(entry, client.version, self.types, "") for entry in page.entities]
+        if not changes and "latest" not in position:
+            return ChangePage((), position, has_more=False)
+        if any(None in self._values(change) for change in changes):
+            raise self._no_progress()
+        seen = [*map(self._timestamp, changes)]
+        if "latest" in position:
+            seen.append(parse_instant(position["latest"], self.order[0]))
+        has_more = bool(changes) and (bool(page.next_link) or len(changes) >= self.page_size)
+        if has_more:
+            key, latest = self._values(changes[-1])[1:], format_instant(max(seen))
+            following = {"after": position["after"], "until": until, "key": key, "latest": latest}
+        else:
+            # Not simply `until`, which is in the service's future if its clock is behind ours.
+            end = max(seen).replace(microsecond=0) + timedelta(seconds=1)
+            following = {"after": [format_instant(min(end, parse_instant(until, "until")))]}
+        if following == position:
+            raise self._no_progress()
+        changes = [change for change in changes if self._values(change) != position["after"]]
+        await _complete(changes, client, self.types, path)
+        return ChangePage(sorted(changes, key=self._timestamp), following, has_more)
+
+    def _path(self, position: Position, until: str, version: int) -> str:
+        timestamp, *keys = self.order
         conditions = [
             self.options.get("$filter", ""),
-            self._compare(self.order[0], "le", until, client.version),
-            self._after(position["after"], client.version),
+            self._compare(timestamp, "le", until, version),
+            self._after(self.order, position["after"], version),
+            self._after(keys, position.get("key", ()), version),
         ]
         options = {
             **self.options,
             "$filter": " and ".join(f"({condition})" for condition in conditions if condition),
-            "$orderby": ",".join(self.order),
+            "$orderby": ",".join(keys),
             "$top": str(self.page_size),
         }
         if "$select" in options:
             selected = (*options["$select"].split(","), *self.order)
             options["$select"] = ",".join(dict.fromkeys(selected))
-        path = with_options(sanitize_path(f"/{self.entity_set}"), options)
-        body, _ = await client.read(path, standalone_call())
-        page = read_page(body, client.version)
-        changes = [_change(entry, client.version, "") for entry in page.entities]
-        if not changes:
-            return ChangePage((), position, has_more=False)
-        after = [changes[-1].entity.get(name) for name in self.order]
-        if None in after or after == position["after"]:
-            raise StepError(
-                f"{self.entity_set} cannot be paged by {', '.join(self.order)}; check that the "
-                "service returns, filters and sorts these properties exactly",
-                error_class=ErrorClass.PERMANENT,
-                error_code="no_progress",
-            )
-        has_more = bool(page.next_link) or len(changes) >= self.page_size
-        return ChangePage(changes, {"after": after}, has_more)
+        return with_options(sanitize_path(f"/{self.entity_set}"), options)
 
-    def _after(self, values: Sequence[Any], version: int) -> str:
+    def _values(self, change: Change) -> list[Any]:
+        return [change.entity.get(name) for name in self.order]
+
+    def _timestamp(self, change: Change) -> datetime:
+        return parse_instant(change.entity[self.order[0]], self.order[0])
+
+    def _no_progress(self) -> StepError:
+        return StepError(
+            f"{self.entity_set} cannot be paged by {', '.join(self.order)}; check that the "
+            "service returns, filters and sorts these properties",
+            error_class=ErrorClass.PERMANENT,
+            error_code="no_progress",
+        )
+
+    def _after(self, names: Sequence[str], values: Sequence[Any], version: int) -> str:
         """Return the condition for the entities that sort after these values."""
         condition = ""
-        for name, value in reversed(list(zip(self.order, values, strict=False))):
+        for name, value in reversed(list(zip(names, values, strict=False))):
             greater, equal = (self._compare(name, how, value, version) for how in ("gt", "eq"))
             condition = f"{greater} or ({equal} and ({condition}))" if condition else greater
         return condition
@@ -152,7 +196,12 @@ class TimestampSource:
         return f"{name} {operator} {literal(value, self.types.get(name, ''), version, name)}"
 
 
-def _change(entry: Mapping[str, Any], version: int, link: str) -> Change:
+async def _complete(changes: Sequence[Change], client: OData, types: Types, path: str) -> None:
+    follower = LinkFollower(client, standalone_call(), {}, types)
+    await follower.complete([change.entity for change in changes], path)
+
+
+def _change(entry: Mapping[str, Any], version: int, types: Types, link: str) -> Change:
     metadata = entry.get("__metadata") or {}
     context = entry.get("@odata.context") or entry.get("@context") or ""
     is_4_0_deletion = context.endswith("$deletedEntity")
@@ -162,7 +211,7 @@ def _change(entry: Mapping[str, Any], version: int, link: str) -> Change:
     address = metadata.get("uri") or entry.get("@odata.id") or entry.get("@id") or ""
     if is_4_0_deletion:
         address = address or entry.get("id", "")
-    entity = from_wire(entry, version)
+    entity = from_wire(entry, version, types)
     for name in ("@removed", "@odata.removed", "@id", "@odata.id"):
         entity.pop(name, None)
     id_ = unquote(str(address).rpartition("/")[2])

@@ -164,8 +164,11 @@ class Model:
         for end in children(association, "End") if association is not None else ():
             if end.get("Role") == element.get("ToRole"):
                 type_name = end.get("Type", "")
-                is_many = end.get("Multiplicity") == "*"
-                return self.schema(f"Collection({type_name})" if is_many else type_name, element)
+                if end.get("Multiplicity") != "*":
+                    return self.schema(type_name, element)
+                # A request may also put the list into a `results` envelope.
+                items = self.schema(f"Collection({type_name})", element)
+                return {**items, "type": ["array", "object"], "properties": {"results": items}}
         self.report(element, "its association is not defined, so it is untyped")
         return {}
 

@@ -1,6 +1,5 @@
 """Translate `$metadata` into typed operations for each entity set, function and action."""
 
-import re
 from collections.abc import Mapping
 from typing import Any, Final
 from urllib.parse import unquote, urlsplit
@@ -12,6 +11,7 @@ from molecule.component.imported_api import (
     Description,
     ImportResult,
     Input,
+    operation_name,
 )
 from molecule.connectors.odata.csdl import SAP, Element, Model, children, tag
 from molecule.model.effect import Effect
@@ -184,7 +184,7 @@ class _Translator:
         return {"type": "object", "properties": {wrapper: schema}} if wrapper else schema
 
     def _add(self, name: str, operation: ApiOperation, element: Element) -> None:
-        safe_name = re.sub(r"[^A-Za-z0-9_.-]", "_", name)[:200]
+        safe_name = operation_name(name[:200])
         if not safe_name or safe_name in self.operations:
             self._model.report(element, f"skipped: the name {name!r} is empty or already in use")
         else:

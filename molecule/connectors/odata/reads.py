@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 from http import HTTPStatus
-from typing import Any, Final
+from typing import Any
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -11,6 +11,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.http.paginate import relative_path
 from molecule.connectors.odata import urls
 from molecule.connectors.odata.connector import OData
+from molecule.connectors.odata.next_links import BYTES_MAX, PAGES_MAX, LinkFollower
 from molecule.connectors.odata.resource import (
     COMMON_FIELDS,
     ERRORS,
@@ -24,8 +25,6 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidConfig, StepError
-
-_BYTES_MAX: Final = 64 * 1024 * 1024
 
 
 @operation(
@@ -61,8 +60,8 @@ _BYTES_MAX: Final = 64 * 1024 * 1024
                 required=False,
             ),
             "pages_max": Field.integer(
-                "Fail if the result has more than this many pages.",
-                default=100,
+                "Fail if the result, or an expanded collection, has more than this many pages.",
+                default=PAGES_MAX,
                 minimum=1,
                 maximum=10_000,
             ),
@@ -130,14 +129,16 @@ class ODataQuery:
         """Return the entities of one page, and the request for the next page if there is one."""
         state = request.body
         path = state.get("next") or self._first_path(state, client.version)
-        body, _ = await client.read(path, call, {**self._prefer, **state["headers"]})
+        headers, types = {**self._prefer, **state["headers"]}, self.resource.types
+        body, _ = await client.read(path, call, headers)
         page = read_page(body, client.version)
-        entities = from_wire(page.entities, client.version)
+        entities = from_wire(page.entities, client.version, types)
+        await LinkFollower(client, call, headers, types, self._pages_max).complete(entities, path)
         pages, count = state.get("pages", 0) + 1, state.get("count", 0) + len(entities)
         size = state.get("bytes", 0) + len(lossless_json.dumps(entities))
         detail = f"{pages} pages, {count} entities"
-        if size > _BYTES_MAX:
-            raise _limit_error(f"{_BYTES_MAX} bytes; narrow the query", "response_bytes_max")
+        if size > BYTES_MAX:
+            raise _limit_error(f"{BYTES_MAX} bytes; narrow the query", "response_bytes_max")
         if self._in_verify and (entities or not page.next_link):
             # A check needs a document even if nothing matches.
             return Reply(({"count": count, "value": entities},), detail)
@@ -208,11 +209,13 @@ class ODataGet:
         path = urls.with_options(self.resource.path(request.body, client.version), self._options)
         try:
             body, headers = await client.read(path, call, request.body["headers"])
-            found = [read_result(body, headers, client.version)]
+            found = [read_result(body, headers, client.version, self.resource.types)]
         except StepError as error:
             if not self._is_optional or error.facts.get("status") != HTTPStatus.NOT_FOUND:
                 raise
             found = []
+        follower = LinkFollower(client, call, request.body["headers"], self.resource.types)
+        await follower.complete(found, path)
         detail = f"GET {path}: {'found' if found else 'not found'}"
         if self._in_verify:
             return Reply(({"count": len(found), "value": found},), detail)

@@ -9,7 +9,7 @@ from typing import Any, Final
 from molecule.component.contract import Request
 from molecule.connectors.http.error_responses import status_error
 from molecule.connectors.http.response_bodies import parse_body
-from molecule.connectors.odata.values import ETAG, from_wire
+from molecule.connectors.odata.values import ETAG, Types, from_wire
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
@@ -73,19 +73,22 @@ def read_page(body: Any, version: int) -> Page:
     return Page(entities, next_link, delta_link)
 
 
-def read_result(body: Any, headers: Mapping[str, str], version: int) -> Any:
+def read_result(body: Any, headers: Mapping[str, str], version: int, types: Types) -> Any:
     """Return the entity or other value in a response body."""
-    result = from_wire(_unwrap(body, version), version)
+    content = _unwrap(body, version)
+    # Some v2 services also put a single entity into the envelope of a list.
+    is_wrapped = version == 2 and isinstance(content, dict) and content.keys() == {"results"}
+    result = from_wire(content["results"] if is_wrapped else content, version, types)
     if isinstance(result, dict) and "etag" in headers:
         result.setdefault(ETAG, headers["etag"])
     return result
 
 
-def write_result(response: Response, version: int) -> Any:
+def write_result(response: Response, version: int, types: Types) -> Any:
     """Return the result of a write. It has taken effect, so an unreadable body is no error."""
     body = response.lenient_body()
     if isinstance(body, dict):
-        return read_result(body, response.headers, version)
+        return read_result(body, response.headers, version, types)
     result = {ETAG: response.headers.get("etag"), "_id": response.headers.get("odata-entityid")}
     return {name: value for name, value in result.items() if value}
 

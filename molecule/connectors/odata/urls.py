@@ -12,7 +12,7 @@ from urllib.parse import quote
 from molecule.component.config import Config
 from molecule.component.spec import Field
 from molecule.connectors.http.messages import sanitize_path
-from molecule.connectors.odata.values import TYPE_NAMES, Types, literal
+from molecule.connectors.odata.values import TYPE_NAMES, Types, literal, without_envelopes
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.expression.template import StringTemplate, Template
@@ -29,14 +29,14 @@ SHAPE_FIELDS: Final = {
     "expand": Field.texts("Navigation properties to include (`$expand`).", required=False),
 }
 _KEY_PUNCTUATION: Final = "'=,"
-_NAME: Final = re.compile(r"[^\W\d][\w.]*")
+_LAMBDA: Final = re.compile(r"([\w/]{1,200})/(?:any|all)\(\s*(\w+)\s*:")
 _COMPARED: Final = re.compile(r"([\w/]{1,200})\s+(?:eq|ne|gt|ge|lt|le|in)\s+$")
 
 
 def read_name(config: Config, field: str) -> str:
     """Return the identifier in `field`, or an empty string if the field is not set."""
     name = config.optional_text(field) or ""
-    if config.has(field) and not _NAME.fullmatch(name):
+    if config.has(field) and not _is_name(name):
         raise InvalidConfig(f"{field}: must be a name without slashes or a key, got {name!r}")
     return name
 
@@ -47,7 +47,7 @@ def read_types(config: Config) -> dict[str, str]:
     for path, name in types.items():
         if name not in TYPE_NAMES:
             raise InvalidConfig(f"types.{path}: must be one of {', '.join(sorted(TYPE_NAMES))}")
-    return types
+    return {without_envelopes(path): name for path, name in types.items()} | types
 
 
 def read_shape(config: Config) -> dict[str, str]:
@@ -57,7 +57,7 @@ def read_shape(config: Config) -> dict[str, str]:
 
 def check_property(name: str) -> str:
     """Return a property or parameter name that came from a document, or raise a data error."""
-    if not _NAME.fullmatch(name):
+    if not _is_name(name):
         raise data_error(f"{name[:80]!r} is not a valid property name")
     return name
 
@@ -110,9 +110,22 @@ def format_filter(parts: list[Any], types: Types, version: int) -> str:
         else:
             compared = _COMPARED.search(text[-300:])
             name = compared[1] if compared else "filter"
-            value, type_ = part["value"], types.get(name, "")
+            value, type_ = part["value"], types.get(_property_path(name, text), "")
             if isinstance(value, list):
                 text += f"({','.join(literal(item, type_, version, name) for item in value)})"
             else:
                 text += literal(value, type_, version, name)
     return text
+
+
+def _property_path(name: str, before: str) -> str:
+    """Replace the variable of an enclosing `any` or `all` with the path of its collection."""
+    lambdas = _LAMBDA.findall(before) if "/" in name else []
+    for collection, variable in reversed(lambdas):
+        if name.startswith(f"{variable}/"):
+            name = collection + name.removeprefix(variable)
+    return name
+
+
+def _is_name(text: str) -> bool:
+    return not text.startswith(".") and text.replace(".", "_").isidentifier()

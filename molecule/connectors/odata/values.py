@@ -14,6 +14,8 @@ from molecule.model.encoding import lossless_json
 from molecule.model.encoding.exact_number import ExactNumber
 
 ETAG: Final = "_etag"
+NEXT_LINK: Final = "@odata.nextLink"
+"""Follows the name of a list that is incomplete, in documents of both versions."""
 _INTEGERS: Final = frozenset({"Byte", "SByte", "Int16", "Int32", "Int64"})
 _NUMBERS: Final = _INTEGERS | {"Decimal", "Double", "Single"}
 _INSTANTS: Final = frozenset({"DateTime", "DateTimeOffset"})
@@ -27,6 +29,9 @@ _PATTERNS: Final = {
 }
 TYPE_NAMES: Final = frozenset({"String", "Boolean", *_NUMBERS, *_INSTANTS, *_PATTERNS})
 _V2_DATE: Final = re.compile(r"/Date\((-?[0-9]{1,15})(?:[+-][0-9]{1,4})?\)/")
+_V2_ENVELOPE: Final = frozenset({"results", "__count", "__next", "__delta", "__metadata"})
+_NOT_FINITE: Final = ("INF", "-INF", "NaN")
+_NANOSECONDS: Final = re.compile(r"[.,][0-9]{6}([0-9]{1,6})")
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _CONTROL_FIELDS: Final = ("@odata.context", "@odata.metadataEtag", "@odata.etag", "@etag")
 
@@ -59,7 +64,7 @@ def literal(value: Any, type_: str, version: int, name: str) -> str:
             raise _invalid(name, "true or false", value)
         return text
     if type_ in _INSTANTS:
-        instant = format_instant(parse_instant(value, name))
+        instant = _in_utc(value, name)
         if version == 4:
             return instant
         is_local = type_ == "DateTime"
@@ -83,45 +88,82 @@ def to_wire(value: Any, types: Types, version: int, path: str = "") -> Any:
         return [to_wire(item, types, version, path) for item in value]
     if isinstance(value, bytes):
         raise data_error(f"{path or 'body'}: bytes cannot be sent; encode them as Base64 first")
-    type_ = types.get(path, "")
-    if value is None or not type_:
+    type_ = types.get(path, "") or types.get(without_envelopes(path), "")
+    if value is None or not type_ or (type_ in ("Double", "Single") and value in _NOT_FINITE):
         return value
     if type_ in _NUMBERS:
         digits = _number(value, type_, path)
         is_quoted = version == 2 and type_ in _V2_SUFFIXES
         return digits if is_quoted else lossless_json.loads(digits)
     if type_ in _INSTANTS:
-        instant = parse_instant(value, path)
         if version == 4:
-            return format_instant(instant)
+            return _in_utc(value, path)
+        instant = parse_instant(value, path)
         offset = "+0000" if type_ == "DateTimeOffset" else ""
         return f"/Date({(instant - _EPOCH) // timedelta(milliseconds=1)}{offset})/"
     return value
 
 
-def from_wire(value: Any, version: int) -> Any:
-    """Return an entity or another result without the envelopes and metadata of its version."""
+def without_envelopes(path: str) -> str:
+    """Return a property path without the `results` that OData v2 may put around a list."""
+    first, *rest = path.split("/")
+    return "/".join([first, *(name for name in rest if name != "results")])
+
+
+def from_wire(value: Any, version: int, types: Types, path: str = "") -> Any:
+    """Return an entity or another result without the envelopes and metadata of its version.
+
+    Invariant: an incomplete list keeps its `NEXT_LINK`.
+    """
     if isinstance(value, list):
-        return [from_wire(item, version) for item in value]
+        return [from_wire(item, version, types, path) for item in value]
     if isinstance(value, str):
-        return _from_v2_date(value) if version == 2 and value.startswith("/Date(") else value
+        is_date = version == 2 and value.startswith("/Date(") and types.get(path, "") != "String"
+        return _from_v2_date(value) if is_date else value
     if not isinstance(value, dict):
         return value
     if version == 4:
         etag = value.get("@odata.etag") or value.get("@etag")
-        fields = {name: item for name, item in value.items() if name not in _CONTROL_FIELDS}
-    elif isinstance(value.get("results"), list) and "__metadata" not in value:
-        return from_wire(value["results"], version)
-    else:
-        metadata = value.get("__metadata")
-        etag = metadata.get("etag") if isinstance(metadata, dict) else None
         fields = {
-            name: item
+            name.replace("@nextLink", NEXT_LINK): item
             for name, item in value.items()
-            if name != "__metadata" and not (isinstance(item, dict) and "__deferred" in item)
+            if name not in _CONTROL_FIELDS
         }
-    entity = {name: from_wire(item, version) for name, item in fields.items()}
+    elif is_v2_list(value):
+        items = from_wire(value["results"], version, types, path)
+        return {"value": items, NEXT_LINK: value["__next"]} if value.get("__next") else items
+    else:
+        etag, fields = _v2_metadata(value).get("etag"), _v2_fields(value)
+    entity = {
+        name: from_wire(item, version, types, _child(path, name))
+        if isinstance(item, dict | list) or version == 2
+        else item
+        for name, item in fields.items()
+    }
     return {**entity, ETAG: etag} if etag else entity
+
+
+def is_v2_list(value: Any) -> bool:
+    """Return whether a value is the envelope of a list, not an object with its own `results`."""
+    if not isinstance(value, dict) or not isinstance(value.get("results"), list):
+        return False
+    is_typed_list = str(_v2_metadata(value).get("type")).startswith("Collection(")
+    return value.keys() <= _V2_ENVELOPE and ("__metadata" not in value or is_typed_list)
+
+
+def _v2_metadata(value: dict[str, Any]) -> dict[str, Any]:
+    metadata = value.get("__metadata")
+    return metadata if isinstance(metadata, dict) else {}
+
+
+def _v2_fields(value: dict[str, Any]) -> dict[str, Any]:
+    fields = {}
+    for name, item in value.items():
+        if is_v2_list(item) and item.get("__next"):
+            fields |= {name: item["results"], name + NEXT_LINK: item["__next"]}
+        elif name != "__metadata" and not (isinstance(item, dict) and "__deferred" in item):
+            fields[name] = item
+    return fields
 
 
 def parse_instant(value: Any, name: str) -> datetime:
@@ -138,6 +180,15 @@ def format_instant(instant: datetime) -> str:
     micros = instant.microsecond
     precision = "microseconds" if micros % 1000 else "milliseconds" if micros else "seconds"
     return instant.replace(tzinfo=None).isoformat(timespec=precision) + "Z"
+
+
+def _in_utc(value: Any, name: str) -> str:
+    """Format a timestamp in UTC, including the digits that `datetime` cannot hold."""
+    instant = parse_instant(value, name)
+    finer = _NANOSECONDS.search(value)
+    if finer is None or not int(finer[1]):
+        return format_instant(instant)
+    return f"{instant.replace(tzinfo=None).isoformat(timespec='microseconds')}{finer[1]}Z"
 
 
 def _from_v2_date(text: str) -> str:

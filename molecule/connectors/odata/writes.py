@@ -64,7 +64,7 @@ class _EntityWrite:
         content = encode_entity(body["entity"], self.resource.types, client.version)
         headers = {"Prefer": "return=representation", **body["headers"]}
         response = await client.request("POST", path, call, headers=headers, content=content)
-        return write_reply(client, "POST", path, response)
+        return write_reply(client, "POST", path, response, self.resource.types)
 
     async def _patch(
         self, client: OData, body: Mapping[str, Any], call: CallContext
@@ -142,7 +142,7 @@ class ODataUpdate(_EntityWrite):
             entity, types = request.body["entity"], self.resource.types
             if current := await read_if_updated(client, path, entity, types, call):
                 return Reply((current,), f"{method} {path}: already updated")
-        return write_reply(client, method, path, response)
+        return write_reply(client, method, path, response, self.resource.types)
 
 
 @operation(
@@ -189,7 +189,7 @@ class ODataUpsert(_EntityWrite):
         body = request.body
         method, path, response = await self._patch(client, body, call)
         if response.status not in _MISSING:
-            return write_reply(client, method, path, response)
+            return write_reply(client, method, path, response, self.resource.types)
         # A gateway may repeat its response to an `Idempotency-Key` that it has seen.
         create = replace(call, effect_key=EffectKey(f"{call.effect_key}.create"))
         reply = await self._post(client, {**body, "entity": body["entity"] | body["key"]}, create)
@@ -249,13 +249,14 @@ class ODataDelete:
         response = await client.request("DELETE", path, call, headers=headers)
         if response.status == HTTPStatus.NOT_FOUND and call.may_repeat:
             return Reply(({},), f"DELETE {path}: already deleted")
-        return write_reply(client, "DELETE", path, response)
+        return write_reply(client, "DELETE", path, response, self.resource.types)
 
 
-def write_reply(client: OData, method: str, path: str, response: Response) -> Reply:
+def write_reply(client: OData, method: str, path: str, response: Response, types: Types) -> Reply:
     """Return the reply to a write, or raise its error."""
     client.check(method, path, response)
-    return Reply((write_result(response, client.version),), f"{method} {path} -> {response.status}")
+    result = write_result(response, client.version, types)
+    return Reply((result,), f"{method} {path} -> {response.status}")
 
 
 async def read_if_updated(
@@ -266,7 +267,7 @@ async def read_if_updated(
     if response.status == HTTPStatus.NOT_FOUND:
         return None
     client.check("GET", path, response)
-    current = read_result(response.lenient_body(), response.headers, client.version)
+    current = read_result(response.lenient_body(), response.headers, client.version, types)
     return current if _has_values(to_wire(current, types, 4), to_wire(entity, types, 4)) else None
 
 

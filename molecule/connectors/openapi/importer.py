@@ -1,7 +1,6 @@
 """Translate an OpenAPI 2.0, 3.0 or 3.1 description into operations."""
 
-import re
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any, Final
 
 from molecule.component.imported_api import (
@@ -11,6 +10,8 @@ from molecule.component.imported_api import (
     Description,
     ImportResult,
     Input,
+    operation_name,
+    unique_name,
 )
 from molecule.connectors.http.connector import SAFE_METHODS
 from molecule.connectors.http.content_types import ContentType
@@ -56,7 +57,7 @@ def read(description: Description) -> ImportResult:
         generated = _identifier(f"{method} {path}".replace("/", " "))
         name = _identifier(node["operationId"].text) or generated
         if name in operations:
-            name = _unique(generated, operations)
+            name = unique_name(generated, operations)
             documents.report(node, f"the operationId is a duplicate, so the name is {name}", name)
         operations[name] = translator.operation(name, path, item, method, node)
     for _, webhook in root["webhooks"].entries():
@@ -166,7 +167,7 @@ class _Translator:
             written = parameter["name"].text
             name = _identifier(written).replace(".", "_") or location
             if name in _RESERVED or name in inputs:
-                name = _unique(f"{location}_{name}", inputs)
+                name = unique_name(f"{location}_{name}", inputs)
             schema = self._parameter_schema(parameter)
             inputs[name] = Input(
                 schema,
@@ -266,8 +267,4 @@ def _concrete(media_type: str) -> str:
 
 def _identifier(text: str) -> str:
     """Return a name in which `/` has become `.`, and other punctuation `_`."""
-    return re.sub(r"[^A-Za-z0-9_.-]+", "_", text[:180].replace("/", ".")).strip("_.-")
-
-
-def _unique(name: str, taken: Collection[str]) -> str:
-    return name if name not in taken else _unique(f"{name}_{len(taken)}", taken)
+    return operation_name(text[:180].replace("/", "."), merge=True).strip("_.-")

@@ -13,7 +13,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.component import plain_yaml
-from molecule.component.imported_api import SCHEMA_PREFIX, Api, ApiOperation, Input
+from molecule.component.imported_api import SCHEMA_PREFIX, Api, ApiOperation, Input, operation_name
 from molecule.definition.syntax.findings import did_you_mean
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
@@ -21,7 +21,7 @@ from molecule.model.errors import InvalidConfig
 FOLDER: Final = "connectors"
 BYTES_MAX: Final = 32 * 1024 * 1024
 NAME: Final = re.compile(r"[a-z][a-z0-9_-]{0,62}")
-_OPERATION_NAME: Final = re.compile(r"[A-Za-z0-9_.-]{1,200}")
+_OPERATION_NAME_LENGTH_MAX: Final = 200
 _REFERENCE: Final = re.compile(rb'[{,]"\$ref":"#/schemas/((?:[^"\\]|\\.)*)"')
 """Matches a reference in compact JSON, which is much faster than walking the schema."""
 _SECTIONS: Final = {
@@ -138,7 +138,7 @@ def read(content: bytes) -> ConnectorFile:
 
 def _operation(name: str, value: Any) -> ApiOperation:
     where = f"operations.{name}"
-    if not _OPERATION_NAME.fullmatch(name):
+    if not 0 < len(name) <= _OPERATION_NAME_LENGTH_MAX or operation_name(name) != name:
         raise InvalidConfig(f"{where}: a name has at most 200 letters, digits, _, - and .")
     data = _checked(value, _OPERATION_FIELDS, f"{where}: ")
     return ApiOperation(

@@ -28,6 +28,8 @@ def _example(schema: Any, shared: Mapping[str, Any], depth: int, key: str = "") 
         return {}
     if name := referenced_name(schema):
         return _example(shared.get(name), shared, depth + 1, key)
+    if "items" in schema:
+        return [_example(schema["items"], shared, depth + 1, key)]
     if isinstance(properties := schema.get("properties"), dict):
         required = schema.get("required")
         names = sorted(
@@ -35,8 +37,6 @@ def _example(schema: Any, shared: Mapping[str, Any], depth: int, key: str = "") 
         )
         names = names[: _NESTED_PROPERTIES_MAX if key else _PROPERTIES_MAX]
         return {one: _example(properties[one], shared, depth + 2, one) for one in names}
-    if "items" in schema:
-        return [_example(schema["items"], shared, depth + 1, key)]
     for keyword in ("enum", "allOf", "anyOf", "oneOf"):
         if isinstance(choices := schema.get(keyword), list) and choices:
             return choices[0] if keyword == "enum" else _example(choices[0], shared, depth + 1, key)

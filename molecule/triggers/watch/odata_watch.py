@@ -35,6 +35,7 @@ from molecule.triggers.progress_store import ProgressStore
 
 _MARGIN_MS: Final = 30_000
 _SUBMISSIONS_PER_COMMIT: Final = 200
+_DATAVERSE_LINK_EXPIRED: Final = "0x80044352"
 
 
 @trigger(
@@ -74,7 +75,7 @@ _SUBMISSIONS_PER_COMMIT: Final = 200
         errors=(
             "An entity that the process cannot accept becomes a dead letter. The trigger is "
             "`failing`, and keeps retrying, while the service is unavailable. If the delta link "
-            "has expired (410), the trigger warns and reads all entities again."
+            "has expired, the trigger warns and reads all entities again."
         ),
         across_failover=(
             "The next node resumes at the position that was committed with the last submissions."
@@ -101,12 +102,13 @@ class ODataWatch:
             raise InvalidConfig("margin: requires timestamp")
         self._watched = encode_value([self._entity_set, options, timestamp, list(keys)]).decode()
         page_size = config.integer("page_size")
-        self._source: ChangeSource = DeltaSource(self._entity_set, options, page_size)
+        types = urls.read_types(config)
+        self._source: ChangeSource = DeltaSource(self._entity_set, options, page_size, types)
         if timestamp:
             self._source = TimestampSource(
                 *(self._entity_set, options, page_size),
                 order=(timestamp, *keys),
-                types={timestamp: "DateTimeOffset", **urls.read_types(config)},
+                types={timestamp: "DateTimeOffset", **types},
                 margin_ms=config.duration_ms("margin") if config.has("margin") else _MARGIN_MS,
             )
 
@@ -122,7 +124,7 @@ class ODataWatch:
             try:
                 page = await self._source.read(context.client, position, _now(context))
             except StepError as error:
-                if error.facts.get("status") != HTTPStatus.GONE or "link" not in position:
+                if not _has_expired(error) or "link" not in position:
                     raise
                 context.report_warning(
                     f"the delta link of {self._entity_set} has expired; reading all entities "
@@ -184,6 +186,12 @@ class ODataWatch:
     def _dead_letters(self, change: Change, reason: str) -> Sequence[BadRecord]:
         location, facts = change.id or self._entity_set, self._facts(change)
         return record_to_dead_letters(location, reason, change.entity, facts)
+
+
+def _has_expired(error: StepError) -> bool:
+    response: Any = error.facts.get("response") or {}
+    code = response.get("odata", {}).get("code")
+    return error.facts.get("status") == HTTPStatus.GONE or code == _DATAVERSE_LINK_EXPIRED
 
 
 def _now(context: TriggerContext) -> datetime:

@@ -169,3 +169,12 @@ def test_any_text_survives_in_a_connector_file():
 def test_a_misspelt_parameter_location_is_named(run):
     Path("api.yaml").write_text(shop.SHOP.replace("status, in: query", "status, in: Query"))
     assert "`in` must be one of path, query, header, cookie" in run()
+
+
+def test_names_in_any_script_are_kept():
+    text = SWAGGER.replace("files/upload", "Файлы/загрузить всё").replace(
+        "name: tags", "name: 标签"
+    )
+    written = file_writer.write(shop.imported(text).file).encode()
+    ((name, operation),) = connector_file.read(written).api.operations.items()
+    assert (name, list(operation.inputs)) == ("Файлы.загрузить_всё", ["标签", "body"])
