@@ -830,11 +830,13 @@ class ReleaseProcessArguments(ProcessArguments):
     """The options for releasing a process that is on hold after a restore.
 
     `assume` says how to treat `once` effects that may have happened in the data-loss window:
-    `done`, `verify` or `repeat`. `triggers` also resumes the process's trigger.
+    `done`, `verify` or `repeat`. `triggers` also resumes the process's trigger. `verify_for_ms` is
+    how long input of unknown age is verified.
     """
 
     assume: str
     triggers: NotRequired[bool]
+    verify_for_ms: NotRequired[int | None]
 
 
 GET_CLUSTER = ReadOperation("cluster", permission="cluster.read", scope=Scope.FILTERED, redact=True)

@@ -24,6 +24,15 @@ class LetGoBody(BaseModel):
 
     assume: Literal["done", "verify", "repeat"]
     triggers: bool = Field(False, description="If true, the process's trigger is resumed too.")
+    verify_for_ms: int | None = Field(
+        None,
+        ge=0,
+        le=2**53,
+        description=(
+            "How long the `once` effects of input of unknown age are verified before they are "
+            "sent. Default: the process's `dedup_window`."
+        ),
+    )
     environment: str = ""
     reason: str = ""
 
@@ -101,6 +110,9 @@ class LetGoShape(BaseModel):
     assume: str
     triggers: bool
     released: int
+    verifies_until_ms: int = Field(
+        description="Until when submissions of unknown age are verified; 0 if they are not."
+    )
 
 
 def router(api: ApiContext) -> APIRouter:

@@ -151,6 +151,15 @@ def release(
             )
         ),
     ] = False,
+    verify_for: Annotated[
+        str,
+        Parameter(
+            help=(
+                "How long to verify the `once` effects of new input that may be a retry, such as "
+                "4h or 0s. Default: the process's dedup_window."
+            )
+        ),
+    ] = "",
     environment: Annotated[
         str,
         Parameter(help="Environment of the process. Required if it is deployed to more than one."),
@@ -162,9 +171,16 @@ def release(
 ) -> None:
     """Resume a process that has been held since a restore."""
     body = {"assume": assume, "triggers": triggers, "environment": environment, "reason": reason}
+    if verify_for:
+        body["verify_for_ms"] = parse_duration_ms(verify_for, "--verify-for")
     shared.request_and_print(
         ApiRequest(f"release {process}", "POST", f"/api/v1/cluster/release/{process}", body=body)
     )
+    if assume != "repeat" and not verify_for:
+        output.print_status(
+            "for one dedup_window, new input that may be a retry has its `once` effects verified, "
+            "or becomes IN_DOUBT; change that period with --verify-for"
+        )
     if not triggers:
         output.print_status(
             "the process's trigger, if it has one, stays off until you release it with --triggers"

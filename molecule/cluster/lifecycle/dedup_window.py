@@ -15,13 +15,21 @@ from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, V
 from molecule.cluster.state.entry_changes import Changes, DirtyMarks
 from molecule.cluster.state.execution import EndedExecution, Execution
 from molecule.model.naming import part_ids
-from molecule.model.naming.idempotency_keys import created_at_ms
+from molecule.model.naming.idempotency_keys import (
+    batch_item,
+    created_at_ms,
+    key_or_batch_created_at_ms,
+)
 from molecule.model.naming.ids import ExecutionId, ProcessName
 
 _RENEWAL_RULES: Final = 6
 """First rules version in which a trigger's resubmission restarts the dedup window of its
 idempotency key.
 """
+BATCH_RULES: Final = 8
+"""First rules version in which the key of a batch's item has the timestamp of the batch."""
+_RESTORE_RULES: Final = 8
+"""First rules version that rejects keys from before a restore for processes that it lost too."""
 _EXPIRED_PER_ENTRY: Final = 64
 """How many expired dedup records one log entry may remove. Each command in the entry adds two more,
 so that removal keeps up with submissions.
@@ -33,12 +41,26 @@ def window_ms(state: ClusterState, version: Version) -> int:
     return version.dedup_window_ms or state.bounds.dedup_window_ms
 
 
+def key_created_ms(state: ClusterState, key: str) -> int | None:
+    """Return the timestamp in an idempotency key, or None if it has none."""
+    if state.rules_version < BATCH_RULES:
+        return created_at_ms(key)
+    return key_or_batch_created_at_ms(key)
+
+
 def is_too_old(
-    state: ClusterState, name: DeploymentName, version: Version, created_ms: int
+    state: ClusterState, name: DeploymentName, version: Version, key: str, created_ms: int
 ) -> bool:
     """Return whether an idempotency key is so old that it may have been used and forgotten."""
-    forgotten_ms = state.keys_forgotten.get(name, 0)
-    return created_ms <= max(forgotten_ms, state.time_ms - window_ms(state, version))
+    if state.rules_version >= _RESTORE_RULES and created_ms <= state.generation.number:
+        return True
+    is_expired = created_ms <= state.time_ms - window_ms(state, version)
+    item = batch_item(key)
+    if item is None:
+        return is_expired or created_ms <= state.keys_forgotten.get(name, 0)
+    # Submitting a long batch may take longer than the window.
+    is_continued = f"{key.rpartition('/')[0]}/{item.position - 1}" in state.keys
+    return item <= state.batches_forgotten.get(name, (0, 0)) or (is_expired and not is_continued)
 
 
 def remember(state: ClusterState, execution: Execution, version: Version, changes: Changes) -> None:
@@ -137,7 +159,7 @@ def expire(state: ClusterState, dirty: DirtyMarks, *, commands_now: int) -> None
 
 
 def _try_remove(state: ClusterState, dirty: DirtyMarks, oldest: EndedExecution) -> bool:
-    created_ms = created_at_ms(oldest.idempotency_key) or 0
+    created_ms = key_created_ms(state, oldest.idempotency_key) or 0
     # Removing a future-dated key would make all keys created before then count as too old.
     if created_ms > state.time_ms:
         return False
@@ -150,8 +172,19 @@ def _try_remove(state: ClusterState, dirty: DirtyMarks, oldest: EndedExecution) 
     window_ids = state.windows[oldest.window_ms]
     del window_ids[oldest.id]
     del state.keys[oldest.idempotency_key]
-    name = (oldest.environment, ProcessName(oldest.process))
-    if created_ms > state.keys_forgotten.get(name, 0):
-        dirty.mark("forgotten", "/".join(name))
-        state.keys_forgotten[name] = created_ms
+    if created_ms:
+        _record_forgotten(state, dirty, oldest, created_ms)
     return True
+
+
+def _record_forgotten(
+    state: ClusterState, dirty: DirtyMarks, ended: EndedExecution, created_ms: int
+) -> None:
+    name = (ended.environment, ProcessName(ended.process))
+    dirty.mark("forgotten", "/".join(name))
+    forgotten_ms = state.keys_forgotten.setdefault(name, 0)
+    item = batch_item(ended.idempotency_key)
+    if item is None:
+        state.keys_forgotten[name] = max(forgotten_ms, created_ms)
+    else:
+        state.batches_forgotten[name] = max(state.batches_forgotten.get(name, item), item)

@@ -13,23 +13,24 @@ from typing import Final
 
 from molecule.cluster.handlers.administration import bulk_commands, override_commands
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
-from molecule.cluster.lifecycle import failover_hold, transitions
+from molecule.cluster.lifecycle import dedup_window, failover_hold, transitions
 from molecule.cluster.node_handlers import node_lifecycle_commands
-from molecule.cluster.rules.executions import step_records
+from molecule.cluster.rules.executions import data_loss_window, step_records
 from molecule.cluster.rules.reporting import notification_outbox
 from molecule.cluster.rules.reporting.failover_tracking import LossEvidence
 from molecule.cluster.rules.scheduling import run_queues
-from molecule.cluster.state.cluster_state import ClusterState, Deployment
+from molecule.cluster.state.cluster_state import ClusterState, Deployment, DeploymentName
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, ensure_progress
-from molecule.cluster.state.replicated_limits import INSTANT_MS_MAX
+from molecule.cluster.state.replicated_limits import INSTANT_MS_MAX, clamp_duration, clamp_instant
 from molecule.cluster.state.restore_records import (
     NOT_ARCHIVED,
     ArchivedRange,
     Backup,
     Generation,
     RestoreHold,
+    VerifyPeriod,
 )
 from molecule.model.naming.ids import Epoch, Incarnation, ProcessName, Token
 from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
@@ -84,7 +85,7 @@ def begin_generation(
         changes.dirty.mark("deployments", "/".join(name))
         is_gone = deployment.is_deleted and not run_queues.open_executions(state, name)
         held = None if is_gone else RestoreHold(state.time_ms, state.serial_last)
-        state.deployments[name] = replace(deployment, held=held)
+        state.deployments[name] = replace(deployment, held=held, verify_period=None)
         # An idempotency key created before the restore may have been used in the data-loss window.
         changes.dirty.mark("forgotten", "/".join(name))
         state.keys_forgotten[name] = max(state.keys_forgotten.get(name, 0), command.generation)
@@ -125,7 +126,8 @@ def _cancel_operator_requests(state: ClusterState, changes: Changes) -> None:
 def release_process(state: ClusterState, command: wire.ReleaseProcess, changes: Changes) -> Outcome:
     """Let a process run again after a restore, with the operator's assumption about effects.
 
-    If the process was already released, only record whether its effects may be repeated.
+    If the process was already released, only record whether its effects may be repeated, and for
+    how long input of unknown age is verified.
     """
     name = (command.environment, ProcessName(command.process))
     deployment = state.deployments.get(name)
@@ -136,11 +138,12 @@ def release_process(state: ClusterState, command: wire.ReleaseProcess, changes: 
     held = deployment.held
     # Choosing `repeat` also applies to input that external systems deliver again.
     repeats = state.generation.number if command.assume == "repeat" else 0
+    period = _verify_period(state, deployment, command)
     if held is None or (held.trigger_only and not command.triggers):
-        if repeats == deployment.repeats:
+        if (repeats, period) == (deployment.repeats, deployment.verify_period):
             return Applied(0, {"repeated": True})
         changes.dirty.mark("deployments", "/".join(name))
-        state.deployments[name] = replace(deployment, repeats=repeats)
+        state.deployments[name] = replace(deployment, repeats=repeats, verify_period=period)
         return Applied(0)
     former = [] if held.trigger_only else _pre_restore_executions(state, deployment, held)
     for execution in former:
@@ -154,7 +157,7 @@ def release_process(state: ClusterState, command: wire.ReleaseProcess, changes: 
         since_ms = state.time_ms  # do not catch up on schedule times that fell into the gap
     left = None if command.triggers else replace(held, trigger_only=True)
     state.deployments[name] = replace(
-        deployment, held=left, trigger_since_ms=since_ms, repeats=repeats
+        deployment, held=left, trigger_since_ms=since_ms, repeats=repeats, verify_period=period
     )
     changes.deployments_changed = True
     facts = {
@@ -165,7 +168,36 @@ def release_process(state: ClusterState, command: wire.ReleaseProcess, changes: 
     for execution in former:
         _release_execution(state, execution, changes, assume=command.assume)
         changes.add_event(state, execution, "released", facts)
+    if repeats and not held.trigger_only and state.rules_version >= data_loss_window.RULES:
+        _lift_verification(state, name, changes)
     return Applied(len(former))
+
+
+def _verify_period(
+    state: ClusterState, deployment: Deployment, command: wire.ReleaseProcess
+) -> VerifyPeriod | None:
+    """Return the period that applies after a release. The first release starts one by default."""
+    if state.rules_version < data_loss_window.RULES or not state.generation.number:
+        return None
+    if command.HasField("verify_for_ms"):
+        duration_ms = clamp_duration(command.verify_for_ms)
+    elif deployment.held is not None and deployment.verify_period is None:
+        version = state.versions[deployment.process, deployment.version]
+        duration_ms = dedup_window.window_ms(state, version)
+    else:
+        return deployment.verify_period
+    return VerifyPeriod(duration_ms, clamp_instant(state.time_ms + duration_ms))
+
+
+def _lift_verification(state: ClusterState, name: DeploymentName, changes: Changes) -> None:
+    """Let the submissions that waited for the release run without verifying their effects."""
+    for execution in state.executions.values():
+        progress = execution.progress
+        is_own = (execution.environment, execution.process) == name
+        # A dispatched execution follows the assumption of its caller.
+        if is_own and progress is not None and progress.assume and not execution.depth:
+            changes.touch(execution)
+            progress.assume = ""
 
 
 def _pre_restore_executions(

@@ -33,6 +33,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
         held=restore_records.hold_row(deployment.held),
         repeats=deployment.repeats,
         deleted_at_ms=deployment.deleted_at_ms,
+        verify_period=restore_records.verify_period_row(deployment.verify_period),
     ).SerializeToString(deterministic=True)
 
 
@@ -71,4 +72,5 @@ def restore(state: ClusterState, _key: str, value: bytes) -> None:
         held=restore_records.hold_from_row(row),
         repeats=row.repeats,
         deleted_at_ms=row.deleted_at_ms,
+        verify_period=restore_records.verify_period_from_row(row),
     )

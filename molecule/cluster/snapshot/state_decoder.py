@@ -45,6 +45,7 @@ from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.node_admission import Admission, JoinToken
 from molecule.cluster.state.retained_documents import DocumentUse, RetainedExecution
 from molecule.model.errors import DamagedData
+from molecule.model.naming.idempotency_keys import BatchItem
 from molecule.model.naming.ids import (
     Digest,
     Epoch,
@@ -203,6 +204,7 @@ def _load_version(state: ClusterState, _key: str, value: bytes) -> None:
         retain_ms=row.retain_ms,
         requires=tuple(row.requires),
         is_pure=row.pure,
+        traits=tuple(row.traits),
         fast_failover=row.fast_failover,
         deadline=deadline_breaches.decode_deadline(row.deadline),
     )
@@ -302,7 +304,10 @@ def _load_connection(state: ClusterState, _key: str, value: bytes) -> None:
 def _load_forgotten_keys(state: ClusterState, key: str, value: bytes) -> None:
     environment, _, process = key.partition("/")
     row = state_pb2.KeysForgottenRow.FromString(value)
-    state.keys_forgotten[environment, ProcessName(process)] = row.made_ms
+    name = (environment, ProcessName(process))
+    state.keys_forgotten[name] = row.made_ms
+    if row.batch_made_ms:
+        state.batches_forgotten[name] = BatchItem(row.batch_made_ms, row.batch_position)
 
 
 READERS: Final[Mapping[str, Callable[[ClusterState, str, bytes], None]]] = {

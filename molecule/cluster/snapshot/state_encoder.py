@@ -221,6 +221,7 @@ def _encode_version(state: ClusterState, key: str) -> bytes | None:
         retain_ms=version.retain_ms,
         requires=version.requires,
         pure=version.is_pure,
+        traits=version.traits,
         fast_failover=version.fast_failover,
         deadline=deadline_breaches.encode_deadline(version.deadline),
     ).SerializeToString(deterministic=True)
@@ -345,10 +346,15 @@ def _encode_connection(state: ClusterState, key: str) -> bytes | None:
 
 def _encode_forgotten_keys(state: ClusterState, key: str) -> bytes | None:
     environment, _, process = key.partition("/")
-    made_ms = state.keys_forgotten.get((environment, ProcessName(process)))
-    if made_ms is None:
+    name = (environment, ProcessName(process))
+    if name not in state.keys_forgotten:
         return None
-    return state_pb2.KeysForgottenRow(made_ms=made_ms).SerializeToString(deterministic=True)
+    batch_made_ms, batch_position = state.batches_forgotten.get(name, (0, 0))
+    return state_pb2.KeysForgottenRow(
+        made_ms=state.keys_forgotten[name],
+        batch_made_ms=batch_made_ms,
+        batch_position=batch_position,
+    ).SerializeToString(deterministic=True)
 
 
 _ENCODERS: Final[Mapping[str, Callable[[ClusterState, str], bytes | None]]] = {

@@ -43,11 +43,13 @@ from molecule.cluster.state.restore_records import (
     Backup,
     Generation,
     RestoreHold,
+    VerifyPeriod,
 )
 from molecule.cluster.state.retained_documents import DocumentUse, RetainedExecution
 from molecule.cluster.state.upgrade import Upgrade
 from molecule.model.alerting.deadline import Breaches, Deadline
 from molecule.model.encoding.audit_chain import AuditChain
+from molecule.model.naming.idempotency_keys import BatchItem
 from molecule.model.naming.ids import (
     Digest,
     Epoch,
@@ -187,6 +189,7 @@ class Version:
     requires: tuple[str, ...] = ()  # the extras and extensions that its components need
     is_pure: bool = False  # its steps only compute
     fast_failover: bool = False  # executions leave an unreachable node before its lease expires
+    traits: tuple[str, ...] = ()  # see `version_traits.py`
 
 
 @dataclass(frozen=True, slots=True)
@@ -243,6 +246,7 @@ class Deployment:
     held: RestoreHold | None = None  # set by a restore
     repeats: int = 0  # the generation for which an operator allowed effects to repeat
     deleted_at_ms: int = 0
+    verify_period: VerifyPeriod | None = None  # set by the release after a restore
 
     @property
     def is_deleted(self) -> bool:
@@ -404,6 +408,10 @@ class ClusterState:
     keys_forgotten: dict[DeploymentName, int] = field(default_factory=dict)
     """Timestamped idempotency keys created up to this time may have been forgotten and are rejected
     as too old.
+    """
+    batches_forgotten: dict[DeploymentName, BatchItem] = field(default_factory=dict)
+    """The same limit for the keys of batches. It includes a position, so that a long batch can
+    continue after its first keys were forgotten.
     """
 
     keys: dict[IdempotencyKey, ExecutionId] = field(default_factory=dict)

@@ -32,6 +32,16 @@ class RestoreHold:
 
 
 @dataclass(frozen=True, slots=True)
+class VerifyPeriod:
+    """The period after a release in which the effects of input of unknown age are verified."""
+
+    duration_ms: int
+    callers_until_ms: int
+    trigger_until_ms: int = 0
+    """0 until the trigger submits, because its source may be unreachable for any length of time."""
+
+
+@dataclass(frozen=True, slots=True)
 class Backup:
     """The most recent complete backup."""
 
@@ -116,3 +126,16 @@ def hold_from_row(row: state_pb2.DeploymentRow) -> RestoreHold | None:
     if not row.HasField("held"):
         return None
     return RestoreHold(row.held.from_ms, row.held.serial, row.held.trigger_only)
+
+
+def verify_period_row(period: VerifyPeriod | None) -> state_pb2.VerifyPeriodRow | None:
+    """Encode a deployment's verification period; None if there is none."""
+    return state_pb2.VerifyPeriodRow(**asdict(period)) if period is not None else None
+
+
+def verify_period_from_row(row: state_pb2.DeploymentRow) -> VerifyPeriod | None:
+    """Decode a deployment's verification period, if its row has one."""
+    if not row.HasField("verify_period"):
+        return None
+    period = row.verify_period
+    return VerifyPeriod(period.duration_ms, period.callers_until_ms, period.trigger_until_ms)

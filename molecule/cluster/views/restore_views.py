@@ -2,7 +2,7 @@
 
 from typing import Any, Final
 
-from molecule.cluster.state.cluster_state import ClusterState, Deployment
+from molecule.cluster.state.cluster_state import ClusterState, Deployment, DeploymentName
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.restore_records import RestoreHold
 
@@ -20,6 +20,15 @@ def list_held_processes(state: ClusterState) -> list[dict[str, Any]]:
         for name, deployment in sorted(state.deployments.items())
         if deployment.held is not None
     ]
+
+
+def verifies_until_ms(state: ClusterState, name: DeploymentName) -> int:
+    """Return until when callers' submissions of unknown age are verified; 0 if they are not."""
+    deployment = state.deployments[name]
+    period = deployment.verify_period
+    if period is None or deployment.repeats == state.generation.number:
+        return 0
+    return period.callers_until_ms if period.callers_until_ms > state.time_ms else 0
 
 
 def _process_view(

@@ -21,6 +21,7 @@ from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import Finding, StepError
 from molecule.model.naming.ids import ProcessName, VersionId
+from molecule.model.runtime import version_traits
 from molecule.model.settings.gate_policy import NO_GATE, GatePolicy
 
 
@@ -57,6 +58,7 @@ class BuiltOptions:
     requires: tuple[str, ...] = ()
     is_pure: bool = False
     fast_failover: bool = False
+    traits: tuple[str, ...] = ()
 
     @classmethod
     def from_definition(
@@ -97,7 +99,17 @@ class BuiltOptions:
             requires,
             is_pure=purity.is_pure(definition),
             fast_failover=options.fast_failover,
+            traits=_traits(definition),
         )
+
+
+def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
+    steps = list(definition.all_steps())
+    traits = {
+        version_traits.SKIPS_SEEN_INPUT: any(step.type in ("dedup", "diff") for step in steps),
+        version_traits.UNDOES: any(step.undo for step in steps),
+    }
+    return tuple(name for name, applies in traits.items() if applies)
 
 
 @dataclass(frozen=True, slots=True)

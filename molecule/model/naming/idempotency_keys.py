@@ -1,16 +1,25 @@
 """Generate idempotency keys and extract their timestamps.
 
 A generated key is a version 7 UUID, whose first 48 bits are Unix milliseconds. Clients may use any
-string as a key, but only keys that contain a timestamp can be rejected as too old.
+string as a key, but only keys that contain a timestamp can be rejected as too old. The items of a
+batch have the keys `KEY/0`, `KEY/1` and so on.
 """
 
 import re
-from typing import Final
+from typing import Final, NamedTuple
 
 from molecule.model.naming.ids import IdempotencyKey
 
 _UUID7: Final = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}")
+_BATCH_KEY: Final = re.compile(rf"({_UUID7.pattern})/(0|[1-9][0-9]{{0,11}})")
 _TIME_BITS: Final = 48
+
+
+class BatchItem(NamedTuple):
+    """The timestamp of a batch and the position of one of its items."""
+
+    created_ms: int
+    position: int
 
 
 def make_key(at_ms: int, entropy: bytes) -> IdempotencyKey:
@@ -28,3 +37,15 @@ def created_at_ms(key: str) -> int | None:
     if not _UUID7.fullmatch(key):
         return None
     return int(key[:8] + key[9:13], 16)
+
+
+def batch_item(key: str) -> BatchItem | None:
+    """Parse the key of an item in a batch whose key has a timestamp; None for any other string."""
+    match = _BATCH_KEY.fullmatch(key)
+    return BatchItem(created_at_ms(match[1]) or 0, int(match[2])) if match else None
+
+
+def key_or_batch_created_at_ms(key: str) -> int | None:
+    """Return the timestamp in a key or in the key of its batch, or None if there is none."""
+    item = batch_item(key)
+    return item.created_ms if item is not None else created_at_ms(key)

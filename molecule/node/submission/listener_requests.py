@@ -26,7 +26,7 @@ from molecule.model.errors import (
     Unauthenticated,
     Unavailable,
 )
-from molecule.model.naming.idempotency_keys import created_at_ms
+from molecule.model.naming.idempotency_keys import created_at_ms, key_or_batch_created_at_ms
 from molecule.model.naming.ids import IdempotencyKey, ProcessName
 from molecule.node.access.authentication import Authenticator
 from molecule.node.access.external_credentials import is_jwt
@@ -157,10 +157,9 @@ def effective_key(state: ClusterState, request: d.SubmitRequest, actor: Actor, k
     a caller with limited rights is scoped to the process, so that it cannot reveal or block an
     execution elsewhere.
     """
-    # Generated keys contain a timestamp and are too random to guess.
-    is_generated = created_at_ms(key) is not None
     if actor.kind is ActorKind.TRIGGER:
-        is_scoped = request.listener and not is_generated
+        # Generated keys contain a timestamp and are too random to guess.
+        is_scoped = request.listener and created_at_ms(key) is None
         return scoped_key(request.environment, request.process, key) if is_scoped else key
     # A caller's rights may change between two attempts, so a key that is in use takes precedence.
     limited = limited_caller_key(request.environment, request.process, key)
@@ -172,7 +171,7 @@ def effective_key(state: ClusterState, request: d.SubmitRequest, actor: Actor, k
     known = execution and (state.executions.get(execution) or state.ended.get(execution))
     if not known:
         # Only an unchanged key can be rejected as too old.
-        return key if is_generated else limited
+        return limited if key_or_batch_created_at_ms(key) is None else key
     is_own = (known.environment, known.process) == (request.environment, request.process)
     return key if is_own else limited
 

@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 
 from molecule.access.policy import Actor, ActorKind
+from molecule.cluster.rules.executions import data_loss_window
 from molecule.cluster.rules.scheduling import maintenance_mode, quotas
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -196,6 +197,7 @@ class Submitter:
                 actor, submission, stamp, deployment, version, is_repeat=error is not None
             )
             submit_command.trace, submit_command.idempotency_key = request.credentials.trace, key
+            self._backdate_before_finalizing(submit_command)
             commands.append(
                 await self._run_first(request, submit_command, version)
                 or self._with_hint(submit_command, reserved)
@@ -220,6 +222,13 @@ class Submitter:
                     replace(result, idempotency_key=derived_key) if derived_key else result
                 )
         return answers, index
+
+    def _backdate_before_finalizing(self, command: c.SubmitExecution) -> None:
+        """Have a possible retry verified even if the backup came from an earlier release."""
+        state = self._state()
+        is_older = state.rules_version < data_loss_window.RULES
+        if is_older and data_loss_window.may_repeat_lost_submission(state, command):
+            command.came_at_ms = data_loss_window.LONG_AGO_MS
 
     async def _run_first(
         self, request: d.SubmitRequest, submission: c.SubmitExecution, version: Version

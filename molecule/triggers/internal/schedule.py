@@ -235,7 +235,9 @@ class Schedule:
         document = Document(DocumentId(f"{key}/0"), self._input, properties=properties)
         try:
             stamp = context.stamper.stamp((document,), now_ms=at_ms)
-            submission = TriggerSubmission((document,), key, stamp)
+            submission = TriggerSubmission(
+                (document,), key, stamp, came_at_ms=at_ms, names_event=True
+            )
             await context.submit((submission,), record)
             context.report_fired(context.now_ms() - at_ms)
         except (StepError, SubmissionRefused) as error:

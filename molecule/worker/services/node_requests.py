@@ -213,6 +213,7 @@ def _options(options: BuiltOptions) -> c.VersionOptions:
         requires=options.requires,
         pure=options.is_pure,
         fast_failover=options.fast_failover,
+        traits=options.traits,
         deadline=c.Deadline(**asdict(options.deadline)) if options.deadline is not None else None,
     )
 

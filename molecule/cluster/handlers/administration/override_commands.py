@@ -17,7 +17,7 @@ from molecule.cluster.handlers.deployments.deployment_commands import (
 )
 from molecule.cluster.handlers.executions import execution_commands
 from molecule.cluster.rules.data import item_queues
-from molecule.cluster.rules.executions import child_executions, step_records
+from molecule.cluster.rules.executions import child_executions, data_loss_window, step_records
 from molecule.cluster.rules.scheduling import maintenance_mode
 from molecule.cluster.state.cluster_state import ClusterState, Group
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -92,6 +92,7 @@ def pause_trigger(state: ClusterState, command: wire.PauseTrigger, changes: Chan
     changes.deployments_changed = True
     if command.paused:
         state.controls.triggers[name] = _new_override(state, command)
+        data_loss_window.suspend_trigger_period(state, name, changes)
         if name in state.triggers:
             unassign_trigger(state, changes, name)
     else:

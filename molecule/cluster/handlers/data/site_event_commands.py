@@ -13,7 +13,7 @@ import orjson
 from molecule.cluster.handlers.administration.access_commands import store_record
 from molecule.cluster.rules.data import item_queues, site_streams
 from molecule.cluster.rules.data.site_streams import Event, Outbox, ReceiverPosition
-from molecule.cluster.rules.executions import cached_results, fencing
+from molecule.cluster.rules.executions import cached_results, data_loss_window, fencing
 from molecule.cluster.state.access_record import AccessRecord
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -136,7 +136,8 @@ def receive_events(
         value = site_streams.encode_incoming(
             command.sender, command.sender_environment, event.value
         )
-        item_queues.add(state, inbox, changes, value=value, key=event.key)
+        put_at_ms = data_loss_window.received_at_ms(state, event.number // _NUMBERS_PER_MS)
+        item_queues.add(state, inbox, changes, value=value, key=event.key, put_at_ms=put_at_ms)
         number, count = event.number, count + 1
 
     position = replace(position, number=number, count=count)

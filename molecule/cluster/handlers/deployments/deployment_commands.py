@@ -57,7 +57,7 @@ _SPREADS: Final = ("", "node", "zone")
 
 
 def put_version(state: ClusterState, command: wire.PutVersion, changes: Changes) -> Outcome:
-    """Store a version; storing the same version again changes nothing."""
+    """Store a version; storing the same version again only adds its missing traits."""
     options = command.options
     if not _is_name(command.process):
         return Rejected("invalid", {"field": "process"})
@@ -74,10 +74,13 @@ def put_version(state: ClusterState, command: wire.PutVersion, changes: Changes)
     if (invalid_field := _invalid_option(state, options)) is not None:
         return Rejected("invalid", {"field": invalid_field})
     name = (ProcessName(command.process), VersionId(command.version))
+    row = "/".join(name)
     if name in state.versions:
+        if options.traits and not state.versions[name].traits:
+            changes.dirty.mark("versions", row)
+            state.versions[name] = replace(state.versions[name], traits=tuple(options.traits))
         return Applied(0, {"repeated": True})
 
-    row = "/".join(name)
     changes.dirty.mark("versions", row)
     state.versions[name] = Version(
         process=name[0],
@@ -115,6 +118,7 @@ def put_version(state: ClusterState, command: wire.PutVersion, changes: Changes)
         requires=tuple(options.requires),
         is_pure=options.pure,
         fast_failover=options.fast_failover,
+        traits=tuple(options.traits),
         deadline=deadline_breaches.decode_deadline(
             options.deadline, rules_version=state.rules_version
         ),
@@ -203,6 +207,7 @@ def activate_version(
         breaches=current.breaches if current is not None else (),
         held=current.held if current is not None else None,
         repeats=current.repeats if current is not None else 0,
+        verify_period=current.verify_period if current is not None else None,
     )
     replace_deployment(state, activated, changes)
     connection_gates.configure(state, command.environment, version.gates, changes)

@@ -11,7 +11,7 @@ from typing import Final
 from molecule.cluster.handlers.executions import submission_commands
 from molecule.cluster.lifecycle import transitions
 from molecule.cluster.rules.data import document_refs
-from molecule.cluster.rules.executions import http_responses, step_records
+from molecule.cluster.rules.executions import data_loss_window, http_responses, step_records
 from molecule.cluster.rules.scheduling import placement, quotas, speculation
 from molecule.cluster.state.cluster_state import ClusterState, Node, Version
 from molecule.cluster.state.command_outcome import Applied, Outcome
@@ -41,6 +41,8 @@ def submit_completed(
     )
     # The process saw this time as `$execution.started`.
     execution.accepted_at_ms = min(command.started_at_ms, state.time_ms)
+    # The process has no effects, but those that subscribe to its completion may.
+    data_loss_window.flag_unknown_age(state, execution, submission, changes)
     changes.add_event(state, execution, "accepted", {"actor": execution.actor, "hint": "valid"})
     transitions.start_without_slot(state, execution, node, changes)
     http_responses.store(state, execution, end, changes)

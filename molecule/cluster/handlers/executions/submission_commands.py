@@ -37,7 +37,6 @@ from molecule.cluster.state.queue_item import QueueName
 from molecule.cluster.state.replicated_limits import KEY_AHEAD_MS_MAX, clamp_duration, clamp_instant
 from molecule.model.encoding.trace_context import unpack
 from molecule.model.naming import part_ids
-from molecule.model.naming.idempotency_keys import created_at_ms
 from molecule.model.naming.ids import ExecutionId, GroupId, IdempotencyKey, ProcessName, VersionId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
@@ -129,10 +128,15 @@ def submit_execution(
             ensure_progress(execution).key_serial = position
     queue = QueueName(command.environment, command.item.queue) if command.item.queue else None
     taken = item_queues.find(state, queue, command.item.serial) if queue is not None else None
-    if data_loss_window.flag_submission(state, execution, command, taken):
+    if data_loss_window.flag_submission(state, execution, command, taken) or (
+        is_external and data_loss_window.flag_unknown_age(state, execution, command, changes)
+    ):
         facts |= data_loss_window.FACT
     event_reruns.on_accepted(state, execution, command, changes)
     transitions.accept(state, execution, changes)
+    name = (execution.environment, execution.process)
+    if state.generation.number and limit_reached(state, name):
+        data_loss_window.suspend_trigger_period(state, name, changes)
     changes.add_event(state, execution, "accepted", facts)
     if queue is not None and taken is not None:
         execution.depth = taken.depth
@@ -237,9 +241,9 @@ def _validate(
     if command.environment not in state.environments:
         return Rejected("unknown_environment")
     name = (command.environment, ProcessName(command.process))
-    created_ms = created_at_ms(command.idempotency_key)
+    created_ms = dedup_window.key_created_ms(state, command.idempotency_key)
     if created_ms is not None:
-        if dedup_window.is_too_old(state, name, version, created_ms):
+        if dedup_window.is_too_old(state, name, version, command.idempotency_key, created_ms):
             return Rejected("too_old", {"made_at_ms": created_ms})
         # A key is remembered until its timestamp has passed, so limit how far ahead a wrong clock
         # can set it.

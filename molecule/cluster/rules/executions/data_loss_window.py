@@ -1,24 +1,42 @@
 """Flag new executions that may already have run in the data-loss window of a restore.
 
 Any input older than the restore may already have been processed: a redelivered message, a file that
-is still there, a queue item, a dead letter or a manual retry.
+is still there, a queue item, a dead letter or a manual retry. The restore also lost the idempotency
+keys that would identify a retry. Input of unknown age is therefore treated the same way, for as
+long as those keys would have been remembered.
 
 Invariant: no `once` effect of such an execution is sent before the target system or an operator has
 been asked whether it already happened.
 """
 
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 from typing import Final
 
-from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.cluster_state import ClusterState, Deployment, DeploymentName, Version
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, ensure_progress
 from molecule.cluster.state.queue_item import Item
+from molecule.cluster.state.replicated_limits import clamp_instant
+from molecule.cluster.state.restore_records import VerifyPeriod
 from molecule.model.naming.execution_ids import created_at_ms
+from molecule.model.naming.idempotency_keys import key_or_batch_created_at_ms
+from molecule.model.naming.ids import ProcessName, VersionId
+from molecule.model.runtime import version_traits
 from molecule.wire.v1 import commands_pb2 as wire
 
 FACT: Final[Mapping[str, str]] = {"older_than": "restore"}
-"""The timeline event details that mark an execution whose input predates a restore."""
+"""The timeline event details that mark an execution whose input may predate a restore."""
+LONG_AGO_MS: Final = 1
+"""An arrival time that precedes any restore.
+
+It is set when retrying or redriving an execution that may have run in a restore's data-loss window,
+so that the new execution is treated with the same caution.
+"""
+RULES: Final = 8
+"""First rules version that verifies the effects of input of unknown age."""
+_KEY_AHEAD_MS: Final = 5_000
+"""A key whose timestamp is further ahead of cluster time comes from a wrong clock."""
 
 
 def flag_submission(
@@ -42,6 +60,88 @@ def flag_submission(
         return False
     ensure_progress(execution).assume = "verify"
     return True
+
+
+def flag_unknown_age(
+    state: ClusterState, execution: Execution, command: wire.SubmitExecution, changes: Changes
+) -> bool:
+    """Require verification of `once` effects if the submission may repeat one that was lost.
+
+    Return whether the execution was flagged.
+    """
+    if state.rules_version < RULES or not may_repeat_lost_submission(state, command):
+        return False
+    ensure_progress(execution).assume = "verify"
+    deployment = state.deployments[execution.environment, execution.process]
+    period = deployment.verify_period
+    if command.trigger_token and period is not None and not period.trigger_until_ms:
+        until_ms = clamp_instant(state.time_ms + period.duration_ms)
+        _set_period(state, deployment, replace(period, trigger_until_ms=until_ms), changes)
+    return True
+
+
+def may_repeat_lost_submission(state: ClusterState, command: wire.SubmitExecution) -> bool:
+    """Return whether an external submission may repeat one from the data-loss window."""
+    if not state.generation.number:
+        return False
+    process = ProcessName(command.process)
+    deployment = state.deployments.get((command.environment, process))
+    if deployment is None or deployment.repeats == state.generation.number:
+        return False
+    version = state.versions[process, VersionId(command.version) or deployment.version]
+    if not _is_verifying(state, deployment, version, is_trigger=command.trigger_token != 0):
+        return False
+    # The restore also lost the `dedup` claims and `diff` baselines, whatever the key says.
+    return version_traits.SKIPS_SEEN_INPUT in version.traits or not _has_known_age(state, command)
+
+
+def _has_known_age(state: ClusterState, command: wire.SubmitExecution) -> bool:
+    if command.origin or command.HasField("redrive") or command.item.queue:
+        return True
+    if command.came_at_ms:
+        # A sender's retry arrives with a new time, but with the same key or content.
+        return command.names_event or not command.trigger_token
+    created_ms = key_or_batch_created_at_ms(command.idempotency_key) or 0
+    return state.generation.number < created_ms <= state.time_ms + _KEY_AHEAD_MS
+
+
+def _is_verifying(
+    state: ClusterState, deployment: Deployment, version: Version, *, is_trigger: bool
+) -> bool:
+    if deployment.held is not None and not deployment.held.trigger_only:
+        return True
+    period = deployment.verify_period
+    if period is None:
+        # The process was not in the backup, or was released under an older rules version.
+        window_ms = version.dedup_window_ms or state.bounds.dedup_window_ms
+        return state.time_ms < state.generation.number + window_ms
+    until_ms = period.trigger_until_ms if is_trigger else period.callers_until_ms
+    return state.time_ms < until_ms if until_ms else period.duration_ms > 0
+
+
+def suspend_trigger_period(state: ClusterState, name: DeploymentName, changes: Changes) -> None:
+    """Restart an unfinished verification period with the trigger's next submission.
+
+    Call this when the trigger must stop reading, because old input may still be at its source.
+    """
+    deployment = state.deployments.get(name)
+    period = deployment.verify_period if deployment is not None else None
+    if deployment is not None and period is not None and state.time_ms < period.trigger_until_ms:
+        _set_period(state, deployment, replace(period, trigger_until_ms=0), changes)
+
+
+def _set_period(
+    state: ClusterState, deployment: Deployment, period: VerifyPeriod, changes: Changes
+) -> None:
+    name = (deployment.environment, deployment.process)
+    changes.dirty.mark("deployments", "/".join(name))
+    state.deployments[name] = replace(deployment, verify_period=period)
+
+
+def received_at_ms(state: ClusterState, sent_at_ms: int) -> int:
+    """Return the enqueue time for another site's event, backdated if it predates the restore."""
+    is_old = state.rules_version >= RULES and 0 < sent_at_ms <= state.generation.number
+    return min(sent_at_ms, state.time_ms) if is_old else state.time_ms
 
 
 def flag_item_consumer(state: ClusterState, execution: Execution, taken: Iterable[Item]) -> None:

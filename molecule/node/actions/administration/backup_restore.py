@@ -7,6 +7,8 @@ from typing import Final
 from zoneinfo import ZoneInfo
 
 from molecule.access.policy import Actor
+from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules.executions import data_loss_window
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import restore_views
 from molecule.config import Limits
@@ -17,7 +19,7 @@ from molecule.node.access import visibility
 from molecule.node.actions import change_reason
 from molecule.node.backup.runner import BackupRunner
 from molecule.node.operation_handlers import ActionCall, View, handles_action
-from molecule.node.replication import rejections, wire_conversion
+from molecule.node.replication import rejections, upgrade_guard, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.submitter import find_deployment
 from molecule.triggers.internal.schedule_times import Cron, NominalTimes, Periods, times_between
@@ -90,7 +92,10 @@ class BackupRestoreActions:
 
     @handles_action(operations.RELEASE_PROCESS)
     async def _handle_release(self, call: ActionCall[operations.ReleaseProcessArguments]) -> View:
-        return await self.release(call.actor, call.name, call.arguments, within_s=call.within_s)
+        view = await self.release(call.actor, call.name, call.arguments, within_s=call.within_s)
+        await call.barrier.catch_up_if_possible()
+        name = (view["environment"], ProcessName(call.name))
+        return {**view, "verifies_until_ms": restore_views.verifies_until_ms(self._state(), name)}
 
     async def release(
         self,
@@ -115,6 +120,12 @@ class BackupRestoreActions:
             actor=wire_conversion.actor_to_wire(actor),
             reason=change_reason.read(fields, self._limits),
         )
+        state = self._state()
+        if (verify_for_ms := fields.get("verify_for_ms")) is not None:
+            if state.rules_version < data_loss_window.RULES:
+                old = feature_gates.old_nodes(state, rules=data_loss_window.RULES)
+                raise upgrade_guard.needs_finalize_error("verify_for_ms", old)
+            release.verify_for_ms = verify_for_ms
         command = c.Command(version=1, release_process=release)
         result = await self._forwarder.propose_with_retry([command], within_s=within_s)
         return {

@@ -455,8 +455,8 @@ class Deployer:
                 actor=wire_actor,
                 replaces=built.version if settings_only else "",
             )
-            # Stored versions are immutable and never deleted, so they need not be stored again.
-            if (name, VersionId(built.version)) not in state.versions:
+            stored = state.versions.get((name, VersionId(built.version)))
+            if stored is None or (built.options.traits and not stored.traits):
                 version = c.PutVersion(
                     process=built.process,
                     version=built.version,

@@ -16,6 +16,7 @@ from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.handlers.executions import dead_letter_commands
 from molecule.cluster.rules.executions import dead_letter_resolution, event_reruns
+from molecule.cluster.rules.executions.data_loss_window import LONG_AGO_MS
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
 from molecule.model import operations
@@ -32,7 +33,6 @@ from molecule.model.errors import (
 )
 from molecule.node.access import version_checks
 from molecule.node.actions import change_reason
-from molecule.node.actions.executions.execution_retry import LONG_AGO_MS
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action

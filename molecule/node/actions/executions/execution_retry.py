@@ -6,8 +6,8 @@ compensated, so an execution that ran a compensation cannot be retried.
 """
 
 from collections.abc import Iterable
-from typing import Final
 
+from molecule.cluster.rules.executions.data_loss_window import LONG_AGO_MS
 from molecule.model import operations
 from molecule.model.effect import COMPENSATION_PREFIX
 from molecule.model.errors import Conflict, InvalidInput, NotFound, Purged, WrongState
@@ -17,13 +17,6 @@ from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.queries.router import QueryRouter
 from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import door_pb2 as d
-
-LONG_AGO_MS: Final = 1
-"""An arrival time that precedes any restore.
-
-It is set when retrying or redriving an execution that may have run in a restore's data-loss window,
-so that the new execution is treated with the same caution.
-"""
 
 
 class RetryBuilder:

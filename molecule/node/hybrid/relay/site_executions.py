@@ -8,6 +8,7 @@ from typing import Final
 from molecule.model.errors import Forbidden, Overloaded
 from molecule.model.hybrid.methods import BinaryMessage
 from molecule.model.hybrid.relay import RelayedExecutions
+from molecule.model.naming.idempotency_keys import key_or_batch_created_at_ms
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.hybrid.feature import HybridContext
 from molecule.node.hybrid.relay import allow_list
@@ -94,6 +95,7 @@ def _submission(relayed: d.Submission) -> d.Submission:
         priority=relayed.priority,
         expires_in_ms=relayed.expires_in_ms,
         expires_at_ms=relayed.expires_at_ms,
+        came_at_ms=key_or_batch_created_at_ms(relayed.idempotency_key) or 0,
     )
 
 

@@ -29,7 +29,7 @@ def begin(replica: Replica, generation: int = LATER_MS) -> Outcome:
     return outcome
 
 
-def release(replica: Replica, assume: str, *, triggers: bool = True) -> Outcome:
+def release(replica: Replica, assume: str, *, triggers: bool = True, **fields: int) -> Outcome:
     outcome = replica.say(
         release_process=wire.ReleaseProcess(
             environment=ENVIRONMENT,
@@ -38,6 +38,7 @@ def release(replica: Replica, assume: str, *, triggers: bool = True) -> Outcome:
             triggers=triggers,
             actor=ANNA,
             reason="seen",
+            **fields,
         )
     )
     check(replica)

@@ -97,7 +97,9 @@ def test_who_takes_an_item_of_before_out_of_a_queue_asks_about_what_it_does_with
     replica.say(begin_generation=c.BeginGeneration(generation=restored_ms, cause="restore"))
     replica.at_ms = restored_ms + 1
     replica.register("n1", life="2", slots=4)
-    result = c.ReleaseProcess(environment=ENVIRONMENT, process="orders", assume=assume)
+    result = c.ReleaseProcess(
+        environment=ENVIRONMENT, process="orders", assume=assume, verify_for_ms=0
+    )
     replica.say(release_process=result)
 
     def took(name: str) -> KeyedExecution:

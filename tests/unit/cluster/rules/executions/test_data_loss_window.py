@@ -30,7 +30,7 @@ def assumed(replica: Replica, name: str, **fields: Any) -> str:
 
 def test_what_comes_again_from_before_the_restore_has_its_effects_asked_about() -> None:
     replica = a_restored()
-    release(replica, "verify")
+    release(replica, "verify", verify_for_ms=0)
     replica.at_ms = LATER_MS + HOUR_MS
     old, new = LATER_MS - 1, LATER_MS + 1
     assert assumed(replica, "message", came_at_ms=old) == "verify"
@@ -46,7 +46,7 @@ def test_what_comes_again_from_before_the_restore_has_its_effects_asked_about() 
     assert is_old(replica, item)
     assert not is_old(replica, replace(item, put_at_ms=new))
     assert assumed(replica, "next", came_at_ms=new, origin=execution_ids.make_id(new, 7)) == ""
-    assert assumed(replica, "call") == "", "its key would have told"
+    assert assumed(replica, "call") == ""
     # Who says that all may be repeated need not be asked, nor after the next deployment.
     release(replica, "repeat")
     assert assumed(replica, "repeated", came_at_ms=old) == ""
@@ -67,7 +67,7 @@ def test_without_a_restore_nothing_old_is_asked_about() -> None:
 
 def test_what_a_released_execution_starts_may_have_run_before_too() -> None:
     replica = a_restored()
-    release(replica, "verify")
+    release(replica, "verify", verify_for_ms=0)
     outcome = replica.assign("runs", "n9")
     assert isinstance(outcome, Applied)
     replica.say(
@@ -89,7 +89,7 @@ def test_an_item_stays_as_old_as_the_restore_whatever_queue_it_goes_to() -> None
     begin(replica)
     replica.at_ms = LATER_MS + HOUR_MS
     replica.register("n9", slots=4)
-    release(replica, "verify")
+    release(replica, "verify", verify_for_ms=0)
     hearing = wire.Hearing(process="orders", states=["COMPLETED"])
     replica.deploy("audit", trigger_on=True, has_trigger=True, hearing=hearing)
 
@@ -119,7 +119,7 @@ def test_who_waits_for_what_took_an_old_item_asks_about_its_own_effects_too() ->
     begin(replica)
     replica.at_ms = LATER_MS + HOUR_MS
     replica.register("n9", slots=9)
-    release(replica, "verify")
+    release(replica, "verify", verify_for_ms=0)
 
     def assumed_behind(name: str, *, takes: bool) -> str:
         token = replica.start(name, "n9")
@@ -149,7 +149,7 @@ def test_a_list_with_a_document_of_before_is_asked_about() -> None:
     begin(replica)
     replica.at_ms = LATER_MS + HOUR_MS
     replica.register("n9", slots=9)
-    release(replica, "verify")
+    release(replica, "verify", verify_for_ms=0)
 
     def brought(name: str, token: int, key: str) -> str:
         outcome = replica.collect(name, token, f"{name}/gather/1", '"2"', key=key, last=True)

@@ -1,0 +1,12 @@
+"""Name the properties of a process's steps that the cluster stores with each version.
+
+The state machine cannot read process definitions. A version that was stored before rules version 8
+has no traits until it is applied again.
+"""
+
+from typing import Final
+
+UNDOES: Final = "undoes"
+"""A step has an `undo`."""
+SKIPS_SEEN_INPUT: Final = "skips_seen_input"
+"""A `dedup` or `diff` step drops the documents that earlier executions have processed."""
