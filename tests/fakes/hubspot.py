@@ -8,6 +8,7 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 
 TOKEN = "private-app-token"
+_ENUMERATIONS = {"hs_lead_status"}
 _COMPARISONS = {"EQ": operator.eq, "GT": lambda a, b: float(a) > float(b)}
 
 
@@ -25,6 +26,7 @@ class FakeHubSpot:
         self.throttled = []
         self.requests = 0
         self.search_window = 10_000
+        self.shows_properties = True
 
     def put(self, object_, properties):
         id_ = str(sum(map(len, self.objects.values())) + 1)
@@ -34,6 +36,7 @@ class FakeHubSpot:
     def application(self):
         app = web.Application(middlewares=[self._api])
         app.router.add_get("/account-info/v3/details", self._account)
+        app.router.add_get("/crm/v3/properties/{object}/{name}", self._property)
         app.router.add_post("/crm/v3/objects/{object}/search", self._search)
         app.router.add_post("/crm/v3/objects/{object}/batch/upsert", self._upsert)
         for action in ("create", "associate/default"):
@@ -53,6 +56,12 @@ class FakeHubSpot:
 
     async def _account(self, request):
         return web.json_response({"portalId": 42})
+
+    async def _property(self, request):
+        if not self.shows_properties:
+            return _failure(403, "MISSING_SCOPES", "This app lacks required scopes.")
+        is_enumeration = request.match_info["name"] in _ENUMERATIONS
+        return web.json_response({"type": "enumeration" if is_enumeration else "string"})
 
     async def _search(self, request):
         search = await request.json()
@@ -114,6 +123,9 @@ class FakeHubSpot:
 
 def _matches(record, condition):
     value = record.get(condition["propertyName"])
+    if "values" in condition:
+        indexed = value if condition["propertyName"] in _ENUMERATIONS else value.lower()
+        return (indexed in condition["values"]) == (condition["operator"] == "IN")
     return value is not None and _COMPARISONS[condition["operator"]](value, condition["value"])
 
 

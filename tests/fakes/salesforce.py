@@ -44,8 +44,10 @@ class FakeSalesforce:
         self.page_size = 2_000
         self.jobs = {}
         self.polls_per_job = 1
+        self.rows_before_failure = None
+        self.lists_failures = True
         self.after_request = lambda request: None
-        self._cursors = {}
+        self.cursors = {}
 
     def application(self):
         app = web.Application(middlewares=[self._api], client_max_size=150 * 2**20)
@@ -63,7 +65,7 @@ class FakeSalesforce:
             ("GET", "/jobs/ingest/{job}", self._job_status),
             ("PATCH", "/jobs/ingest/{job}", self._close_job),
             ("PUT", "/jobs/ingest/{job}/batches", self._upload),
-            ("GET", "/jobs/ingest/{job}/{results:failedResults|successfulResults}", self._results),
+            ("GET", "/jobs/ingest/{job}/{results}", self._results),
             ("*", "/sobjects/{rest:.+}", self._record),
         ]:
             app.router.add_route(method, _ROOT + path, handler)
@@ -135,7 +137,7 @@ class FakeSalesforce:
         rows = sorted(filter(query.matches, rows), key=lambda row: [row[n] for n in query.order])
         if query.fields == ["COUNT()"]:
             return web.json_response({"totalSize": len(rows), "done": True, "records": []})
-        cursor = f"01g{len(self._cursors):015d}"
+        cursor = f"01g{len(self.cursors):015d}"
         records = [
             {"attributes": {"type": query.object}} | {n: _json(row.get(n)) for n in query.fields}
             for row in rows[: query.limit]
@@ -144,15 +146,15 @@ class FakeSalesforce:
 
     async def _query_more(self, request):
         cursor = request.match_info["cursor"]
-        if cursor not in self._cursors:
+        if cursor not in self.cursors:
             raise Rejected("INVALID_QUERY_LOCATOR", "invalid query locator")
-        return self._page(request, cursor, self._cursors[cursor], int(request.match_info["start"]))
+        return self._page(request, cursor, self.cursors[cursor], int(request.match_info["start"]))
 
     def _page(self, request, cursor, records, start):
         end = start + self.page_size
         page = {"totalSize": len(records), "done": end >= len(records)}
         if not page["done"]:
-            self._cursors[cursor] = records
+            self.cursors[cursor] = records
             page["nextRecordsUrl"] = f"{_ROOT.format(**request.match_info)}/query/{cursor}-{end}"
         return web.json_response(page | {"records": records[start:end]})
 
@@ -257,7 +259,12 @@ class FakeSalesforce:
         if "SystemModstamp" in reader.fieldnames:
             info |= {"state": "Failed", "errorMessage": "InvalidBatch : Field is not writeable"}
             return
-        for row in reader:
+        rows = list(reader)
+        processed = rows[: self.rows_before_failure]
+        job["unprocessedrecords"] = [reader.fieldnames, *map(dict.values, rows[len(processed) :])]
+        if len(processed) < len(rows):
+            info |= {"state": "Failed", "errorMessage": "InternalServerError"}
+        for row in processed:
             fields = {name: None if cell == "#N/A" else cell for name, cell in row.items() if cell}
             try:
                 key = info.get("externalIdFieldName") or "Id"
@@ -268,6 +275,8 @@ class FakeSalesforce:
                 failed.append(["", reason, *row.values()])
         info["numberRecordsProcessed"] = len(written) + len(failed) - 2
         info["numberRecordsFailed"] = len(failed) - 1
+        if not self.lists_failures:
+            del failed[1:]
 
     async def _job_status(self, request):
         job = self._job(request)

@@ -4,13 +4,17 @@ HubSpot's own paging ends after 10,000 results. Each page here is a new search f
 id is greater than the last one, which has no such limit.
 """
 
+from dataclasses import replace
+from http import HTTPStatus
 from typing import Any, Final
+from urllib.parse import quote
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.http.json_api import unexpected_response
+from molecule.connectors.http.messages import sanitize_path
 from molecule.connectors.hubspot.connector import (
     ERRORS,
     OBJECT,
@@ -22,6 +26,7 @@ from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.naming.ids import EffectKey
 
 _ID: Final = "hs_object_id"
 _PER_PAGE: Final = 200
@@ -107,8 +112,11 @@ class HubSpotSearch:
         """Read one page."""
         last, count = request.body.get("last", "0"), request.body.get("count", 0)
         after = {"propertyName": _ID, "operator": "GT", "value": last}
+        filters = request.body["filters"]
+        if "last" not in request.body:
+            filters = [await self._with_matching_case(client, each, call) for each in filters]
         search = {
-            "filterGroups": [{"filters": [*request.body["filters"], after]}],
+            "filterGroups": [{"filters": [*filters, after]}],
             "sorts": [{"propertyName": _ID, "direction": "ASCENDING"}],
             "limit": _PER_PAGE,
         }
@@ -130,9 +138,32 @@ class HubSpotSearch:
         records, following = page["results"], None
         count += len(records)
         if records and (page.get("paging") or {}).get("next"):
-            progress = {"last": records[-1]["id"], "count": count}
+            progress = {"last": records[-1]["id"], "count": count, "filters": filters}
             following = Request(request.target, request.body | progress)
         return Reply(tuple(records), f"{count} records", next_request=following)
+
+    async def _with_matching_case(
+        self, client: HubSpot, condition: dict[str, Any], call: CallContext
+    ) -> dict[str, Any]:
+        """Spell the values of `IN` and `NOT_IN` so that they match like those of `EQ`.
+
+        HubSpot needs them in lower case for a string property, and exact for an enumeration.
+        """
+        values = condition.get("values", [])
+        lowered = [value.lower() for value in values]
+        if lowered == values:
+            return condition
+        name = quote(condition["propertyName"], safe="")
+        path = sanitize_path(f"/crm/v3/properties/{self._object}/{name}")
+        lookup = replace(call, effect_key=EffectKey(f"{call.effect_key}.{name}"))
+        try:
+            definition = await (await client.request("GET", path, lookup)).json()
+        except StepError as error:
+            if error.facts.get("status") not in (HTTPStatus.FORBIDDEN, HTTPStatus.NOT_FOUND):
+                raise
+            # The app may lack the scope for definitions. One of the two spellings matches.
+            return condition | {"values": list(dict.fromkeys(values + lowered))}
+        return condition | {"values": lowered} if definition.get("type") == "string" else condition
 
 
 def _checked_filter(condition: Any) -> dict[str, Any]:

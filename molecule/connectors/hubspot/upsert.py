@@ -19,11 +19,11 @@ from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 
-_EXAMPLE: Final = {"email": "a@example.com"}
+_EXAMPLE: Final = {"customer_no": "C-7"}
 _EXAMPLE_ENTRY: Final = {
     "position": 0,
     "input": _EXAMPLE,
-    "record": {"idProperty": "email", "id": "a@example.com", "properties": _EXAMPLE},
+    "record": {"idProperty": "customer_no", "id": "C-7", "properties": _EXAMPLE},
 }
 
 
@@ -34,8 +34,8 @@ _EXAMPLE_ENTRY: Final = {
         fields={
             "object": OBJECT,
             "id_property": Field.text(
-                "The property that identifies a record: one with unique values, or a contact's "
-                "`email`."
+                "The property that identifies a record: one with unique values. HubSpot also "
+                "accepts a contact's `email`, but not for changing only some of its properties."
             ),
             "values": record_batches.VALUES,
         },
@@ -44,7 +44,10 @@ _EXAMPLE_ENTRY: Final = {
         errors=f"{ERRORS} data: a rejected record. In a list, it becomes a dead letter instead.",
         across_failover="The batches after the last checkpoint are sent again, unchanged.",
         example=Example(
-            config="{type: hubspot.upsert, connection: crm, object: contacts, id_property: email}",
+            config=(
+                "{type: hubspot.upsert, connection: crm, object: contacts, "
+                "id_property: customer_no}"
+            ),
             given=(_EXAMPLE,),
             gives=(("upsert contacts", {"is_list": False, "entries": [_EXAMPLE_ENTRY]}),),
         ),

@@ -29,6 +29,9 @@ from molecule.model.errors import InvalidConfig, StepError
 _RECORDS_MAX: Final = 100_000
 _JOB_ID: Final = re.compile(r"[A-Za-z0-9]{15,18}")
 _ERROR_CODE: Final = re.compile(r"[A-Z_]+(?=:)")
+_SETUP_HINT: Final = "see Bulk Data Load Jobs in Salesforce Setup"
+_Result = tuple[dict[str, str | None], str]
+"""A record that was not written, and its error."""
 _EXAMPLE: Final = {"Number__c": "C-7"}
 
 
@@ -53,7 +56,9 @@ _EXAMPLE: Final = {"Number__c": "C-7"}
         connection=True,
         errors=(
             f"{ERRORS} `job_failed` (permanent): Salesforce failed or aborted the job. `wait_max` "
-            "(limit): the job is still running. Rejected records become dead letters."
+            "(limit): the job is still running. `results_incomplete` (permanent): Salesforce does "
+            "not list all the records that it did not write. Rejected and unprocessed records "
+            "become dead letters."
         ),
         across_failover="The next node continues the same job, so its records are ingested once.",
         example=Example(
@@ -109,18 +114,14 @@ class SalesforceBulk:
         """Upload the records, or close, check or finish the job."""
         if "job" not in request.body:
             return await self._upload(client, request, call)
+        if "error" in request.body:
+            raise refused(*request.body["error"])
         job, waited_ms = request.body["job"], request.body["waited_ms"]
         path = f"{client.root}/jobs/ingest/{job}"
         info = await (await client.request("GET", path, call)).json()
         state = info.get("state")
-        if state == "JobComplete":
-            return await self._finish(client, request, info, call)
-        if state in ("Failed", "Aborted"):
-            raise refused(
-                f"bulk job {job} is {state} after {info.get('numberRecordsProcessed', 0)} records: "
-                f"{info.get('errorMessage') or 'see Bulk Data Load Jobs in Salesforce Setup'}",
-                "job_failed",
-            )
+        if state in ("JobComplete", "Failed", "Aborted"):
+            return await _finish(client, request, info, call)
         if waited_ms > self._wait_ms_max:
             message = f"bulk job {job} is still {state} after wait_max; it continues in Salesforce"
             raise refused(message, "wait_max", ErrorClass.LIMIT)
@@ -157,22 +158,64 @@ class SalesforceBulk:
             commit_first=True,
         )
 
-    async def _finish(
-        self, client: Salesforce, request: Request, info: dict[str, Any], call: CallContext
-    ) -> Reply:
-        job, invalid, uploaded = (request.body[name] for name in ("job", "invalid", "uploaded"))
-        failed: list[FailedRecord] = []
-        if info.get("numberRecordsFailed"):
-            path = f"{client.root}/jobs/ingest/{job}/failedResults"
-            response = await client.request("GET", path, call, headers={"Accept": "text/csv"})
-            # The results have no row numbers, so they are numbered after the input's positions.
-            failed = await asyncio.to_thread(_failures, response.content, invalid + uploaded)
-        written, rejected = uploaded - len(failed), invalid + len(failed)
-        return Reply(
-            ({"job": job, "written": written, "failed": rejected},),
-            f"job {job}: {written} written, {rejected} failed",
-            failed_records=tuple(failed),
+
+async def _finish(
+    client: Salesforce, request: Request, info: dict[str, Any], call: CallContext
+) -> Reply:
+    """Report the records that an ended job did not write, and check them against its counts."""
+    job, invalid, uploaded = (request.body[name] for name in ("job", "invalid", "uploaded"))
+    is_complete = info["state"] == "JobComplete"
+    processed = min(uploaded, info.get("numberRecordsProcessed", uploaded if is_complete else 0))
+    rejections = info.get("numberRecordsFailed") or 0
+    reason = info.get("errorMessage") or _SETUP_HINT
+    stopped = f"bulk job {job} is {info['state']} after {processed} records: {reason}"
+    if not is_complete and not processed:
+        raise refused(stopped, "job_failed")
+    rejected = await _results(client, job, "failedResults", call) if rejections else []
+    skipped = (
+        await _results(client, job, "unprocessedrecords", call) if processed < uploaded else []
+    )
+    # The results have no row numbers, so they are numbered after the input's positions.
+    failed = _failures(rejected, invalid + uploaded)
+    if skipped:
+        # One dead letter holds them all, because an execution may have only so many.
+        records = [record for record, _ in skipped]
+        message = f"bulk job {job} did not process these {len(records)} records"
+        failed.append(
+            FailedRecord(invalid + uploaded + len(failed), records, "unprocessed", message)
         )
+    listed = len(rejected) + len(skipped)
+    unwritten = max(listed, min(uploaded, rejections + uploaded - processed))
+    written = uploaded - unwritten
+    detail = f"job {job}: {written} written, {invalid + unwritten} failed"
+    if is_complete and listed == unwritten:
+        result = {"job": job, "written": written, "failed": invalid + unwritten}
+        return Reply((result,), detail, failed_records=tuple(failed))
+    outcome = f"{written} of {uploaded} records were written, and {listed} are in dead letters"
+    if listed < unwritten:
+        outcome += (
+            f"; Salesforce did not list the other {unwritten - listed} within response_bytes_max, "
+            "so run the step again"
+        )
+    error = [f"{stopped}; {outcome}", "job_failed"]
+    if is_complete:
+        error = [f"bulk job {job}: {outcome} or {_SETUP_HINT}", "results_incomplete"]
+    # An error cannot carry dead letters, so the next request raises it.
+    following = Request(request.target, request.body | {"error": error})
+    return Reply(
+        (), detail, next_request=following, failed_records=tuple(failed), commit_first=True
+    )
+
+
+async def _results(client: Salesforce, job: str, kind: str, call: CallContext) -> list[_Result]:
+    path = f"{client.root}/jobs/ingest/{job}/{kind}"
+    try:
+        response = await client.request("GET", path, call, headers={"Accept": "text/csv"})
+    except StepError as error:
+        if error.error_code != "response_bytes_max":
+            raise
+        return []  # The caller reports the job's outcome and the number of missing records.
+    return await asyncio.to_thread(list, bulk_csv.read_failures(response.content))
 
 
 async def _close(client: Salesforce, path: str, call: CallContext) -> None:
@@ -184,9 +227,9 @@ async def _close(client: Salesforce, path: str, call: CallContext) -> None:
             raise
 
 
-def _failures(content: bytes, first_position: int) -> list[FailedRecord]:
+def _failures(results: list[_Result], first_position: int) -> list[FailedRecord]:
     failed = []
-    for position, (record, error) in enumerate(bulk_csv.read_failures(content), first_position):
+    for position, (record, error) in enumerate(results, first_position):
         code = _ERROR_CODE.match(error)
         failed.append(FailedRecord(position, record, code[0] if code else "rejected", error))
     return failed

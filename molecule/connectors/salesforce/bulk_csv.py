@@ -55,7 +55,7 @@ def encode(rows: Sequence[Mapping[str, str]]) -> bytes:
 
 
 def read_failures(content: bytes) -> Iterator[tuple[dict[str, str | None], str]]:
-    """Yield the record and the error of each row of a job's `failedResults`."""
+    """Yield the record and the error of each row of `failedResults` or `unprocessedrecords`."""
     for row in csv.DictReader(io.StringIO(content.decode("utf-8-sig", "replace"), newline="")):
         record = {
             column: None if cell == _NULL else cell

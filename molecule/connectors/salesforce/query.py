@@ -1,6 +1,7 @@
 """The `salesforce.query` operation, which runs SOQL and follows its pages."""
 
 import re
+from dataclasses import replace
 from typing import Any, Final
 
 from molecule.component.config import Config
@@ -15,6 +16,7 @@ from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.naming.ids import EffectKey
 
 _PATH_BYTES_MAX: Final = 16_000
 """Salesforce allows 16,384 bytes for the URI and the headers together."""
@@ -39,7 +41,8 @@ INCLUDE_DELETED: Final = Field.boolean(
             ),
             "include_deleted": INCLUDE_DELETED,
             "records_max": Field.integer(
-                "The step fails if the query matches more records than this.",
+                "The step fails if the query matches more records than this, or a subquery "
+                "does for one parent.",
                 default=50_000,
                 minimum=1,
                 maximum=1_000_000,
@@ -101,13 +104,46 @@ class SalesforceQuery:
                 error_class=ErrorClass.LIMIT,
                 error_code="records_max",
             )
-        following = None
-        if not page["done"]:
-            if not _NEXT_PAGE.fullmatch(str(page.get("nextRecordsUrl"))):
-                raise unexpected_response()
-            following = Request("query", {"page": page["nextRecordsUrl"]})
+        following = None if page["done"] else Request("query", {"page": _next_page(page)})
+        await self._complete_subqueries(client, page["records"], call)
         records = tuple(map(plain_record, page["records"]))
         return Reply(records, f"{total} records", next_request=following)
+
+    async def _complete_subqueries(
+        self, client: Salesforce, records: list[Any], call: CallContext
+    ) -> None:
+        """Append the further pages of each subquery, at any depth, to its records."""
+        for value in (value for record in records for value in record.values()):
+            if not _is_subquery(value):
+                continue
+            while not value.get("done", True):
+                path = _next_page(value)
+                key = EffectKey(f"{call.effect_key}.{path.rpartition('/')[2]}")
+                page = await page_of(
+                    await client.request("GET", path, replace(call, effect_key=key))
+                )
+                if not page["done"] and not page["records"]:
+                    raise unexpected_response()
+                value.update(page, records=value["records"] + page["records"])
+                if len(value["records"]) > self._records_max:
+                    raise StepError(
+                        f"a subquery matches more than {self._records_max} records of one parent; "
+                        "narrow it, or raise records_max",
+                        error_class=ErrorClass.LIMIT,
+                        error_code="records_max",
+                    )
+            await self._complete_subqueries(client, value["records"], call)
+
+
+def _next_page(page: dict[str, Any]) -> str:
+    path = str(page.get("nextRecordsUrl"))
+    if not _NEXT_PAGE.fullmatch(path):
+        raise unexpected_response()
+    return path
+
+
+def _is_subquery(value: Any) -> bool:
+    return isinstance(value, dict) and "records" in value and "attributes" not in value
 
 
 def query_path(client: Salesforce, query: str, *, include_deleted: bool) -> str:
@@ -133,12 +169,6 @@ def plain_record(value: Any) -> Any:
     """Remove the `attributes` of a record and its relations. A subquery becomes a list."""
     if not isinstance(value, dict):
         return value
-    if "attributes" in value or "records" not in value:
-        return {name: plain_record(item) for name, item in value.items() if name != "attributes"}
-    if not value.get("done", True):
-        raise StepError(
-            "a subquery has more records than one page holds; query the child object separately",
-            error_class=ErrorClass.LIMIT,
-            error_code="subquery",
-        )
-    return [plain_record(record) for record in value["records"]]
+    if _is_subquery(value):
+        return [plain_record(record) for record in value["records"]]
+    return {name: plain_record(item) for name, item in value.items() if name != "attributes"}

@@ -53,6 +53,18 @@ async def test_search_reads_past_the_paging_limit(hub):
         await run_operation(hub.client, SEARCH, {"city": "Oslo"})
 
 
+@pytest.mark.parametrize("shows_properties", [True, False])
+@pytest.mark.parametrize(("name", "value"), [("city", "Oslo"), ("hs_lead_status", "NEW")])
+async def test_in_matches_values_with_capitals(hub, shows_properties, name, value):
+    hub.shows_properties = shows_properties
+    ids = [hub.put("contacts", {name: each}) for each in [value, "Other"] * 201]
+    for operator, expected in (("IN", ids[::2]), ("NOT_IN", ids[1::2])):
+        filters = f"[{{propertyName: {name}, operator: {operator}, values: [{value}]}}]"
+        search = f"{{type: hubspot.search, connection: c, object: contacts, filters: {filters}}}"
+        reply = await run_operation(hub.client, search, {})
+        assert [record["id"] for record in reply.values] == expected
+
+
 async def test_filter_without_a_value(hub):
     with pytest.raises(StepError) as raised:
         await run_operation(hub.client, SEARCH, {"city": None})

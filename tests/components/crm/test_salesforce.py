@@ -121,6 +121,23 @@ def test_relations_lose_their_attributes():
     assert plain_record(record) == {"Owner": {"Name": "n"}, "Contacts": [{"Id": "1"}]}
 
 
+async def test_subqueries_are_read_to_their_end(crm):
+    def children(cursor, records):
+        crm.cursors[cursor] = records
+        link = f"{crm.client.root}/query/{cursor}-1"
+        return {"done": False, "nextRecordsUrl": link, "records": records[:1]}
+
+    cases = children("cases", [{"No": 1}, {"No": 2}])
+    contacts = children("contacts", [{"No": 1}, {"No": 2}, {"No": 3, "Cases": cases}])
+    crm.org.records = lambda *_, **__: [{"Id": "1", "Contacts": contacts}]
+    crm.page_size = 1
+    reply = await testing.run_operation(crm.client, query("SELECT Contacts FROM Account"), {})
+    last = {"No": 3, "Cases": [{"No": 1}, {"No": 2}]}
+    assert reply.values == ({"Contacts": [{"No": 1}, {"No": 2}, last]},)
+    error = await failure(crm.client, query("SELECT Contacts FROM Account", "records_max: 2"), {})
+    assert error.error_code == "records_max"
+
+
 async def test_malformed_query(crm):
     error = await failure(crm.client, query("SELECT"), {})
     assert (error.error_class, error.error_code) == (ErrorClass.PERMANENT, "MALFORMED_QUERY")

@@ -8,7 +8,8 @@ from itertools import count
 import pytest
 
 from molecule.definition.process.parser import parse_process
-from molecule.engine.protocol.events import RequestPerformed
+from molecule.engine.protocol import failures
+from molecule.engine.protocol.events import RequestFailed, RequestPerformed
 from molecule.model.errors import StepError
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.sdk import testing
@@ -57,7 +58,11 @@ class SalesforceExecution(Execution):
             call = testing.make_call()
             return await item.step.component.perform(self.fake.client, item.request, call)
 
-        return RequestPerformed(item.call, at_ms, 10, self.fake.run(perform()))
+        try:
+            return RequestPerformed(item.call, at_ms, 10, self.fake.run(perform()))
+        except StepError as error:
+            self.step_error = error
+            return RequestFailed(item.call, at_ms, 10, failures.from_error(error), True)
 
 
 def test_bulk_job_ingests_once(org):
@@ -94,6 +99,25 @@ async def test_failed_job_reports_the_reason(crm):
     records = [{"No__c": "1", "SystemModstamp": "x"}]
     with pytest.raises(StepError, match="is Failed after 0 records: InvalidBatch"):
         await testing.run_operation(crm.client, f"{{{BULK}, every: 1ms}}", records)
+
+
+def test_a_job_that_fails_midway_keeps_the_records_that_it_did_not_write(org):
+    org.rows_before_failure = 2
+    execution = SalesforceExecution(org, BULK)
+    assert execution.run().state is ExecutionState.FAILED
+    assert execution.step_error.error_code == "job_failed"
+    assert "1 of 3 records were written, and 2 are in dead letters" in execution.step_error.message
+    assert execution.kept.dead_letters[1:3] == [
+        ({"No__c": "2", "Size__c": "1.5"}, "REQUIRED_FIELD_MISSING"),
+        ([{"No__c": "4", "Name": "d", "Parent.No__c": "1"}], "unprocessed"),
+    ]
+
+
+async def test_failures_that_salesforce_does_not_list_are_reported(crm):
+    crm.lists_failures = False
+    with pytest.raises(StepError, match=r"2 of 3 records were written.*list the other 1") as raised:
+        await testing.run_operation(crm.client, f"{{{BULK}, every: 1ms}}", RECORDS)
+    assert raised.value.error_code == "results_incomplete"
 
 
 async def test_waiting_is_bounded(crm):
