@@ -117,17 +117,20 @@ def is_json(media_type: str) -> bool:
 
 
 def decode_body(body: bytes, content_type: ContentType) -> Any:
-    """Decode a body as JSON, form fields, text or bytes. Return None if it has no type."""
+    """Decode a body as JSON, form fields, text or bytes. Return None if there is no body.
+
+    An empty string, an empty form and an empty file are values of their types, so they are kept.
+    """
     if not content_type.media_type:
         if body:
             raise UnsupportedMediaType("a request with a body must have a content-type header")
         return None
     if is_json(content_type.media_type):
-        return parse(body, "JSON")
+        return parse(body, "JSON") if body.strip() else None
     if content_type.media_type == _FORM:
         return _parse_fields(_decode_text(body, content_type.charset))
     if content_type.media_type == _MULTIPART_FORM:
-        return _group_fields(multipart.parse_parts(body, content_type.boundary))
+        return _group_fields(multipart.parse_parts(body, content_type.boundary)) if body else None
     if content_type.media_type.startswith("text/"):
         return _decode_text(body, marked_charset(body) or content_type.charset)
     return body

@@ -1,13 +1,14 @@
 """Build the path, query string and headers of a request."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final
-from urllib.parse import quote, unquote
+from urllib.parse import quote, unquote, urlencode
 
 from molecule.component.config import Config
 from molecule.component.spec import Field
 from molecule.connectors.http.header_checks import check_headers
+from molecule.connectors.http.parameters import joined_values, query_pairs
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.model.document import Document
@@ -18,9 +19,12 @@ REQUEST_HEAD_FIELDS: Final = {
         "Request path, relative to `base_url`. Substituted values are percent-encoded.", default="/"
     ),
     "query": Field.template(
-        "Query parameters, as a map of names to strings or numbers.", default={}
+        "Query parameters by name. A list repeats its parameter, and a null is left out.",
+        default={},
     ),
-    "headers": Field.template("Request headers, as a map of names to strings.", default={}),
+    "headers": Field.template(
+        "Request headers by name. Commas join a list, and a null is left out.", default={}
+    ),
 }
 """The fields that `RequestHead` reads."""
 _SEPARATOR: Final = re.compile(r"[/\\]")
@@ -39,22 +43,20 @@ class RequestHead:
     def path(self, document: Document, names: Names) -> str:
         """Return the percent-encoded path, including the query string."""
         path = sanitize_path(self._path.text(document, names, _percent_encode))
-        return with_query(path, self._query.texts(document, names))
+        return with_query(path, query_pairs(self._query, document, names))
 
     def headers(self, document: Document, names: Names) -> dict[str, str]:
         """Return the headers; raise a data error if one is invalid or would inject another."""
-        headers = self._headers.texts(document, names)
+        headers = joined_values(self._headers, document, names)
         _check_data_headers(headers)
         return headers
 
 
-def with_query(path: str, query: Mapping[str, str]) -> str:
+def with_query(path: str, query: Mapping[str, str] | Sequence[tuple[str, str]]) -> str:
     """Return `path` with the query parameters appended."""
     if not query:
         return path
-    encoded = "&".join(
-        f"{_percent_encode(name)}={_percent_encode(value)}" for name, value in query.items()
-    )
+    encoded = urlencode(query, quote_via=quote)
     return f"{path}{'&' if '?' in path else '?'}{encoded}"
 
 

@@ -16,6 +16,7 @@ from molecule.component.formats import writing
 from molecule.component.formats.layouts import read_layout
 from molecule.component.spec import Field, FieldKind
 from molecule.connectors.http.content_types import ContentType, xml_charset
+from molecule.connectors.http.parameters import flatten
 from molecule.expression.expression import data_error
 from molecule.expression.template import format_scalar
 from molecule.model.document import Document, Stored
@@ -76,7 +77,7 @@ class BodyEncoder:
         if isinstance(value, str) and not declared.is_json:
             return _encode_text(value, declared)
         if declared.media_type == _FORM:
-            pairs = [pair for name, item in _fields(value) for pair in form_pairs(name, item)]
+            pairs = _form_pairs(value)
             encoded = [tuple(_encode_text(text, declared) for text in pair) for pair in pairs]
             return urlencode(encoded).encode()  # type: ignore[arg-type]  # each has two items
         if declared.is_xml:
@@ -146,21 +147,12 @@ def _fields(value: Any) -> list[tuple[str, Any]]:
     return sorted(value.items())
 
 
-def form_pairs(name: str, value: Any) -> Iterator[tuple[str, str]]:
-    """Flatten a field: `a=1&a=2` for a list of scalars, else `a[b]=1` and `a[0][b]=1`."""
-    if isinstance(value, dict):
-        for key, item in _fields(value):
-            yield from form_pairs(f"{name}[{key}]", item)
-    elif isinstance(value, list):
-        is_nested = "[" in name.removesuffix("[]") or any(
-            isinstance(item, dict | list) for item in value
-        )
-        for index, item in enumerate(value):
-            yield from form_pairs(f"{name}[{index}]" if is_nested else name, item)
-    elif isinstance(value, bytes):
-        raise _body_error(f"the form field {name} holds bytes; send it as {_MULTIPART}")
-    else:
-        yield name, "" if value is None else format_scalar(value)
+def _form_pairs(value: Any) -> Iterator[tuple[str, str]]:
+    for field, content in _fields(value):
+        for name, item in flatten(field, content):
+            if isinstance(item, bytes):
+                raise _body_error(f"the form field {name} holds bytes; send it as {_MULTIPART}")
+            yield name, "" if item is None else format_scalar(item)
 
 
 def _multipart(value: Any, declared: ContentType, document: Document | None) -> tuple[Content, str]:

@@ -9,6 +9,7 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.http.paginate import relative_path
+from molecule.connectors.http.parameters import joined_values
 from molecule.connectors.odata import urls
 from molecule.connectors.odata.connector import OData
 from molecule.connectors.odata.next_links import BYTES_MAX, PAGES_MAX, LinkFollower
@@ -122,7 +123,7 @@ class ODataQuery:
         """Build the request for the first page."""
         parts = urls.filter_parts(self._filter, document, context.names) if self._filter else []
         urls.format_filter(parts, self.resource.types, 4)  # Rejects values of the wrong type.
-        options = {**self._fixed_options, **self._options.texts(document, context.names)}
+        options = {**self._fixed_options, **joined_values(self._options, document, context.names)}
         return self.resource.prepare("query", document, context, options=options, filter=parts)
 
     async def perform(self, client: OData, request: Request, call: CallContext) -> Reply:

@@ -8,6 +8,7 @@ from molecule.component.contract import Request, StepContext
 from molecule.component.spec import Field
 from molecule.connectors.http.header_checks import check_headers
 from molecule.connectors.http.messages import REQUEST_HEAD_FIELDS, sanitize_path
+from molecule.connectors.http.parameters import joined_values
 from molecule.connectors.odata import urls
 from molecule.connectors.odata.values import Types
 from molecule.expression.expression import data_error
@@ -44,7 +45,7 @@ class Resource:
 
     def prepare(self, verb: str, document: Document, context: StepContext, **more: Any) -> Request:
         """Return a request with the evaluated `key` and `headers`, and the fields in `more`."""
-        headers = self._headers.texts(document, context.names)
+        headers = joined_values(self._headers, document, context.names)
         if self._etag is not None:
             headers["If-Match"] = self._etag.text(document, context.names)
         try:

@@ -9,7 +9,7 @@ from urllib.parse import quote
 from molecule.component.config import Config
 from molecule.component.imported_api import ApiOperation
 from molecule.connectors.http.messages import RequestHead, sanitize_path, with_query
-from molecule.connectors.http.request_bodies import form_pairs
+from molecule.connectors.http.parameters import flatten, query_pairs, without_nulls
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.expression.template import Template, format_scalar
@@ -44,7 +44,8 @@ class _Parameter:
             raise self.error("is required, but its value is null")
         if self.style == "json" and value is not None:
             return lossless_json.dumps(value).decode()
-        return value
+        # Leaving out an item of a path would address another resource.
+        return value if self.location == "path" else without_nulls(value)
 
     def segment(self, value: Any) -> str:
         """Return the text that replaces the placeholder in the path."""
@@ -59,7 +60,7 @@ class _Parameter:
         """Yield the `name=value` parts of a query string."""
         if self.style == "deepObject":
             is_list = isinstance(value, list) and not self.name.endswith("]")
-            pairs: Any = form_pairs(f"{self.name}[]" if is_list else self.name, value)
+            pairs: Any = flatten(f"{self.name}[]" if is_list else self.name, value)
         elif self.explode and isinstance(value, dict):
             pairs = value.items()
         elif self.explode and isinstance(value, list):
@@ -69,7 +70,8 @@ class _Parameter:
                 yield f"{self._encoded(self.name)}={self.joined(value, DELIMITERS[self.style])}"
             return
         for name, item in pairs:
-            yield f"{self._encoded(name)}={self._encoded(item)}"
+            if item is not None:
+                yield f"{self._encoded(name)}={self._encoded(item)}"
 
     def joined(self, value: Any, delimiter: str) -> str:
         if isinstance(value, dict):
@@ -130,7 +132,7 @@ class OperationHead(RequestHead):
         if pairs:
             path += ("&" if "?" in path else "?") + "&".join(pairs)
         if self._has_extra_query:
-            return with_query(path, self._query.texts(document, names))
+            return with_query(path, query_pairs(self._query, document, names))
         return path
 
     def headers(self, document: Document, names: Names) -> dict[str, str]:
@@ -138,7 +140,7 @@ class OperationHead(RequestHead):
         headers = self._fixed.copy()
         cookies = []
         for parameter in self._in_headers:
-            if (value := parameter.value(document, names)) is None:
+            if (value := parameter.value(document, names)) in (None, [], {}):
                 continue
             text = parameter.joined(value, ",")
             if not text.isprintable():

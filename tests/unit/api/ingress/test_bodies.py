@@ -133,3 +133,19 @@ async def test_no_known_route_is_counted_as_other(http):
     labels = set(re.findall(r'door="([^"]*)"', (await http.get("/metrics")).text))
     assert labels >= {"in", "triggers", "environments", "upgrade", "executions", "api"}
     assert "other" not in labels
+
+
+@pytest.mark.parametrize(
+    ("content_type", "value"),
+    [
+        ("application/json", None),
+        ("application/vnd.api+json", None),
+        ("multipart/form-data; boundary=b", None),
+        ("text/plain", ""),
+        ("application/x-www-form-urlencoded", {}),
+    ],
+)
+async def test_a_request_without_a_body_is_accepted(http, node_client, content_type, value):
+    response = await http.post(PATH, headers={"content-type": content_type})
+    assert response.status_code == 200, response.text
+    assert document(node_client).value == value
