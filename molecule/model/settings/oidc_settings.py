@@ -36,6 +36,13 @@ class OidcSettings(Settings):
         pattern="^(env|file):.",
         description="Client secret, as env:NAME or file:PATH. Omit it for a public client.",
     )
+    client_auth: Literal["header", "form"] | None = Field(
+        None,
+        description=(
+            "Send the client secret in the `header` (`client_secret_basic`) or the `form` "
+            "(`client_secret_post`). Default: `header`, if the provider offers it."
+        ),
+    )
     public_url: str | None = Field(
         None,
         description=(

@@ -15,7 +15,7 @@ from urllib.parse import urlencode
 
 from molecule.model.errors import Conflict, MoleculeError, Unauthenticated
 from molecule.model.settings.oidc_settings import CALLBACK_PATH, OidcSettings
-from molecule.node.access.oidc.claims import OidcIdentity, find_claim, identity_of
+from molecule.node.access.oidc.claims import OidcIdentity, find_claim, identity_of, omits_groups
 from molecule.node.access.oidc.discovery import Discovery
 from molecule.node.access.oidc.provider_http import Json, ProviderHttp
 from molecule.node.access.oidc.token_verifier import TokenVerifier
@@ -24,12 +24,15 @@ _DEVICE_GRANT: Final = "urn:ietf:params:oauth:grant-type:device_code"
 _DEVICE_WAITING: Final = frozenset({"authorization_pending", "slow_down"})
 _DEVICE_ENDPOINT: Final = "device_authorization_endpoint"
 _USER_ERRORS: Final = frozenset({"access_denied", "expired_token", "invalid_grant"})
+_GRAPH_USER_INFO: Final = "/oidc/userinfo"
+_GROUPS_MAX: Final = 1_500
+"""More group ids do not fit into the record of a session."""
 
 
 class OidcClient:
     """Molecule as a client of the provider.
 
-    Its methods raise `Unauthenticated` or `IdentityProviderUnavailable`.
+    Its methods raise `Unauthenticated`, `Forbidden` or `IdentityProviderUnavailable`.
     """
 
     def __init__(
@@ -95,10 +98,12 @@ class OidcClient:
         if "error" in started:
             raise self._oauth_error(started)
         try:
+            # Google uses the name from a draft of the standard.
+            url = started.get("verification_uri_complete") or started.get("verification_url")
             return {
                 "device_code": str(started["device_code"]),
                 "user_code": str(started["user_code"]),
-                "url": str(started.get("verification_uri_complete") or started["verification_uri"]),
+                "url": str(url or started["verification_uri"]),
                 "expires_in_ms": int(started["expires_in"]) * 1000,
                 "interval_ms": int(started.get("interval", 5)) * 1000,
             }
@@ -126,7 +131,25 @@ class OidcClient:
         needed = (settings.username_claim, settings.groups_claim)
         if any(find_claim(claims, name) is None for name in needed):
             claims = {**await self._user_info(tokens, claims.get("sub")), **claims}
+        if omits_groups(claims, settings):
+            claims = {**claims, settings.groups_claim: await self._entra_groups(tokens)}
         return identity_of(claims, settings)
+
+    async def _entra_groups(self, tokens: Json) -> list[str] | None:
+        """Return the user's groups from Microsoft Graph, or None if they are not available."""
+        document = (await self._discovery.metadata()).document
+        # Entra ID's UserInfo endpoint is part of Graph, so the token goes to no other host.
+        is_graph = str(document.get("userinfo_endpoint")).endswith(_GRAPH_USER_INFO)
+        access_token = tokens.get("access_token")
+        if not is_graph or self.settings.groups_claim != "groups" or not access_token:
+            return None
+        graph = (await self._discovery.endpoint("userinfo_endpoint")).removesuffix(_GRAPH_USER_INFO)
+        # Users can often join other kinds of groups by themselves.
+        response = await self._http.post_as_user(
+            f"{graph}/v1.0/me/getMemberGroups", str(access_token), {"securityEnabledOnly": True}
+        )
+        groups = response.get("value")
+        return groups if isinstance(groups, list) and len(groups) <= _GROUPS_MAX else None
 
     async def _user_info(self, tokens: Json, subject: object) -> Json:
         """Return the claims that some providers leave out of the ID token."""
@@ -144,6 +167,8 @@ class OidcClient:
         document = (await self._discovery.metadata()).document
         methods = document.get("token_endpoint_auth_methods_supported")
         basic = not isinstance(methods, list) or "client_secret_basic" in methods
+        if self.settings.client_auth is not None:
+            basic = self.settings.client_auth == "header"
         url = await self._discovery.endpoint(endpoint)
         return await self._http.post_as_client(url, form, basic=basic)
 

@@ -47,6 +47,13 @@ class ProviderHttp:
         headers = {"authorization": f"Bearer {access_token}"}
         return await self._run_sign_in(url, lambda: self._send("GET", url, headers=headers))
 
+    async def post_as_user(self, url: str, access_token: str, body: Json) -> Json:
+        """Post JSON with a user's access token. Return the result or the provider's error."""
+        headers = {"authorization": f"Bearer {access_token}"}
+        return await self._run_sign_in(
+            url, lambda: self._send("POST", url, headers=headers, json=body)
+        )
+
     async def post_as_client(self, url: str, form: Mapping[str, str], *, basic: bool) -> Json:
         """Post a form with the client's credentials. Return the result or the OAuth error."""
 
@@ -58,7 +65,12 @@ class ProviderHttp:
             if not basic:
                 return self._send("POST", url, data={**data, "client_secret": secret})
             auth = (quote_plus(client_id), quote_plus(secret))  # RFC 6749, section 2.3.1
-            return self._send("POST", url, data=data, auth=auth)
+            response = self._send("POST", url, data=form, auth=auth)
+            if not _rejects_client(response):
+                return response
+            # Okta refuses `client_id` next to the header, but other providers require it.
+            second = self._send("POST", url, data=data, auth=auth)
+            return response if _rejects_client(second) else second
 
         return await self._run_sign_in(url, post)
 
@@ -139,3 +151,7 @@ class ProviderHttp:
         if not secret.strip():
             raise self.unavailable("`oidc.client_secret` is empty or cannot be read")
         return secret.strip()
+
+
+def _rejects_client(response: Json) -> bool:
+    return response.get("error") in ("invalid_request", "invalid_client")

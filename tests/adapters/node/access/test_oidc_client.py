@@ -78,6 +78,8 @@ async def test_an_access_token_is_valid_until_it_expires(provider):
     client = OidcClient(provider.settings(), now_s=lambda: time.time() + clock())
     token = await provider.service_token()
     assert await client.identify_bearer(token) == OidcIdentity("shop", ("partners",))
+    by_email = OidcClient(provider.settings(username_claim="email"))
+    assert await by_email.identify_bearer(token) == OidcIdentity("shop", ("partners",))
     clock.now_s = 86_400
     with pytest.raises(Unauthenticated, match="has expired"):
         await client.identify_bearer(token)
