@@ -8,7 +8,7 @@ import ssl
 import jwt
 import pytest
 from cryptography.hazmat.primitives import serialization
-from cryptography.hazmat.primitives.asymmetric import rsa
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from molecule.model.errors import InvalidConfig
 from molecule.rpc import certificates
@@ -18,17 +18,15 @@ from tests.fakes import token_server
 CLIENT = {"type": "oauth2.client_credentials", "client": "shop", "as": "private_key_jwt"}
 
 
+def pem_of(key):
+    return key.private_bytes(
+        serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+    ).decode()
+
+
 @pytest.fixture(scope="module")
 def rsa_pem():
-    return (
-        rsa.generate_private_key(65537, 2048)
-        .private_bytes(
-            serialization.Encoding.PEM,
-            serialization.PrivateFormat.PKCS8,
-            serialization.NoEncryption(),
-        )
-        .decode()
-    )
+    return pem_of(rsa.generate_private_key(65537, 2048))
 
 
 async def token_request(auth, secret):
@@ -82,6 +80,21 @@ async def test_a_client_assertion_replaces_the_secret(rsa_pem):
     claims = verified(assertion, rsa_pem, "PS256", url)
     assert claims["iss"] == claims["sub"] == "shop"
     assert jwt.get_unverified_header(assertion)["kid"] == "k2"
+
+
+@pytest.mark.parametrize("algorithm", ["RS384", "RS512", "PS384", "PS512"])
+async def test_rsa_algorithms(rsa_pem, algorithm):
+    form, url = await token_request(CLIENT | {"algorithm": algorithm}, rsa_pem)
+    assert verified(form["client_assertion"], rsa_pem, algorithm, url)["sub"] == "shop"
+
+
+@pytest.mark.parametrize(("curve", "algorithm"), [(ec.SECP384R1, "ES384"), (ec.SECP521R1, "ES512")])
+async def test_the_curve_selects_the_algorithm(curve, algorithm):
+    pem = pem_of(ec.generate_private_key(curve()))
+    form, url = await token_request(CLIENT, pem)
+    assert verified(form["client_assertion"], pem, algorithm, url)["sub"] == "shop"
+    with pytest.raises(InvalidConfig, match="a P-256 key for ES256"):
+        await token_request(CLIENT | {"algorithm": "ES256"}, pem)
 
 
 async def test_a_certificate_next_to_the_key_adds_its_thumbprints():

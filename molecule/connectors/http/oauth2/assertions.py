@@ -22,7 +22,8 @@ from molecule.model.errors import InvalidConfig
 
 _LIFETIME_S: Final = 180
 """Salesforce accepts no longer lifetime."""
-_P256_BYTES: Final = 32
+_DIGESTS: Final = {"256": hashes.SHA256(), "384": hashes.SHA384(), "512": hashes.SHA512()}
+_CURVE_ALGORITHMS: Final = {"secp256r1": "ES256", "secp384r1": "ES384", "secp521r1": "ES512"}
 _CERTIFICATE: Final = b"-----BEGIN CERTIFICATE-----"
 
 
@@ -42,18 +43,18 @@ class AssertionSigner:
                 "PEM format, or the JSON key file of a Google service account"
             ) from None
         self._key: rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey
-        if isinstance(key, rsa.RSAPrivateKey) and settings.algorithm != "ES256":
+        if isinstance(key, rsa.RSAPrivateKey) and not settings.algorithm.startswith("ES"):
             self._key, self._algorithm = key, settings.algorithm or "RS256"
         elif (
             isinstance(key, ec.EllipticCurvePrivateKey)
-            and isinstance(key.curve, ec.SECP256R1)
-            and settings.algorithm in ("", "ES256")
+            and key.curve.name in _CURVE_ALGORITHMS
+            and settings.algorithm in ("", _CURVE_ALGORITHMS[key.curve.name])
         ):
-            self._key, self._algorithm = key, "ES256"
+            self._key, self._algorithm = key, _CURVE_ALGORITHMS[key.curve.name]
         else:
             raise InvalidConfig(
-                f"credential: {settings.credential} must be an RSA key for RS256 and PS256, or a "
-                "P-256 key for ES256"
+                f"credential: {settings.credential} must be an RSA key for RS and PS algorithms, "
+                "a P-256 key for ES256, a P-384 key for ES384 or a P-521 key for ES512"
             )
         self._header = {"alg": self._algorithm, "typ": "JWT", **thumbprints}
         if key_id := settings.key_id or key_id:
@@ -73,11 +74,12 @@ class AssertionSigner:
         return f"{content}.{_encode(self._signature(content.encode()))}"
 
     def _signature(self, content: bytes) -> bytes:
-        digest = hashes.SHA256()
+        digest = _DIGESTS[self._algorithm[2:]]
         if isinstance(self._key, ec.EllipticCurvePrivateKey):
             numbers = decode_dss_signature(self._key.sign(content, ec.ECDSA(digest)))
-            return b"".join(number.to_bytes(_P256_BYTES) for number in numbers)
-        if self._algorithm == "PS256":
+            size = (self._key.curve.key_size + 7) // 8
+            return b"".join(number.to_bytes(size) for number in numbers)
+        if self._algorithm.startswith("PS"):
             pss = padding.PSS(padding.MGF1(digest), padding.PSS.DIGEST_LENGTH)
             return self._key.sign(content, pss, digest)
         return self._key.sign(content, padding.PKCS1v15(), digest)

@@ -15,7 +15,17 @@ CLIENT_CREDENTIALS: Final = "oauth2.client_credentials"
 REFRESH_TOKEN: Final = "oauth2.refresh_token"  # noqa: S105 - the name of a grant
 JWT_BEARER: Final = "oauth2.jwt_bearer"
 GRANTS: Final = (CLIENT_CREDENTIALS, REFRESH_TOKEN, JWT_BEARER)
-ALGORITHMS: Final = ("RS256", "PS256", "ES256")
+ALGORITHMS: Final = (
+    "RS256",
+    "RS384",
+    "RS512",
+    "PS256",
+    "PS384",
+    "PS512",
+    "ES256",
+    "ES384",
+    "ES512",
+)
 
 ENDPOINT_FIELDS: Final = {
     "token_url": Field.text("URL of the OAuth2 token endpoint.", required=False),
