@@ -27,7 +27,7 @@ from molecule.model.errors import (
 from molecule.model.operation_scopes import Scope
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.audit import event_fields
-from molecule.node.access.audit.event_buffer import Budget, Source
+from molecule.node.access.audit.event_buffer import WINDOW_MS, Budget, Source
 from molecule.node.access.audit.writer import AuditWriter
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
@@ -90,7 +90,8 @@ class Auditor:
         budget = self._late_denials.get((request.actor.subject, request.call.operation.name))
         if budget is not None and budget.is_empty(self.writer.now_ms()):
             raise Overloaded(
-                f"too many such requests by {request.actor.subject} were denied: wait a minute"
+                f"too many such requests by {request.actor.subject} were denied: wait a minute",
+                retry_after_ms=WINDOW_MS,
             )
         await self._find_environment(request)
         event = self._event(request, "started")

@@ -36,11 +36,17 @@ class SignInThrottle:
         """Count an attempt, or raise `Overloaded` without counting it."""
         self._forget_old(now_ms)
         limits = _limits(user, address)
-        for key, limit in limits.items():
-            counter = self._counters.get(key)
-            if counter is not None and counter.attempts >= limit:
-                wait_s = math.ceil((counter.ends_at_ms - now_ms) / 1000)
-                raise Overloaded(f"too many failed sign-ins; try again in {wait_s} seconds")
+        ends_at_ms = [
+            counter.ends_at_ms
+            for key, limit in limits.items()
+            if (counter := self._counters.get(key)) is not None and counter.attempts >= limit
+        ]
+        if ends_at_ms:
+            wait_ms = max(ends_at_ms) - now_ms
+            raise Overloaded(
+                f"too many failed sign-ins; try again in {math.ceil(wait_ms / 1000)} seconds",
+                retry_after_ms=wait_ms,
+            )
         for key in limits:
             self._counters.setdefault(key, _Counter(now_ms + WINDOW_MS)).attempts += 1
 

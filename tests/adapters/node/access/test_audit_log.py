@@ -192,8 +192,9 @@ async def test_denials_that_follow_a_commit_are_throttled(site):
     for _ in range(LATE_DENIALS_BURST):
         with pytest.raises(Forbidden):
             await site.call(operations.APPLY, "test", result=Forbidden("no"))
-    with pytest.raises(Overloaded):
+    with pytest.raises(Overloaded, match="wait a minute") as raised:
         await site.call(operations.APPLY, "test", result=Forbidden("no"))
+    assert raised.value.facts["retry_after_ms"] == 60_000
     assert site.node.state.audit.last == LATE_DENIALS_BURST
 
 

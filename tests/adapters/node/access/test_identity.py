@@ -11,6 +11,7 @@ import pytest
 from molecule.access import policy
 from molecule.access.grants import Grant, Resource
 from molecule.api.application import build
+from molecule.api.http.problems import problem_from_error
 from molecule.api.middleware.session_cookie import COOKIE, CSRF_HEADER
 from molecule.config import Limits
 from molecule.model.errors import Forbidden, NoLeader, Overloaded, Unauthenticated
@@ -261,7 +262,8 @@ async def test_failed_sign_ins_look_alike_are_throttled_and_replicate_nothing(no
     failures = [await node.sign_in(name, status=401) for name in ("bo", "nobody")]
     failures += [await node.sign_in("anna", "guess", status=401) for _ in range(5)]
     assert len({failure["detail"] for failure in failures}) == 1
-    assert "300 seconds" in (await node.sign_in("anna", status=429))["detail"]
+    problem = await node.sign_in("anna", status=429)
+    assert ("300 seconds" in problem["detail"], problem["retry_after_ms"]) == (True, 300_000)
     assert node.replica.state.index == index
 
     node.replica.at_ms += throttle.WINDOW_MS
@@ -282,6 +284,15 @@ def test_spreading_guesses_over_users_or_addresses_is_throttled(attempt, limit):
     with pytest.raises(Overloaded):
         limiter.admit(*attempt(limit), 0)
     limiter.admit("bo", "10.0.1.1", 0)
+
+
+def test_retry_after_agrees_with_the_message():
+    limiter = throttle.SignInThrottle()
+    for _ in range(throttle.FAILURES_PER_USER_AND_ADDRESS):
+        limiter.admit("anna", "a", 0)
+    with pytest.raises(Overloaded, match="in 200 seconds") as raised:
+        limiter.admit("anna", "a", 100_500)
+    assert problem_from_error(raised.value).headers()["retry-after"] == "200"
 
 
 async def test_a_new_password_ends_sessions_but_not_tokens(node):
