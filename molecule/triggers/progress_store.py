@@ -18,6 +18,8 @@ class ProgressStore:
         self._through = 0
         self._rejected = 0
         self._position: Any = None
+        self.notes: dict[str, Any] = {}
+        """Facts that are committed with the position, and that release 0.3.0 ignores."""
         self.rewinds = 0
         """The number of times that an operator has rewound the trigger."""
 
@@ -27,7 +29,9 @@ class ProgressStore:
         self._through, self._rejected = progress.through, progress.rejected
         self.rewinds = progress.round
         stored = decode_value(progress.name.encode()) if progress.name else {}
-        self._position = stored["place"] if stored.get("watched") == self._watched else None
+        if stored.get("watched") != self._watched:
+            stored = {}
+        self._position, self.notes = stored.get("place"), stored.get("notes", {})
         return self._position
 
     async def commit(
@@ -56,7 +60,8 @@ class ProgressStore:
         # the clock, because an abandoned command may still commit in the meantime.
         self._through = max(self._through + 1, self._context.now_ms())
         rejected = self._rejected + len(dead_letters)
-        name = encode_value({"watched": self._watched, "place": position}).decode()
+        notes = {"notes": self.notes} if self.notes else {}
+        name = encode_value({"watched": self._watched, "place": position, **notes}).decode()
         record = GroupRecord(
             self._group,
             name,

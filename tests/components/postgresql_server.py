@@ -23,6 +23,7 @@ from tests.connectors import programs as servers
 from tests.connectors.programs import require_account
 
 PASSWORD = "a-test-only-word"
+_NEWEST = Path(__file__).parents[2] / ".servers/postgresql/bin"
 _AS_POSTGRES = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups")
 _DIE_WITH_PARENT = ("--pdeathsig", "KILL")
 """Makes the kernel kill the server if its parent is killed."""
@@ -37,6 +38,7 @@ class Server:
     programs: Path
     process: asyncio.subprocess.Process | None = None
     wal_level: str = "replica"
+    options: tuple[str, ...] = ()
 
     @property
     def url(self) -> str:
@@ -53,9 +55,10 @@ class Server:
             "listen_addresses=127.0.0.1",
             f"unix_socket_directories={self.folder}",
             f"wal_level={self.wal_level}",
+            *self.options,
         )
         self.process = await asyncio.create_subprocess_exec(
-            *_owner(),
+            *as_owner(),
             str(self.programs / "postgres"),
             "-D",
             str(self.folder / "data"),
@@ -121,9 +124,11 @@ class Server:
 
 
 @asynccontextmanager
-async def running(*, wal_level: str = "replica") -> AsyncIterator[Server]:
+async def running(
+    *, wal_level: str = "replica", programs: Path | None = None
+) -> AsyncIterator[Server]:
     """Yield a new server. Skips the test if PostgreSQL is not installed."""
-    programs = find_programs()
+    programs = programs or find_programs()
     if programs is None:
         pytest.skip("PostgreSQL is not installed (Debian: postgresql)")
     if os.geteuid() == 0:
@@ -135,7 +140,7 @@ async def running(*, wal_level: str = "replica") -> AsyncIterator[Server]:
     password_file.write_text(PASSWORD)
     password_file.chmod(0o644)
     initdb = await asyncio.create_subprocess_exec(
-        *_owner(),
+        *as_owner(),
         str(programs / "initdb"),
         *("-D", str(folder / "data"), "-U", "tester", "-A", "scram-sha-256"),
         *("--pwfile", str(password_file), "-E", "UTF8", "--locale", "C"),
@@ -154,6 +159,59 @@ async def running(*, wal_level: str = "replica") -> AsyncIterator[Server]:
         shutil.rmtree(folder, ignore_errors=True)
 
 
+@asynccontextmanager
+async def standby_of(primary: Server) -> AsyncIterator[Server]:
+    """Yield a streaming standby that can copy the primary's logical slots."""
+    folder = Path(tempfile.mkdtemp(prefix="molecule-postgresql-"))
+    os.chown(folder, primary.folder.stat().st_uid, -1)
+    copy = await asyncio.create_subprocess_exec(
+        *as_owner(),
+        str(primary.programs / "pg_basebackup"),
+        *("-d", primary.url.replace("@", f":{PASSWORD}@"), "-D", str(folder / "data")),
+        *("--write-recovery-conf", "--create-slot", "--slot=standby"),
+        *("--checkpoint=fast", "--no-sync"),
+        cwd=folder,
+    )
+    assert await copy.wait() == 0
+    options = ("hot_standby_feedback=on",)
+    standby = Server(folder, servers.free_port(), primary.programs, None, "logical", options)
+    try:
+        await standby.start()
+        yield standby
+    finally:
+        await standby.kill()
+        shutil.rmtree(folder, ignore_errors=True)
+
+
+@asynccontextmanager
+async def pooler(server: Server) -> AsyncIterator[Server]:
+    """Yield PgBouncer in transaction mode, in front of the server."""
+
+    def arguments(folder: Path, port: int) -> tuple[str, ...]:
+        folder.chmod(0o755)
+        (folder / "users").write_text(f'"tester" "{PASSWORD}"\n')
+        (folder / "pgbouncer.ini").write_text(
+            f"[databases]\npostgres = host=127.0.0.1 port={server.port}\n[pgbouncer]\n"
+            f"listen_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\n"
+            f"auth_type = scram-sha-256\nauth_file = {folder}/users\n"
+            "pool_mode = transaction\ndefault_pool_size = 2\nserver_round_robin = 1\n"
+        )
+        return (*(("-u", "postgres") if os.geteuid() == 0 else ()), str(folder / "pgbouncer.ini"))
+
+    async def answers(port: int) -> bool:
+        return bool(await Server(server.folder, port, server.programs).run("COMMIT"))
+
+    async with servers.running("pgbouncer", "pgbouncer", arguments, answers) as program:
+        yield Server(server.folder, program.port, server.programs)
+
+
+def newest_programs() -> Path:
+    """Return the directory of PostgreSQL 17 or newer. Skips the test if it is not installed."""
+    if not (_NEWEST / "initdb").exists():
+        pytest.skip("PostgreSQL 17 is not installed (conda-forge: postgresql)")
+    return _NEWEST.resolve()
+
+
 def find_programs() -> Path | None:
     """Return the directory of the PostgreSQL programs, or None if it is not installed."""
     places = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"), reverse=True)
@@ -161,7 +219,8 @@ def find_programs() -> Path | None:
     return places[0].parent if places else Path(on_path).parent if on_path else None
 
 
-def _owner() -> tuple[str, ...]:
+def as_owner() -> tuple[str, ...]:
+    """Return the command prefix that runs a program as the owner of the data."""
     if os.geteuid() == 0:
         return (*_AS_POSTGRES, *_DIE_WITH_PARENT)
     return ("setpriv", *_DIE_WITH_PARENT) if shutil.which("setpriv") else ()

@@ -1,24 +1,33 @@
 """`sql.cdc` on a real PostgreSQL server submits each change once, despite kills on both sides."""
 
+import asyncio
 import itertools
+import os
 from contextlib import suppress
 from dataclasses import dataclass, field
 
+import asyncpg
 import pytest
 import pytest_asyncio
+import uvloop
 
+from molecule.cli.client.polling import poll_until
 from molecule.component.triggering import SubmissionRefused
 from molecule.model.errors import StepError
 from molecule.model.runtime import trigger_offsets
+from molecule.model.settings import outbound_list
+from molecule.model.settings.outbound_list import OutboundList
 from molecule.sdk.testing.triggers import (
     FakeCluster,
     FakeTriggerContext,
     TriggerCrashed,
     TriggerIdle,
 )
-from molecule.triggers.cdc import changes
+from molecule.triggers.cdc import polling
+from molecule.triggers.cdc.position import parse_lsn
 from tests.components import postgresql_server
 from tests.components.builders import a_client, performed
+from tests.connectors import certificates
 from tests.connectors.consuming import a_trigger
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
@@ -92,6 +101,13 @@ async def capture(server):
     await made.client.close()
 
 
+@pytest_asyncio.fixture(loop_scope="module")
+async def pooled(capture):
+    async with postgresql_server.pooler(capture.server) as pooler:
+        await capture.reconnect(pooler.settings())
+        yield capture
+
+
 async def test_snapshot_then_changes_in_commit_order(capture):
     values = await capture.poll(insert(1, 1))
     async with capture.server.client() as slow, slow.transaction():
@@ -150,12 +166,15 @@ async def test_unchanged_toast_columns(capture):
         "ALTER TABLE orders ALTER note SET STORAGE EXTERNAL",
         "INSERT INTO orders VALUES (1, repeat('x', 9000))",
     )
-    marked, full = await capture.poll(
+    marked, moved = await capture.poll("UPDATE orders SET id = 1", "UPDATE orders SET id = 0")
+    assert (marked["row"], marked["unchanged"]) == ({"id": 1}, ["note"])
+    assert (moved["row"], moved["unchanged"]) == ({"id": 0, "note": "x" * 9000}, [])
+    gone, full = await capture.poll(
         "UPDATE orders SET id = 2",
         "ALTER TABLE orders REPLICA IDENTITY FULL",
         "UPDATE orders SET id = 3",
     )
-    assert (marked["row"], marked["unchanged"]) == ({"id": 2}, ["note"])
+    assert (gone["row"], gone["unchanged"]) == ({"id": 2}, ["note"])
     assert (full["key"], full["row"]["note"], full["unchanged"]) == ({"id": 3}, "x" * 9000, [])
 
 
@@ -234,7 +253,7 @@ async def test_a_backlog_takes_one_commit_per_batch_and_one_may_commit_late(capt
 
 async def test_replay_converges_where_snapshot_and_changes_overlap(capture):
     with pytest.raises(TriggerCrashed):
-        await capture.poll(insert(1, 6), dies_at=9, rows_max=2)
+        await capture.poll(insert(1, 6), dies_at=12, rows_max=2)
     assert capture.ids() == [1, 2]
     await capture.poll(
         "UPDATE orders SET note = 'new' WHERE id IN (1, 5)",
@@ -259,7 +278,8 @@ async def test_the_database_is_killed_within_a_transaction(capture):
 
     await capture.poll()
     await capture.poll(insert(1, 5), polls=2)
-    await capture.error(insert(6, 1000), context=Killing, rows_max=100)
+    larger_than_buffers = insert(6, 1000).replace("1000)", "1000), repeat('x', 30000)")
+    await capture.error(larger_than_buffers, context=Killing, rows_max=100)
     assert 5 < len(capture.ids()) < 1000
     await capture.server.start()
     await capture.poll(insert(1001, 1001))
@@ -341,8 +361,9 @@ async def test_setup_errors_name_the_fix(capture):
         await capture.server.start()
 
 
-async def test_partitions_and_a_backlog_of_several_polls(capture, monkeypatch):
-    monkeypatch.setattr(changes, "_MESSAGES_PER_POLL", 10)
+async def test_partitions_and_a_backlog_of_several_polls_through_a_pooler(pooled, monkeypatch):
+    capture = pooled
+    monkeypatch.setattr(polling, "_MESSAGES_PER_POLL", 10)
     await capture.poll(
         "DROP TABLE orders",
         "CREATE TABLE orders (id integer PRIMARY KEY) PARTITION BY RANGE (id)",
@@ -356,3 +377,191 @@ async def test_partitions_and_a_backlog_of_several_polls(capture, monkeypatch):
     assert capture.ids() == list(range(1, 31))
     assert {each["table"] for each in capture.cluster.values()} == {"public.orders"}
     assert capture.context.waits[0] == 0
+    assert "the slot is polled" in capture.context.warnings[0]
+
+
+async def test_nested_values_equal_those_of_a_query(capture):
+    await capture.poll(
+        "CREATE DOMAIN big AS bigint",
+        "CREATE DOMAIN days AS date[]",
+        "CREATE TYPE line AS (n big, at timestamptz, d days, j jsonb, b bytea, r tsrange, f real)",
+        "CREATE DOMAIN checked AS public.line",
+        "ALTER TABLE orders ADD lines public.line[], ADD one checked, ADD bigs big[]",
+    )
+    line = """ROW(9007199254740993, '2026-01-02 03:04+01', '{infinity}', '{"a": 1.5}', 'x',
+        '[2026-01-01,)', 0.1)::public.line"""
+    (changed,) = await capture.poll(
+        f"INSERT INTO orders VALUES (1, '', ARRAY[{line}], {line}, '{{7}}')"
+    )
+    query = "{type: sql.query, connection: db, statement: 'SELECT * FROM orders'}"
+    (queried,) = (await performed(capture.client, query, {})).values
+    assert repr(changed["row"]) == repr(queried)
+    assert queried["lines"] == [queried["one"]]
+    assert queried["one"] == {
+        "n": 9007199254740993,
+        "at": "2026-01-02T02:04:00+00:00",
+        "d": ["infinity"],
+        "j": {"a": 1.5},
+        "b": b"x",
+        "r": "[2026-01-01T00:00:00,)",
+        "f": 0.1,
+    }
+
+
+async def test_a_row_that_enters_the_row_filter_has_its_large_column(capture):
+    await capture.poll(
+        "ALTER TABLE orders ALTER note SET STORAGE EXTERNAL",
+        "ALTER PUBLICATION shop SET TABLE orders WHERE (id > 0)",
+        "INSERT INTO orders VALUES (0, repeat('x', 9000))",
+    )
+    (entered,) = await capture.poll("UPDATE orders SET id = 1")
+    assert (entered["op"], entered["row"]) == ("insert", {"id": 1, "note": "x" * 9000})
+
+    (unread,) = await capture.poll("UPDATE orders SET id = 2", "ALTER TABLE orders DROP note")
+    assert unread["unchanged"] == ["note"]
+    assert "large columns cannot be read" in capture.context.warnings[0]
+
+
+async def test_a_replaced_table_stops_the_trigger_until_it_is_published(capture):
+    await capture.poll()
+    await capture.poll("CREATE TABLE o2 (LIKE orders INCLUDING ALL)", "DROP TABLE orders")
+    assert "public.orders was dropped or renamed" in capture.context.warnings[0]
+    error = await capture.error("ALTER TABLE o2 RENAME TO orders", insert(1, 1))
+    assert 'ALTER PUBLICATION "shop" ADD TABLE public.orders' in error
+    await capture.poll("ALTER PUBLICATION shop ADD TABLE orders", insert(2, 2))
+    assert capture.ids() == [2]
+    assert "some of its rows may be missing" in capture.context.warnings[0]
+
+    await capture.poll("ALTER PUBLICATION shop DROP TABLE orders")
+    assert "was removed from publication shop" in capture.context.warnings[0]
+    await capture.poll()
+    assert capture.context.warnings == []
+
+
+async def test_one_stream_serves_every_poll_and_confirms_what_is_committed(capture):
+    senders = []
+
+    class Writing(FakeTriggerContext):
+        async def wait(self, seconds):
+            number = len(senders) + 1
+            (sender,), _ = await capture.server.run(
+                "SELECT pid FROM pg_stat_replication", insert(number, number)
+            )
+            senders.append(sender)
+            await super().wait(seconds)
+
+    await capture.poll(context=Writing, polls=4)
+    assert (capture.ids(), len(set(senders)), capture.context.warnings) == ([1, 2, 3], 1, [])
+    assert (await capture.slot_lsn())[0] > parse_lsn(capture.cluster.values()[-1]["lsn"])
+
+
+async def test_a_backlog_larger_than_the_receive_buffer(capture):
+    await capture.poll()
+    await capture.poll(
+        "INSERT INTO orders SELECT n, repeat('x', n * 9000) FROM generate_series(1, 50) n"
+    )
+    assert [len(each["row"]["note"]) for each in capture.cluster.values()] == [
+        n * 9000 for n in range(1, 51)
+    ]
+
+
+async def test_a_slot_made_in_advance_can_be_adopted(capture):
+    create = "SELECT pg_create_logical_replication_slot('{}', '{}')"
+    made = (create.format("shop", "pgoutput"), create.format("other", "test_decoding"))
+    error = await capture.error(*made, insert(1, 1), slot="other", adopt_slot="true")
+    assert "not a pgoutput slot" in error
+    await capture.poll(adopt_slot="true", snapshot="false")
+    assert capture.ids() == [1]
+
+
+async def test_the_trigger_never_becomes_a_synchronous_standby():
+    async with postgresql_server.running(wal_level="logical") as server:
+        await server.run(*RESET)
+        await server.kill()
+        server.options = ("synchronous_standby_names=*", "synchronous_commit=local")
+        await server.start()
+        capture = Capture(server, a_client("sql", server.settings(), SECRETS))
+        await capture.reconnect()
+        await capture.poll()
+        assert len(await capture.poll(insert(1, 1))) == 1
+        assert "synchronous standby" in capture.context.warnings[0]
+        await capture.client.close()
+
+
+async def test_the_stream_uses_the_connections_tls_settings():
+    async with postgresql_server.running(wal_level="logical") as server:
+        await server.run(*RESET)
+        await server.kill()
+        files = certificates.create_files(server.folder)
+        for path in (files.key, files.certificate):
+            os.chown(path, server.folder.stat().st_uid, -1)
+        (server.folder / "data/pg_hba.conf").write_text("hostssl all all all scram-sha-256\n")
+        server.options = (
+            "ssl=on",
+            f"ssl_cert_file={files.certificate}",
+            f"ssl_key_file={files.key}",
+        )
+        await server.start()
+        settings = server.settings(tls="verify", ca=files.ca)
+
+        async def capture_changes():
+            capture = Capture(server, a_client("sql", settings, SECRETS))
+            await capture.client.open()
+            await capture.poll()
+            await capture.poll("INSERT INTO orders VALUES (1, repeat('x', 3000000))", insert(2, 2))
+            await capture.client.close()
+            return capture.ids(), capture.context.warnings
+
+        # Workers run on uvloop, which has its own TLS transport.
+        assert await asyncio.to_thread(uvloop.run, capture_changes()) == ([1, 2], [])
+
+
+async def test_the_stream_obeys_the_outbound_allow_list(capture):
+    capture.client._guard.allowed = OutboundList()
+    with pytest.raises(StepError) as raised:
+        await capture.poll()
+    assert raised.value.error_code == outbound_list.ERROR_CODE
+
+
+@pytest.mark.parametrize("has_everything", [True, False])
+async def test_the_slot_survives_a_failover_unless_submitted_changes_are_lost(has_everything):
+    programs = postgresql_server.newest_programs()
+    async with postgresql_server.running(wal_level="logical", programs=programs) as primary:
+        await primary.run(*RESET)
+        capture = Capture(primary, a_client("sql", primary.settings(), SECRETS))
+        await capture.reconnect()
+        await capture.poll()
+        async with postgresql_server.standby_of(primary) as standby:
+
+            async def is_synchronized():
+                # The standby keeps a copy once the slot has caught up with its own position.
+                await capture.poll("SELECT pg_log_standby_snapshot()")
+                with suppress(asyncpg.PostgresError):
+                    await standby.run("SELECT pg_sync_replication_slots()")
+                return (await standby.run("SELECT FROM pg_replication_slots WHERE synced"))[
+                    0
+                ] or None
+
+            async def is_replayed():
+                return (await standby.run("SELECT FROM orders WHERE id = 2"))[0] or None
+
+            await poll_until(is_synchronized, what="the slot to be copied", within_s=120)
+            await capture.poll(insert(1, 1))
+            await primary.run(insert(2, 2))
+            await poll_until(is_replayed, what="the standby", within_s=120)
+            if not has_everything:
+                await standby.kill()
+                await capture.poll(insert(3, 3))
+            await primary.kill()
+            if not has_everything:
+                await standby.start()
+            await standby.run("SELECT pg_promote()")
+            capture.server = standby
+            await capture.reconnect()
+            if has_everything:
+                await capture.poll(insert(3, 3))
+                await capture.poll(insert(4, 4))
+                assert capture.ids() == [1, 2, 3, 4]
+            else:
+                assert "the database failed over" in await capture.error(insert(4, 4))
+            await capture.client.close()

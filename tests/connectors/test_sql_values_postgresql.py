@@ -1,7 +1,6 @@
 """Types, parameters, poolers, grants and failover on a real PostgreSQL server."""
 
 import asyncio
-import os
 
 import pytest
 import pytest_asyncio
@@ -12,7 +11,6 @@ from molecule.model.encoding.lossless_json import dumps
 from tests.components import postgresql_server
 from tests.components.postgresql_server import PASSWORD
 from tests.components.trigger_fakes import Cluster, Context, Idle
-from tests.connectors import programs
 from tests.connectors.consuming import a_trigger
 from tests.connectors.sql_steps import execute, opened, query, refused, step
 
@@ -277,20 +275,6 @@ async def test_a_missing_grant_names_the_statement_that_an_administrator_must_ru
 
 
 async def test_steps_work_through_pgbouncer_in_transaction_mode(client, server):
-    def arguments(folder, port):
-        folder.chmod(0o755)
-        (folder / "users").write_text(f'"tester" "{PASSWORD}"\n')
-        (folder / "pgbouncer.ini").write_text(
-            f"[databases]\npostgres = host=127.0.0.1 port={server.port}\n[pgbouncer]\n"
-            f"listen_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\n"
-            f"auth_type = scram-sha-256\nauth_file = {folder}/users\n"
-            "pool_mode = transaction\ndefault_pool_size = 2\nserver_round_robin = 1\n"
-        )
-        return (*(("-u", "postgres") if os.geteuid() == 0 else ()), str(folder / "pgbouncer.ini"))
-
-    async def answers(port):
-        return await postgresql_server.Server(server.folder, port, server.programs).run("COMMIT")
-
     async def write_and_read(pooled, n):
         row = {"id": n, "moods": ["glad"]}
         await step(pooled, "upsert", row, key=f"e{n}", table="t", match="id", exactly_once=True)
@@ -298,10 +282,8 @@ async def test_steps_work_through_pgbouncer_in_transaction_mode(client, server):
         assert found == [row]
 
     await server.run("CREATE TABLE t (id int, moods mood[])")
-    async with programs.running("pgbouncer", "pgbouncer", arguments, answers) as pooler:
-        settings = server.settings().replace(f":{server.port}/", f":{pooler.port}/")
-        async with opened(settings) as pooled:
-            await asyncio.gather(*(write_and_read(pooled, n) for n in range(40)))
+    async with postgresql_server.pooler(server) as pooler, opened(pooler.settings()) as pooled:
+        await asyncio.gather(*(write_and_read(pooled, n) for n in range(40)))
     # A direct connection keeps its prepared statements.
     (prepared,) = await query(client, "SELECT count(*) FROM pg_prepared_statements")
     assert prepared["count"] > 0

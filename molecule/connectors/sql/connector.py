@@ -139,6 +139,7 @@ class Sql:
         self.rows_max = settings.integer("rows_max")
         self._target = urlsplit(settings.text("url")).netloc.rpartition("@")[2] or "the database"
         self._engine: AsyncEngine | None = None
+        self._guard = guard_of(credential)
 
     async def open(self) -> None:
         """Create the connection pool. The first call connects."""
@@ -259,6 +260,11 @@ class Sql:
                     raise
         except Exception as failure:
             raise self._classify_error(failure, committing=False) from failure
+
+    async def connect_for_replication(self) -> Any:
+        """Open a PostgreSQL replication connection, with the TLS and login settings of the pool."""
+        assert isinstance(self.dialect, Postgresql)
+        return await self.dialect.connect_for_replication(self._guard)
 
     async def claim_effect_key(self, connection: "AsyncConnection", key: str) -> bool:
         """Claim an effect key in the current transaction; return False if already claimed."""

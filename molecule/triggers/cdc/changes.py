@@ -1,4 +1,4 @@
-"""Read committed changes from a slot without consuming them, and cut them into batches."""
+"""Turn the messages of a slot into batches of documents."""
 
 from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
@@ -7,23 +7,13 @@ from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 from typing import Any, Final
 
-from molecule.triggers.cdc import catalog, pgoutput
+from molecule.triggers.cdc import catalog, large_columns, pgoutput
 from molecule.triggers.cdc.pgoutput import Begin, Commit, Relation, RowChange, Texts
-from molecule.triggers.cdc.position import BATCH_BYTES, Batch, Position
-from molecule.triggers.cdc.session import Session, quote
-from molecule.triggers.cdc.slot import Slot
+from molecule.triggers.cdc.position import BATCH_BYTES, Batch, Position, format_lsn
+from molecule.triggers.cdc.replication_protocol import Page
+from molecule.triggers.cdc.session import Session
+from molecule.triggers.cdc.timelines import diverged_error
 
-_PEEK: Final = """
-    SELECT data FROM pg_logical_slot_peek_binary_changes(
-        $1, $2, $3, 'proto_version', '1', 'publication_names', $4
-    )
-"""
-_MESSAGES_PER_POLL: Final = 50_000
-"""The server stops at the first commit after this many messages.
-
-Each poll decodes the log from the slot's restart point again, so large polls are cheaper. The
-value exceeds the messages of the largest batch, which has three per single-row transaction.
-"""
 _UNIX_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 
 _Values = Mapping[int, Mapping[str, Any]]
@@ -39,95 +29,130 @@ class _Change:
 
 
 class ChangeReader:
-    """One poll of a slot, starting at a committed position."""
+    """Reads the messages that follow a committed position.
+
+    `branch_lsn` is where the server's log differs from the log that the position refers to.
+    """
 
     def __init__(
-        self, session: Session, position: Position, rows_max: int, warn: Callable[[str], None]
+        self,
+        position: Position,
+        rows_max: int,
+        warn: Callable[[str], None],
+        branch_lsn: int | None = None,
     ) -> None:
-        self._session = session
+        if branch_lsn is not None and position.lsn > branch_lsn:
+            raise diverged_error()
         self._rows_max = rows_max
         self._warn = warn
+        self._branch_lsn = branch_lsn
         self._start = position
         """The position before the pending changes."""
         self._pending: list[_Change] = []
         self._pending_bytes = 0
+        self._held: Batch | None = None
+        """The last batch, which waits for the extent of the next so that one commit has both."""
         self._relations: dict[int, tuple[Relation, list[str]]] = {}
-        self._transaction = Begin(0, 0)
-        self._lsn = position.lsn
+        self._transaction: Begin | None = None
+        self._visible: Begin | None = None
         self._partial_changes = 0
         self._current_at_ms = position.current_at_ms
         self._to_skip = position.partial_changes
-        self.is_caught_up = False
+        self.lsn = position.lsn
+        """Every transaction that committed before this LSN has been read."""
 
-    async def batches(self, slot: str, publication: str, now_ms: int) -> AsyncIterator[Batch]:
-        """Yield batches in commit order. The last one may have a position and no changes."""
-        ((flushed_lsn,),) = await self._session.fetch("SELECT pg_current_wal_flush_lsn()")
-        messages = 0
-        if flushed_lsn > self._lsn:
-            arguments = (slot, flushed_lsn, _MESSAGES_PER_POLL, quote(publication))
-            async for page in self._session.pages(_PEEK, *arguments):
-                if not messages:
-                    await self._verify(slot)
-                messages += len(page)
-                for (data,) in page:
-                    for message in pgoutput.parse(data):
-                        # Cutting before the next change includes the commit of the previous one.
-                        if isinstance(message, RowChange) and self._is_full():
-                            yield await self._cut()
-                        await self._read(message, len(data))
-            if not messages:
-                await self._verify(slot)
-        self.is_caught_up = messages < _MESSAGES_PER_POLL
-        if self.is_caught_up:
-            self._lsn, self._current_at_ms = max(self._lsn, flushed_lsn), now_ms
-        yield await self._cut()
+    async def read(self, session: Session, page: Page) -> AsyncIterator[Batch]:
+        """Yield the batches that a page completes, in commit order."""
+        for item in page:
+            if isinstance(item, int):
+                if self._transaction is None:
+                    self.lsn = max(self.lsn, item)
+                continue
+            for message in pgoutput.parse(item):
+                # Cutting before the next change includes the commit of the previous one.
+                is_cut = isinstance(message, RowChange) and self._is_full()
+                if is_cut and (batch := await self._cut(session)):
+                    yield batch
+                await self._read(session, message, len(item))
 
-    async def _verify(self, slot: str) -> None:
-        """Check that the slot was not replaced or moved just before it was read."""
-        await Slot(self._session, slot).verify(self._start)
+    async def flush(self, session: Session, caught_up_at_ms: int | None) -> list[Batch]:
+        """Return the remaining batches. The last one may have a position and no changes."""
+        if self._is_rereading():
+            if caught_up_at_ms is None:
+                return []
+            if self._branch_lsn is not None:
+                raise diverged_error()
+        self._current_at_ms = caught_up_at_ms or self._current_at_ms
+        batches = (await self._cut(session), self._held)
+        self._held = None
+        return [batch for batch in batches if batch is not None]
+
+    def _is_rereading(self) -> bool:
+        """Return whether the next change may have been submitted by an earlier run."""
+        is_planned = len(self._pending) < self._start.planned_changes
+        return is_planned or self._partial_changes < self._to_skip
 
     def _is_full(self) -> bool:
         if self._start.planned_changes:
             return len(self._pending) >= self._start.planned_changes
         return len(self._pending) >= self._rows_max or self._pending_bytes >= BATCH_BYTES
 
-    async def _read(self, message: pgoutput.Message, size: int) -> None:
+    async def _read(self, session: Session, message: pgoutput.Message, size: int) -> None:
         match message:
             case RowChange():
                 self._partial_changes += 1
                 if self._partial_changes > self._to_skip:
-                    relation, key = self._relations[message.oid]
-                    self._pending.append(_Change(message, relation, key, self._transaction))
-                    self._pending_bytes += size
+                    await self._add(session, message, size)
             case Begin():
                 self._transaction = message
+                is_new = self._branch_lsn is not None and message.commit_lsn >= self._branch_lsn
+                if is_new and self._is_rereading():
+                    raise diverged_error()
             case Commit():
-                self._lsn, self._partial_changes, self._to_skip = message.end_lsn, 0, 0
-                self._current_at_ms = self._transaction.committed_at_ms
+                assert self._transaction is not None
+                self.lsn, self._partial_changes, self._to_skip = message.end_lsn, 0, 0
+                self._current_at_ms, self._transaction = self._transaction.committed_at_ms, None
             case Relation():
-                self._relations[message.oid] = message, await self._key_of(message)
+                self._relations[message.oid] = message, await _key_of(session, message)
 
-    async def _key_of(self, relation: Relation) -> list[str]:
-        identity = [column.name for column in relation.columns if column.is_identity]
-        if relation.has_full_identity:
-            return list(await catalog.read_key(self._session, relation.oid)) or identity
-        return identity
+    async def _add(self, session: Session, change: RowChange, size: int) -> None:
+        assert self._transaction is not None
+        relation, key = self._relations[change.oid]
+        if large_columns.are_needed(change, relation):
+            if self._visible is not self._transaction:
+                await large_columns.wait_until_visible(session, self._transaction.transaction_id)
+                self._visible = self._transaction
+            texts = await large_columns.read(session, change, relation)
+            if texts is None:
+                self._warn(
+                    f"a row of {relation.name} has a new key, but its large columns cannot be "
+                    "read and are listed in `unchanged`; grant SELECT on the table, or set its "
+                    "REPLICA IDENTITY to FULL"
+                )
+            elif texts:
+                change = replace(change, new=dict(sorted(((change.new or {}) | texts).items())))
+                size += sum(len(text or "") for text in texts.values())
+        self._pending.append(_Change(change, relation, key, self._transaction))
+        self._pending_bytes += size
 
-    async def _cut(self) -> Batch:
+    async def _cut(self, session: Session) -> Batch | None:
+        """Hold the pending changes as a batch, and return the batch that was held before."""
         changes, self._pending, self._pending_bytes = self._pending, [], 0
         plan = replace(self._start, planned_changes=len(changes))
         self._start = replace(
             self._start,
-            lsn=self._lsn,
+            lsn=self.lsn,
             partial_changes=self._partial_changes,
             current_at_ms=self._current_at_ms,
             batches=self._start.batches + bool(changes),
             planned_changes=0,
         )
-        values = await self._convert(changes)
-        return Batch([_document(change, values) for change in changes], plan, self._start)
+        values = await self._convert(session, changes)
+        previous = self._held and replace(self._held, after=plan)
+        self._held = Batch([_document(change, values) for change in changes], plan, self._start)
+        return previous
 
-    async def _convert(self, changes: Sequence[_Change]) -> _Values:
+    async def _convert(self, session: Session, changes: Sequence[_Change]) -> _Values:
         texts: dict[int, set[str]] = defaultdict(set)
         for change in changes:
             for row in (change.content.old, change.content.new):
@@ -136,7 +161,7 @@ class ChangeReader:
                         texts[change.relation.columns[index].type_oid].add(text)
         values = {}
         for type_oid, distinct in texts.items():
-            converted = await self._session.convert(type_oid, distinct)
+            converted = await session.convert(type_oid, distinct)
             if converted is None:
                 self._warn(
                     f"values of the type with OID {type_oid} are delivered as strings, because "
@@ -144,6 +169,13 @@ class ChangeReader:
                 )
             values[type_oid] = converted or {text: text for text in distinct}
         return values
+
+
+async def _key_of(session: Session, relation: Relation) -> list[str]:
+    identity = [column.name for column in relation.columns if column.is_identity]
+    if relation.has_full_identity:
+        return list(await catalog.read_key(session, relation.oid)) or identity
+    return identity
 
 
 def _document(change: _Change, values: _Values) -> dict[str, Any]:
@@ -184,4 +216,4 @@ def _document(change: _Change, values: _Values) -> dict[str, Any]:
 def _format_commit(lsn: int, at_ms: int) -> tuple[str, str]:
     """Format a commit's LSN and time, which consecutive changes usually share."""
     committed_at = _UNIX_EPOCH + timedelta(milliseconds=at_ms)
-    return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}", committed_at.isoformat(timespec="milliseconds")
+    return format_lsn(lsn), committed_at.isoformat(timespec="milliseconds")

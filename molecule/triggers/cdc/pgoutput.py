@@ -23,6 +23,7 @@ class Begin:
 
     commit_lsn: int
     committed_at_ms: int
+    transaction_id: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,8 +71,8 @@ def parse(data: bytes) -> list[Message]:
     if kind in _OPERATIONS:
         return [_row_change(_OPERATIONS[kind], data)]
     if kind == b"B":
-        commit_lsn, microseconds = struct.unpack_from("!Qq", data, 1)
-        return [Begin(commit_lsn, microseconds // 1000 + _UNIX_MS_OF_2000)]
+        commit_lsn, microseconds, transaction_id = struct.unpack_from("!QqI", data, 1)
+        return [Begin(commit_lsn, microseconds // 1000 + _UNIX_MS_OF_2000, transaction_id)]
     if kind == b"C":
         return [Commit(struct.unpack_from("!Q", data, 10)[0])]
     if kind == b"R":

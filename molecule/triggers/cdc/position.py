@@ -11,6 +11,8 @@ BATCH_BYTES: Final = 4 * 1024 * 1024
 class Position:
     """Everything that has been submitted. LSNs are positions in the write-ahead log.
 
+    Release 0.3.0 reads stored positions during an upgrade, and rejects unknown fields.
+
     Invariant: the slot's confirmed LSN is between `first_lsn` and `lsn`.
     """
 
@@ -44,3 +46,14 @@ class Batch:
     values: list[dict[str, Any]]
     plan: Position
     after: Position
+
+
+def format_lsn(lsn: int) -> str:
+    """Format an LSN as PostgreSQL does."""
+    return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"
+
+
+def parse_lsn(text: str) -> int:
+    """Parse an LSN in PostgreSQL's format."""
+    high, low = text.split("/")
+    return int(high, 16) << 32 | int(low, 16)

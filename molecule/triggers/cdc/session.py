@@ -61,17 +61,27 @@ class Session:
     def __init__(self, connection: "AsyncConnection", driver: Any, timeout_s: float) -> None:
         self._connection = connection
         self._driver = driver
-        self._timeout_s = timeout_s
+        self.timeout_s = timeout_s
         self._types = TypeCatalog()
 
     async def fetch(self, statement: str, *arguments: Any) -> list[Any]:
         """Return all rows of a statement."""
-        return list(await self._driver.fetch(statement, *arguments, timeout=self._timeout_s))
+        return list(await self._driver.fetch(statement, *arguments, timeout=self.timeout_s))
+
+    async def try_fetch(self, statement: str, *arguments: Any) -> list[Any] | None:
+        """Return all rows, or None if the statement does not fit the schema or the privileges."""
+        import asyncpg
+
+        try:
+            async with self._driver.transaction():
+                return await self.fetch(statement, *arguments)
+        except (asyncpg.SyntaxOrAccessError, asyncpg.DataError):
+            return None
 
     async def pages(self, statement: str, *arguments: Any) -> AsyncIterator[list[Any]]:
         """Yield the rows of a statement in pages, so that a large result needs little memory."""
-        cursor = await self._driver.cursor(statement, *arguments, timeout=self._timeout_s)
-        while rows := await cursor.fetch(_FETCH_ROWS, timeout=self._timeout_s):
+        cursor = await self._driver.cursor(statement, *arguments, timeout=self.timeout_s)
+        while rows := await cursor.fetch(_FETCH_ROWS, timeout=self.timeout_s):
             yield rows
 
     async def convert(self, type_oid: int, texts: Collection[str]) -> dict[str, Any] | None:

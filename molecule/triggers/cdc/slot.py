@@ -7,8 +7,10 @@ from molecule.triggers.cdc.session import Session, setup_error
 
 _STATUS: Final = """
     SELECT confirmed_flush_lsn AS lsn, wal_status,
-        plugin = 'pgoutput' AND database = current_database() AS is_usable
-    FROM pg_replication_slots WHERE slot_name = $1
+        plugin = 'pgoutput' AND database = current_database() AS is_usable,
+        to_jsonb(s) ->> 'failover' = 'false' AS can_enable_failover,
+        to_jsonb(s) ->> 'invalidation_reason' AS invalidation
+    FROM pg_replication_slots s WHERE slot_name = $1
 """
 START_AGAIN: Final = "set `slot` to a new name to start again with a new snapshot"
 
@@ -18,27 +20,33 @@ class Slot:
 
     def __init__(self, session: Session, name: str) -> None:
         self._session = session
-        self._name = name
+        self.name = name
 
     async def check_unused(self) -> None:
         """Raise `StepError` if the slot exists, because its owner would lose changes."""
         if await self._status() is not None:
             raise setup_error(
-                f"replication slot {self._name} exists, but this trigger did not create it; "
-                "set `slot` to another name or, if nothing uses the slot, run "
-                f"`SELECT pg_drop_replication_slot('{self._name}')`",
+                f"replication slot {self.name} exists, but this trigger did not create it; "
+                "set `slot` to another name or, if nothing else uses the slot, set "
+                f"`adopt_slot: true` or run `SELECT pg_drop_replication_slot('{self.name}')`",
                 "slot_exists",
             )
 
     async def create(self) -> int:
-        """Create the slot unless an interrupted start already did, and return its first LSN."""
+        """Create the slot unless it exists, and return its first LSN."""
         status = await self._status()
         if status is None:
             statement = "SELECT lsn FROM pg_create_logical_replication_slot($1, 'pgoutput')"
-            (status,) = await self._session.fetch(statement, self._name)
+            (status,) = await self._session.fetch(statement, self.name)
+        elif not status["is_usable"]:
+            raise setup_error(
+                f"replication slot {self.name} is not a pgoutput slot of this database; set "
+                "`slot` to another name",
+                "slot_exists",
+            )
         if status["lsn"] is None:
             raise setup_error(
-                f"replication slot {self._name} is still being created; PostgreSQL is waiting "
+                f"replication slot {self.name} is still being created; PostgreSQL is waiting "
                 "for older transactions to end",
                 "slot_pending",
             )
@@ -49,14 +57,16 @@ class Slot:
         status = await self._status()
         if status is None:
             problem = "no longer exists (dropped, or lost in a database failover)"
-        elif status["wal_status"] == "lost":
+        elif status["wal_status"] == "lost" and status["invalidation"] in (None, "wal_removed"):
             problem = "was invalidated because it exceeded max_slot_wal_keep_size"
+        elif status["invalidation"]:
+            problem = f"was invalidated ({status['invalidation']})"
         elif status["is_usable"] and position.first_lsn <= (status["lsn"] or 0) <= position.lsn:
             return int(status["lsn"])
         else:
             problem = "was recreated or read by another client, or the cluster was restored"
         raise setup_error(
-            f"replication slot {self._name} {problem}, so changes may be missing; {START_AGAIN}",
+            f"replication slot {self.name} {problem}, so changes may be missing; {START_AGAIN}",
             "slot_lost",
         )
 
@@ -67,8 +77,13 @@ class Slot:
         """
         if await self.verify(committed) < committed.lsn:
             statement = "SELECT FROM pg_replication_slot_advance($1, $2)"
-            await self._session.fetch(statement, self._name, committed.lsn)
+            await self._session.fetch(statement, self.name, committed.lsn)
+
+    async def can_enable_failover(self) -> bool:
+        """Return whether the server could copy the slot to its standbys, but does not yet."""
+        status = await self._status()
+        return bool(status and status["can_enable_failover"])
 
     async def _status(self) -> Any:
-        rows = await self._session.fetch(_STATUS, self._name)
+        rows = await self._session.fetch(_STATUS, self.name)
         return rows[0] if rows else None

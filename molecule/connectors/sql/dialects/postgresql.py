@@ -22,9 +22,11 @@ from molecule.connectors.sql.dialects.postgresql_types import PostgresqlType, Ty
 from molecule.connectors.sql.dialects.postgresql_values import as_text
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.support import tls
+from molecule.connectors.support.outbound_guard import OutboundGuard
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import StepError
+from molecule.model.settings.outbound_list import Destination
 
 if TYPE_CHECKING:
     from sqlalchemy import ColumnElement, CursorResult, TableClause
@@ -95,13 +97,31 @@ class Postgresql:
             max_overflow=0,
             pool_use_lifo=True,
             json_deserializer=lossless_json.loads,
-            connect_args={
-                "ssl": self._ssl(),
-                "server_settings": {"application_name": self._server.writer, "DateStyle": "ISO"},
-            },
+            connect_args=self._connect_options(),
         )
         event.listen(engine.sync_engine, "do_connect", self._connect)
         return engine
+
+    async def connect_for_replication(self, guard: OutboundGuard) -> Any:
+        """Open an `asyncpg` connection outside the pool that accepts replication commands."""
+        import asyncpg
+
+        address = self._server.address
+        if guard.allowed is not None:
+            guard.check(Destination("host", address.host, address.port))
+            await guard.check_lookup(address.host)
+        return await asyncpg.connect(
+            host=address.host,
+            port=address.port,
+            user=address.user,
+            password=self._server.password,
+            database=address.database,
+            **self._connect_options(replication="database"),
+        )
+
+    def _connect_options(self, **settings: str) -> dict[str, Any]:
+        settings |= {"application_name": self._server.writer, "DateStyle": "ISO"}
+        return {"ssl": self._ssl(), "server_settings": settings}
 
     def _connect(self, dialect: Any, _record: Any, arguments: Any, options: Any) -> Any:
         """Open a connection that keeps prepared statements, unless it leads to a pooler.
