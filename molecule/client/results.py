@@ -63,6 +63,8 @@ class Execution:
     environment: str
     accepted_at_ms: int
     details: Mapping[str, Any] = field(repr=False)
+    caught_errors: int = 0
+    """The number of errors that the process handled. A COMPLETED execution may have some."""
 
     @classmethod
     def from_json(cls, value: Mapping[str, Any]) -> Self:
@@ -74,6 +76,7 @@ class Execution:
             value["environment"],
             value["accepted_at_ms"],
             from_document(value),
+            value.get("caught_errors", 0),
         )
 
 

@@ -228,6 +228,7 @@ def _history_record(result: RunResult, limits: Limits) -> w.VolatileSaid:
         error_code=failure.code if failure else "",
         error=failure.message if failure else "",
         step=failure.step if failure else "",
+        caught_errors=result.caught_errors,
         steps=assignment_client.step_records(
             result.steps[: limits.volatile_steps_recorded_max], limits
         ),

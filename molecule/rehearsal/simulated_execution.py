@@ -91,6 +91,7 @@ class RunResult:
     has_crashed: bool
     responses: Responses
     steps: tuple[StepNote, ...] = ()
+    caught_errors: int = 0
 
 
 @dataclass(slots=True)
@@ -193,6 +194,7 @@ class SimulatedExecution:
             self._has_crashed,
             self._targets.responses,
             tuple(self._committed.steps),
+            finish.caught_errors,
         )
 
     def _lose_worker(self) -> Finish | None:

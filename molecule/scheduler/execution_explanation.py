@@ -381,6 +381,9 @@ def _explain_completion(
         return
     facts = event["facts"]
     text = f"{view['state'].lower()}"
+    if view["state"] == "COMPLETED" and (caught := view.get("caught_errors")):
+        facts = {**facts, "caught_errors": caught}
+        text += f" with {caught} caught error{'s' * (caught != 1)}"
     request = time_breakdown.last_event(events, "cancel", "given_up", "replaced")
     # An execution that compensates first finishes in a later entry than its cancellation.
     is_cancelled = (

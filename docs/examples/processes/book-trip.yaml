@@ -6,6 +6,7 @@ trigger: {type: manual}
 steps:
   - id: trip
     type: try
+    each: false
     body:
       - id: flight
         type: http.request

@@ -123,6 +123,7 @@ class Execution(ExecutionHead):
     `error_code`, `error`, `step` and `ended_at_ms` are present once it has finished. If
     `durability` is `volatile`, it was sampled and recorded after it finished; other volatile
     executions are not recorded. `sent_to` is present once it has sent a request to another system.
+    `caught_errors` is present once the process has handled an error and continued.
     """
 
     idempotency_key: str
@@ -146,6 +147,7 @@ class Execution(ExecutionHead):
     steps: int
     dead_letters: int
     documents_failed: int
+    caught_errors: int | None = None
     crashes: int
     runs_alone: bool | None = None
     last_death: Death | None = None

@@ -225,7 +225,10 @@ def list_(
 def _print_errors(executions: Sequence[Mapping[str, Any]]) -> None:
     """Print each failure on a line of its own, because a table column would be too narrow."""
     for execution in executions:
-        if error := execution.get("error"):
+        error = execution.get("error")
+        if execution["state"] == _DONE and (count := execution.get("caught_errors")):
+            error = f"completed with {count} caught error{'s' * (count != 1)}"
+        if error:
             line = textwrap.shorten(error, _ERROR_WIDTH, placeholder=" ...")
             print(output.escape_control_characters(f"  {execution['id']}: {line}"))
 

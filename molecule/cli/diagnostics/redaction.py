@@ -18,6 +18,7 @@ _EXECUTION_FIELDS: Final = frozenset(
         *("accepted_at_ms", "started_at_ms", "changed_at_ms", "ended_at_ms", "deadline_at_ms"),
         *("input_size_bytes", "sequence", "position_size_bytes", "steps", "dead_letters"),
         *("documents_failed", "crashes", "runs_alone", "held_for", "blocked_by_key"),
+        "caught_errors",
     }
 )
 _TIMELINE_FIELDS: Final = frozenset(

@@ -50,6 +50,7 @@ def fail_over(
     # After a `once` effect, a restart would repeat that effect and forget what is in doubt.
     if version.failover == "restart" and not progress.once_started:
         transitions.drop_checkpoint(state, execution, changes)
+        progress.caught_errors = 0
     if version.failover == "hold":
         failover_hold.pin(state, progress, execution, for_ms=version.hold_for_ms)
     in_doubt_until_ms = transitions.in_flight_until_ms(state, execution)

@@ -61,6 +61,9 @@ FIELDS: Final[dict[str, int]] = {
     "VersionOptions.traits": 8,
     "CollectDocument.refers_to": 8,
     "PurgeEnded.versions": 8,
+    "RecordCheckpoint.caught_errors": 8,
+    "EndAttempt.caught_errors": 8,
+    "VolatileRecord.caught_errors": 8,
 }
 """The rules version that added each field to an existing protobuf message, keyed by
 `Message.field`. A test detects omissions.

@@ -171,6 +171,7 @@ class Progress:
     steps: int = 0
     dead_letters: int = 0
     documents_failed: int = 0
+    caught_errors: int = 0
     crashes: int = 0
     """Crashes of workers that ran only this execution. Only these count against the crash
     budget.

@@ -42,8 +42,6 @@ _FIELD_PRESERVING: Final = frozenset(
 """Steps whose output has the fields of their input or of one of their paths."""
 _MATCHING: Final = frozenset({"lookup", "join"})
 """Steps that add fields from a matching row or document."""
-_SPLITTING: Final = frozenset({"split", "sql.query"})
-"""Steps that turn one document into several, unless configured otherwise."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,7 +70,6 @@ class MistakeChecker:
         }
         self._check_options(input_fields)
         self._check_steps(self.definition.steps, nodes, input_fields)
-        self._check_try_steps(self.definition.steps, nodes, many=False)
 
     def _check_options(self, input_fields: KnownFields) -> None:
         options = self.root.items.get("options")
@@ -104,36 +101,6 @@ class MistakeChecker:
                 self._check_steps(step.verify.steps, nodes, fields)
             fields = self._fields_after(step, node, fields, path_outputs)
         return fields
-
-    def _check_try_steps(
-        self,
-        steps: tuple[StepNode, ...],
-        nodes: Mapping[_Position, tuple[str, YamlNode]],
-        *,
-        many: bool,
-    ) -> None:
-        """Warn about a `try` that receives several documents but does not set `each`."""
-        for step in steps:
-            where, node = nodes.get((step.place.line, step.place.column), ("", self.root))
-            if not where or step.place.file != self.definition.file:
-                return
-            if many and step.type == "try" and "catch" in node.items and "each" not in node.items:
-                what = (
-                    "if one document fails, all documents go to `catch`, including those "
-                    "that succeeded"
-                )
-                hint = (
-                    "set `each: true` to catch each document separately, or `each: false` to "
-                    "confirm this"
-                )
-                self.findings.warn((node.line, node.column), where, what, hint)
-            is_single = step.spec.per == "block:each" and step.component.size == 1
-            for path in step.paths.values():
-                self._check_try_steps(path, nodes, many=many and not is_single)
-            if step.type in _SPLITTING and step.output.mode is OutputMode.REPLACE:
-                many = "rows" not in node.items
-            elif step.spec.per == "list" and not step.spec.keeps:
-                many = False  # The step may have merged them into one.
 
     def _fields_after(
         self, step: StepNode, node: YamlNode, fields: KnownFields, ends: list[KnownFields]

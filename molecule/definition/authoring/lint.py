@@ -12,7 +12,12 @@ from typing import Final
 from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition import package
-from molecule.definition.authoring import hardcoded_secrets, large_files, overwritten_files
+from molecule.definition.authoring import (
+    hardcoded_secrets,
+    large_files,
+    list_mistakes,
+    overwritten_files,
+)
 from molecule.definition.authoring.likely_mistakes import KnownFields, MistakeChecker
 from molecule.definition.process import fast_failover
 from molecule.definition.process.model import ProcessDefinition
@@ -73,6 +78,7 @@ def lint_parsed(
         findings = Findings(definition.file, limit=limits.findings_max)
         checker = MistakeChecker(definition, roots[definition.file], findings, read.tables, limits)
         checker.check(input_fields.get(definition.name))
+        list_mistakes.warn(definition, roots[definition.file], findings)
         overwritten_files.warn(definition, findings)
         large_files.warn(definition, roots[definition.file], findings)
         warnings += findings.warnings_in_order()

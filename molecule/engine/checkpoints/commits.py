@@ -125,7 +125,13 @@ class Committer:
         consumed, run.unsent.consumed = tuple(run.unsent.consumed), []
         undo = compensation.checkpoint_status(run)
         return Checkpoint(
-            run.sequence, encoded.content, encoded.blobs, encoded.refers_to, consumed, undo
+            run.sequence,
+            encoded.content,
+            encoded.blobs,
+            encoded.refers_to,
+            consumed,
+            undo,
+            run.caught_errors,
         )
 
     def _finish(self, run: Run) -> Finish:
@@ -162,6 +168,7 @@ class Committer:
             waits.gate_of(run.paused),
             updates.answer,
             tuple(updates.outputs.values()),
+            run.caught_errors,
         )
 
 

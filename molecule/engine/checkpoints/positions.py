@@ -97,6 +97,8 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
     }
     if run.may_repeat:
         tree["may_repeat"] = True
+    if run.caught_errors:
+        tree["caught_errors"] = run.caught_errors
     if run.lost:
         tree["lost"] = sorted(run.lost)
     if run.first_failure is not None:
@@ -160,6 +162,7 @@ def restore(
     run.parents = Parents(reader.documents(tree["parents"]))
     run.returned = reader.documents(tree.get("returned", []))
     run.documents_failed = tree["documents_failed"]
+    run.caught_errors = tree.get("caught_errors", 0)
     run.reported_failed = tree["told_failed"]
     for key, entry in tree["resolved"].items():
         intent = OpenIntent(EffectKey(key), entry["step"], entry["resolution"])

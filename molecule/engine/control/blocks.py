@@ -164,6 +164,7 @@ def _handle_failure(run: Run, block: Scope, failure: Failure) -> None:
     if isinstance(block, Try) and block.stage != FINALLY:
         catch = error_catching.catch_for(block, failure)
         if catch is not None and not _all_inputs_returned(run, block):
+            run.count_caught(block.node)
             _start_stage(run, block, catch, _remaining_inputs(run, block), failure)
             return
         block.failure = failure
@@ -241,7 +242,9 @@ def _stage_ended(run: Run, block: Try, child: Sequence) -> None:
             return
         following = error_catching.next_catch(block, _remaining_inputs(run, block))
         if following is not None:
-            _start_stage(run, block, *following, None)
+            catch, failed = following
+            run.count_caught(block.node, len(failed))
+            _start_stage(run, block, catch, failed, None)
             return
         if FINALLY in block.node.paths:
             # Detached documents run `finally` on their own branch.

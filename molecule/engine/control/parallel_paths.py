@@ -64,6 +64,7 @@ def advance(run: Run, block: Branches) -> None:
 def on_path_failed(run: Run, block: Branches, name: str, failure: Failure) -> None:
     """Record a tolerated path failure; the path is removed once nothing in it is in flight."""
     block.failed[name] = failure
+    run.count_caught(block.node)
     run.drop([block.active[name]])
     run.drain(block)
 

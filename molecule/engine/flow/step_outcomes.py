@@ -96,9 +96,11 @@ def apply_on_error(
             mark_lost(sequence, document)
             return []
         case OnError.CONTINUE:
+            run.count_caught(node)
             properties = {**document.properties, ERROR_PROPERTY: as_variable(failure.to_dict())}
             return [replace(document, properties=properties)]
         case OnError.DROP:
+            run.count_caught(node)
             mark_lost(sequence, document, is_wanted=True)
             return []
 
@@ -111,6 +113,7 @@ def dead_letter_records(
     The other records are already written, so `on_error: fail` counts as `fail_document`.
     """
     if node.on_error is OnError.DROP:
+        run.count_caught(node, len(records))
         return
     counts = node.on_error in (OnError.FAIL, OnError.FAIL_DOCUMENT)
     for record in records:

@@ -105,6 +105,8 @@ def pack_result(
         "ended": run.has_ended,
         "failure": failure.to_dict() if failure is not None else None,
     }
+    if run.caught_errors:
+        head["caught_errors"] = run.caught_errors
     if run.first_failure is not None:
         head["first_failure"] = run.first_failure.to_dict()
     return (Document(HEADER_ID, head), *outputs, *run.returned, *own)
@@ -152,6 +154,7 @@ def _unpack_result(run: Run, sequence: Sequence, signal: StoredSignal) -> Docume
         return outcome if isinstance(outcome, Failure) else purged
     header, rest = signal.result[0].value, list(signal.result[1:])
     run.documents_failed += header["failed"]
+    run.caught_errors += header.get("caught_errors", 0)
     if run.first_failure is None and "first_failure" in header:
         run.first_failure = failures.from_dict(header["first_failure"])
     run.count_dead_letters(header["letters"], sequence.steps[sequence.index].path)

@@ -90,6 +90,7 @@ class Checkpoint:
     """`registered` if a failure of the execution would require compensation, `running` while that
     compensation runs, and otherwise empty.
     """
+    caught_errors: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -213,7 +214,7 @@ class Finish:
     execution at any time.
 
     `checkpoint` is set if the execution continues later. `documents_failed` counts only this
-    attempt.
+    attempt, and `caught_errors` all attempts.
     """
 
     state: ExecutionState
@@ -232,6 +233,7 @@ class Finish:
     gate: str = ""
     answer: Answer | None = None
     outputs: tuple[StepOutput, ...] = ()
+    caught_errors: int = 0
 
 
 Instruction = RunStep | ReadParts | PrepareRequests | PerformRequest | Commit | StartTimer | Finish

@@ -205,6 +205,8 @@ class Run:
         self.sequence, self.wants_commit = 0, False
         self.note_count, self.dead_letter_count = 0, 0
         self.documents_failed = 0
+        self.caught_errors = 0
+        """The number of errors that the process handled without storing a dead letter."""
         self.reported_failed = 0
         """The number of failed documents that earlier attempts have already reported."""
         self.first_failure: Failure | None = None
@@ -414,6 +416,11 @@ class Run:
             or compensation is not None
         ):
             self.unsent.notes.append(note)
+
+    def count_caught(self, node: StepNode, count: int = 1) -> None:
+        """Count errors that `node` handled. Errors in `verify` are part of its answer instead."""
+        if not node.config.in_verify:
+            self.caught_errors += count
 
     def dead_letter(
         self, document: Document, failure: Failure, *, stood_at: str, counts: bool

@@ -431,6 +431,7 @@ def _history_record(
         input_size_bytes=len(order.input),
         steps=report.steps,
         sent_to=report.sent_to,
+        caught_errors=report.caught_errors,
         idempotency_key=pending.submission.idempotency_key,
         origin=order.origin,
         actor=wire_conversion.actor_to_wire(pending.actor),

@@ -123,6 +123,7 @@ class DryRuns:
             submitted_at_ms=dry_run.at_ms,
             input_size_bytes=len(dry_run.input),
             steps=result.steps,
+            caught_errors=result.caught_errors,
             actor=wire_conversion.actor_to_wire(actor),
             dry_run=True,
         )

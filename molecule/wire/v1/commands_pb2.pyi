@@ -2581,12 +2581,15 @@ class RecordCheckpoint(_message.Message):
     UNDO_FIELD_NUMBER: _builtins.int
     SAMPLES_FIELD_NUMBER: _builtins.int
     SENT_TO_FIELD_NUMBER: _builtins.int
+    CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     sequence: _builtins.int
     """Checkpoint number, from 1 and across attempts. Repeating a checkpoint has no effect."""
     undo: _builtins.str
     """State of compensation. registered: needed if the execution fails; running: in progress."""
+    caught_errors: _builtins.int
+    """Total of all attempts; 0: unchanged."""
     @_builtins.property
     def position(self) -> Global___Payload: ...
     @_builtins.property
@@ -2621,10 +2624,11 @@ class RecordCheckpoint(_message.Message):
         undo: _builtins.str = ...,
         samples: _abc.Iterable[Global___StepSample] | None = ...,
         sent_to: _abc.Iterable[Global___SentTo] | None = ...,
+        caught_errors: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "position", b"position"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "consumed", b"consumed", "dead_letters", b"dead_letters", "execution", b"execution", "position", b"position", "samples", b"samples", "sent_to", b"sent_to", "sequence", b"sequence", "steps", b"steps", "token", b"token", "undo", b"undo"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "caught_errors", b"caught_errors", "consumed", b"consumed", "dead_letters", b"dead_letters", "execution", b"execution", "position", b"position", "samples", b"samples", "sent_to", b"sent_to", "sequence", b"sequence", "steps", b"steps", "token", b"token", "undo", b"undo"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2817,6 +2821,7 @@ class EndAttempt(_message.Message):
     DOCUMENTS_FIELD_NUMBER: _builtins.int
     SAMPLES_FIELD_NUMBER: _builtins.int
     SENT_TO_FIELD_NUMBER: _builtins.int
+    CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     state: _builtins.str
@@ -2839,6 +2844,8 @@ class EndAttempt(_message.Message):
     """WAITING: the connection whose gate is closed."""
     documents: _builtins.int
     """COMPLETED: the number of output documents."""
+    caught_errors: _builtins.int
+    """Total of all attempts; 0: unchanged."""
     @_builtins.property
     def result(self) -> Global___Payload: ...
     @_builtins.property
@@ -2882,10 +2889,11 @@ class EndAttempt(_message.Message):
         documents: _builtins.int = ...,
         samples: _abc.Iterable[Global___StepSample] | None = ...,
         sent_to: _abc.Iterable[Global___SentTo] | None = ...,
+        caught_errors: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "result", b"result"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "awaited", b"awaited", "dead_letters", b"dead_letters", "documents", b"documents", "documents_failed", b"documents_failed", "error", b"error", "error_code", b"error_code", "execution", b"execution", "gate", b"gate", "reason", b"reason", "result", b"result", "samples", b"samples", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps", "token", b"token", "until_released", b"until_released", "wait_ms", b"wait_ms", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "awaited", b"awaited", "caught_errors", b"caught_errors", "dead_letters", b"dead_letters", "documents", b"documents", "documents_failed", b"documents_failed", "error", b"error", "error_code", b"error_code", "execution", b"execution", "gate", b"gate", "reason", b"reason", "result", b"result", "samples", b"samples", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps", "token", b"token", "until_released", b"until_released", "wait_ms", b"wait_ms", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -4392,6 +4400,7 @@ class VolatileRecord(_message.Message):
     DRY_RUN_FIELD_NUMBER: _builtins.int
     EFFECTS_FIELD_NUMBER: _builtins.int
     SENT_TO_FIELD_NUMBER: _builtins.int
+    CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     environment: _builtins.str
     process: _builtins.str
@@ -4414,6 +4423,7 @@ class VolatileRecord(_message.Message):
     """Its effects were listed instead of sent."""
     effects: _builtins.int
     """Number of effects that the dry run listed."""
+    caught_errors: _builtins.int
     @_builtins.property
     def steps(self) -> _containers.RepeatedCompositeFieldContainer[Global___StepRecord]: ...
     @_builtins.property
@@ -4443,10 +4453,11 @@ class VolatileRecord(_message.Message):
         dry_run: _builtins.bool = ...,
         effects: _builtins.int = ...,
         sent_to: _abc.Iterable[Global___SentTo] | None = ...,
+        caught_errors: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "dry_run", b"dry_run", "duration_us", b"duration_us", "effects", b"effects", "environment", b"environment", "error", b"error", "error_code", b"error_code", "execution", b"execution", "idempotency_key", b"idempotency_key", "input_size_bytes", b"input_size_bytes", "node", b"node", "origin", b"origin", "process", b"process", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps", "submitted_at_ms", b"submitted_at_ms", "tries", b"tries", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "caught_errors", b"caught_errors", "dry_run", b"dry_run", "duration_us", b"duration_us", "effects", b"effects", "environment", b"environment", "error", b"error", "error_code", b"error_code", "execution", b"execution", "idempotency_key", b"idempotency_key", "input_size_bytes", b"input_size_bytes", "node", b"node", "origin", b"origin", "process", b"process", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps", "submitted_at_ms", b"submitted_at_ms", "tries", b"tries", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -1824,6 +1824,7 @@ class VolatileSaid(_message.Message):
     REFUSED_FIELD_NUMBER: _builtins.int
     NODE_FIELD_NUMBER: _builtins.int
     SENT_TO_FIELD_NUMBER: _builtins.int
+    CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
     state: _builtins.str
     """COMPLETED | FAILED; empty for an early response or a lost execution."""
     result: _builtins.bytes
@@ -1837,6 +1838,7 @@ class VolatileSaid(_message.Message):
     """If its listener rejected the request: the reason. Nothing ran."""
     node: _builtins.str
     """The node on which it ran."""
+    caught_errors: _builtins.int
     @_builtins.property
     def steps(self) -> _containers.RepeatedCompositeFieldContainer[_commands_pb2.StepRecord]: ...
     @_builtins.property
@@ -1857,10 +1859,11 @@ class VolatileSaid(_message.Message):
         refused: _builtins.str = ...,
         node: _builtins.str = ...,
         sent_to: _abc.Iterable[_commands_pb2.SentTo] | None = ...,
+        caught_errors: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "error", b"error", "error_code", b"error_code", "lost", b"lost", "node", b"node", "refused", b"refused", "result", b"result", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "caught_errors", b"caught_errors", "error", b"error", "error_code", b"error_code", "lost", b"lost", "node", b"node", "refused", b"refused", "result", b"result", "sent_to", b"sent_to", "state", b"state", "step", b"step", "steps", b"steps"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -100,6 +100,7 @@ def _report(
     reply.completed.started_at_ms = order.submitted_at_ms
     end: c.EndAttempt = reply.completed.end
     end.steps.extend(assignment_client.step_records(notes, limits))
+    end.caught_errors = finish.caught_errors
     if result:
         end.result.inline = result
     if (answer := assignment_client.http_answer(finish.answer)) is not None:

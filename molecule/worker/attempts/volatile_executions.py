@@ -120,6 +120,7 @@ class _EmulatedNode:
             step=end.step,
             steps=self._steps[: self._limits.volatile_steps_recorded_max],
             sent_to=self._sent.take(),
+            caught_errors=end.caught_errors,
         )
         if state == ExecutionState.COMPLETED:
             outcome.error = ""

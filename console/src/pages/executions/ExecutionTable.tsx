@@ -1,10 +1,10 @@
 import type { ReactNode } from "react";
-import { DataTable, StateBadge, Time } from "@/ui";
+import { DataTable, Time } from "@/ui";
 import type { Column } from "@/ui";
-import { plural } from "@/ui/format";
 import { Duration, ErrorCell, ExecutionLink, ProcessName } from "./cells";
-import { businessKeys } from "./execution";
+import { businessKeys, problemCounts } from "./execution";
 import type { Execution } from "./execution";
+import { ExecutionState } from "./ExecutionState";
 import styles from "./executions.module.css";
 
 function problem(row: Execution): ReactNode {
@@ -12,7 +12,7 @@ function problem(row: Execution): ReactNode {
     return <ErrorCell step={row.step} code={row.error_code} text={row.error ?? ""} />;
   }
   if (row.doubts[0]) return <ErrorCell step={row.doubts[0].step} text="The outcome is unknown." />;
-  return row.dead_letters > 0 && plural(row.dead_letters, "dead letter");
+  return problemCounts(row);
 }
 
 const COLUMNS: Column<Execution>[] = [
@@ -27,7 +27,7 @@ const COLUMNS: Column<Execution>[] = [
       </span>
     ),
   },
-  { header: "State", sortKey: "state", cell: (row) => <StateBadge state={row.state} /> },
+  { header: "State", sortKey: "state", cell: (row) => <ExecutionState {...row} /> },
   { header: "Process", sortKey: "process", cell: (row) => <ProcessName {...row} /> },
   { header: "Problem", cell: problem },
   { header: "Node", cell: (row) => row.node },

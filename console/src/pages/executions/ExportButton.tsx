@@ -19,6 +19,7 @@ function toRows(executions: Execution[]): (string | number)[][] {
   const header = [
     ...["id", "state", "process", "environment", "version", "accepted_at", "ended_at"],
     ...["duration_ms", "attempts", "node", "dead_letters", "step", "error_code", "error"],
+    "caught_errors",
     ...keys.map((name) => `track.${name}`),
   ];
   const rows = executions.map((item) => {
@@ -30,6 +31,7 @@ function toRows(executions: Execution[]): (string | number)[][] {
       ...(hasEnded ? [new Date(item.changed_at_ms).toISOString(), durationMs(item, 0)] : ["", ""]),
       ...[item.attempts, item.node, item.dead_letters],
       ...[item.step, item.error_code, item.error].map((text) => text ?? ""),
+      item.caught_errors ?? 0,
       ...keys.map((name) => track.get(name) ?? ""),
     ];
   });

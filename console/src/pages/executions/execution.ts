@@ -4,7 +4,7 @@ import type { Schema, Target } from "@/api/client";
 import { usePages } from "@/api/paging";
 import type { Pages } from "@/api/paging";
 import type { Need } from "@/api/permissions";
-import { capitalize } from "@/ui/format";
+import { capitalize, plural } from "@/ui/format";
 
 export type Execution = Schema<"Execution">;
 export type Deployed = Pick<Execution, "environment" | "process">;
@@ -32,6 +32,13 @@ export function businessKeys({ track }: Pick<Execution, "track">): string {
   return Object.entries(track)
     .map(([name, value]) => `${name}: ${value}`)
     .join(", ");
+}
+
+/** Count the caught errors and dead letters in words; empty if there are none. */
+export function problemCounts({ caught_errors: caught, dead_letters: letters }: Execution): string {
+  return [caught && plural(caught, "caught error"), letters && plural(letters, "dead letter")]
+    .filter(Boolean)
+    .join(" and ");
 }
 
 /** Turn a lower-case message of the server into a sentence. */

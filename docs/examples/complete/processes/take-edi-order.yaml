@@ -28,6 +28,7 @@ steps:
     on_timeout: reject
   - id: accept
     type: try
+    each: false
     body:
       - {id: refuse, type: raise, when: decision.choice = "reject", code: REJECTED, message: nobody released it}
       - id: reserve

@@ -7,6 +7,7 @@ options: {durability: volatile}
 steps:
   - id: quote
     type: try
+    each: false
     body:
       - id: both
         type: parallel

@@ -47,6 +47,7 @@ def submit_completed(
     transitions.start_without_slot(state, execution, node, changes)
     http_responses.store(state, execution, end, changes)
     step_records.record_steps(state, execution, end.steps, changes)
+    step_records.record_caught_errors(execution, end.caught_errors)
     result = NO_PAYLOAD
     if end.HasField("result"):
         result = document_refs.store_payload(

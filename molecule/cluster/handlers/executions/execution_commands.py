@@ -136,6 +136,7 @@ def record_checkpoint(
     )
     progress.sequence += 1
     step_records.record_sent(execution, command.sent_to)
+    step_records.record_caught_errors(execution, command.caught_errors)
     compensation.record_status(state, execution, command.undo)
     if progress.intents:
         _drop_checkpointed_intents(state, execution, command, changes)
@@ -194,6 +195,7 @@ def end_attempt(state: ClusterState, command: wire.EndAttempt, changes: Changes)
 
     changes.touch(execution)
     step_records.record_sent(execution, command.sent_to)
+    step_records.record_caught_errors(execution, command.caught_errors)
     if is_terminal and child_executions.any_unfinished(execution):
         foreach_child_commands.wait_for_children(state, execution, changes)
         return Applied(command.token, {"state": execution.state.value})

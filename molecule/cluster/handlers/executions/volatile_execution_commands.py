@@ -127,6 +127,7 @@ def _history_view(
         "held_for": "",
         "held_until_ms": 0,
         "doubts": [],
+        **({"caught_errors": record.caught_errors} if record.caught_errors > 0 else {}),
         **({"sent_to": sent} if sent else {}),
         "lines": _timeline(state, record, ended_ms, index=index),
     }

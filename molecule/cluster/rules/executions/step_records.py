@@ -33,6 +33,12 @@ def record_sent(execution: Execution, sent: Sequence[wire.SentTo]) -> None:
         progress.sent_to = sent_to.merge(progress.sent_to, sent[:])
 
 
+def record_caught_errors(execution: Execution, total: int) -> None:
+    """Store the owner's count of caught errors. A report without a count changes nothing."""
+    if total > 0:
+        ensure_progress(execution).caught_errors = total
+
+
 def record_steps(
     state: ClusterState, execution: Execution, steps: Sequence[wire.StepRecord], changes: Changes
 ) -> None:

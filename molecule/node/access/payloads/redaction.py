@@ -80,6 +80,7 @@ def _explanation_text(answer: Mapping[str, Any]) -> str:
         return str(answer["text"])
     parts = (
         facts.get("state", "").lower(),
+        facts.get("caught_errors") and f"caught errors: {facts['caught_errors']}",
         reason and reason_codes.explain(reason),
         facts.get("step") and f"in step {facts['step']}",
         facts.get("error_code"),

@@ -33,7 +33,8 @@ _EXECUTION: Final = record(
     assume part_of held_for""",
     """priority token attempts accepted_at_ms started_at_ms changed_at_ms deadline_at_ms
     expires_at_ms ended_at_ms parts_begun input_size_bytes sequence position_size_bytes steps
-    dead_letters documents_failed crashes runs_alone held_until_ms wait_until_ms blocked_by_key""",
+    dead_letters documents_failed crashes runs_alone held_until_ms wait_until_ms blocked_by_key
+    caught_errors""",
     reason=REASON,
     error=ERROR,
     error_code=ERROR_CODE,
@@ -86,7 +87,8 @@ _FACTS: Final = record(
     at_ms after_ms status said_token token attempt rows charged memory_bytes alone crashes epoch
     silent_for_ms verifiable sent_after_ms failures retry_at_ms dead_letters before higher held
     parts place waiting let_through at_once under_way per_ms booked_ms expected_at_ms opened_at_ms
-    open_until_ms since_index queued_ms running_ms waiting_ms parked_ms total_ms steps_ms tries""",
+    open_until_ms since_index queued_ms running_ms waiting_ms parked_ms total_ms steps_ms tries
+    caught_errors""",
     part=lambda value, disclosure: name(value, disclosure) or number(value, disclosure),
     limit=lambda value, disclosure: name(value, disclosure) or number(value, disclosure),
     reason=REASON,

@@ -6,7 +6,7 @@ from typing import Any
 from molecule.config import Limits
 from molecule.model.encoding import payload
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.attempts import volatile_executions
+from molecule.worker.attempts import speculative_runs, volatile_executions
 from molecule.worker.attempts.runner import Services
 from molecule.worker.node_client.cluster_clock import ClusterClock
 from molecule.worker.runtime.step_executor import StepExecutor
@@ -144,3 +144,12 @@ async def test_a_person_who_pauses_a_connection_means_its_calls_too() -> None:
     result = await worker.run({"n": 1})
     assert (result.state, result.error_code) == ("FAILED", "durability")
     assert worker.target.reads == 1
+
+
+async def test_volatile_and_speculative_runs_report_caught_errors():
+    worker = Worker("steps: [{id: bad, type: raise, code: X, on_error: continue}]")
+    order = w.RunExecution(execution="e1", input=payload.encode_documents(documents({}, {})))
+    worker.lease.until_us = 1
+    reply = await speculative_runs.run(order, worker.services)
+    assert reply.completed.end.caught_errors == 2
+    assert (await worker.run({})).caught_errors == 1

@@ -436,3 +436,10 @@ def test_process_is_paused_with_its_reason_and_resumed(
 def test_submission_brings_its_priority(shell: Shell, service: FakeGatewayService) -> None:
     assert shell.run("execution", "submit", "echo", "--priority", "7").code == 0
     assert [item.priority for item in service.calls[0].submissions] == [7]
+
+
+def test_list_marks_a_completion_with_caught_errors(shell, service):
+    caught = {**an_execution(), "caught_errors": 2}
+    service.resources["executions"] = {"items": [caught], "next": None}
+    lines = shell.run("execution", "list").stdout.splitlines()
+    assert lines[-1] == "  e1: completed with 2 caught errors"

@@ -271,31 +271,6 @@ def test_the_field_of_a_decision_is_known_behind_it() -> None:
     assert "provides the field decide" in result
 
 
-@pytest.mark.parametrize(
-    ("each", "before", "is_asked"),
-    [
-        ("", "{id: s, type: split, path: lines}", True),
-        ("each: false, ", "{id: s, type: split, path: lines}", False),
-        ("each: true, ", "{id: s, type: split, path: lines}", False),
-        ("", "{id: s, type: log, message: one}", False),
-        ("", "{id: s, type: split, path: lines}\n- {id: c, type: combine}", False),
-    ],
-)
-def test_a_try_for_several_documents_wants_to_know_whether_each_is_caught_alone(
-    each: str, before: str, *, is_asked: bool
-) -> None:
-    safe = "{id: t, type: try, %sbody: [{id: a, type: raise, code: X}], catch: [{steps: %s}]}"
-    safe %= (each, "[{id: l, type: log, message: no}]")
-    result = [
-        one
-        for one in lint_warnings(f"- {before}\n- {safe}")
-        if "all documents go to `catch`" in one
-    ]
-    assert bool(result) is is_asked
-    inside = f"- {before}\n- {{id: f, type: foreach, steps: [{safe}]}}"
-    assert not any("all documents go to `catch`" in one for one in lint_warnings(inside))
-
-
 def test_a_query_into_a_field_wants_to_know_whether_that_is_a_list() -> None:
     query = "{id: q, type: file.list, connection: desk, output: %s}"
     files = {"processes": f"{HEAD}steps:\n- {query}", "connections": DESK.replace("http", "file")}

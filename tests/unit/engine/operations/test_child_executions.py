@@ -41,6 +41,7 @@ def outcome_of(execution: Execution) -> Any:
         sorted(execution.target.received),
         sorted(letters, key=str),
         sum(one.documents_failed for one in execution.finishes),
+        finish.caught_errors,
     )
 
 
@@ -221,3 +222,11 @@ steps:
     _, failure, *_ = assert_same_with_spread(steps, {"n": 1}, {"n": 2})
     assert (failure.code, failure.step) == ("max_failed", "each/bad")
     assert failure.message.endswith("the first failed in step each/bad: no such customer")
+
+
+def test_the_parent_counts_the_errors_that_its_parts_caught():
+    bad = "{id: bad, type: raise, code: X, when: n > 0, on_error: continue}"
+    outcome = assert_same_with_spread(
+        f"steps: [{foreach_step(bad)}]", *({"n": n} for n in range(3))
+    )
+    assert outcome[-1] == 2

@@ -4,11 +4,12 @@ import { NOT_SHARED } from "@/api/site";
 import { useCan, useShares } from "@/app/session";
 import { DeadLetterTable } from "@/pages/failures/DeadLetterTable";
 import { InDoubtEffects } from "@/pages/failures/InDoubtEffects";
-import { Badge, Card, Facts, Loaded, Page, StateBadge, Tabs, Time, useUrlState } from "@/ui";
+import { Badge, Card, Facts, Loaded, Page, Tabs, Time, useUrlState } from "@/ui";
 import { formatCount } from "@/ui/format";
 import { Duration, ExecutionLink, Guarded } from "../cells";
 import { businessKeys, needs } from "../execution";
 import type { Execution } from "../execution";
+import { ExecutionState } from "../ExecutionState";
 import { processHref } from "../links";
 import { Children } from "./Children";
 import { ExecutionActions } from "./ExecutionActions";
@@ -28,7 +29,7 @@ export default function ExecutionPage() {
     <Page
       title={execution?.process ?? "Execution"}
       parent={{ label: "Executions", href: "/executions" }}
-      status={execution && <StateBadge state={execution.state} />}
+      status={execution && <ExecutionState {...execution} />}
       description={
         <>
           <span className="mono">{id}</span>

@@ -4,7 +4,7 @@ import { useCan } from "@/app/session";
 import { ErrorNotice, LinkButton, Notice } from "@/ui";
 import { formatInstant, plural } from "@/ui/format";
 import { Guarded } from "../cells";
-import { sentence } from "../execution";
+import { problemCounts, sentence } from "../execution";
 import type { Execution } from "../execution";
 import styles from "./detail.module.css";
 import { useWhy } from "./reads";
@@ -38,8 +38,8 @@ function headline(execution: Execution): [string, "info" | "warning" | "danger"]
     case "CANCELLED":
       return ["Cancelled", "info"];
     case "COMPLETED":
-      return execution.dead_letters
-        ? [`Completed with ${plural(execution.dead_letters, "dead letter")}`, "warning"]
+      return problemCounts(execution)
+        ? [`Completed with ${problemCounts(execution)}`, "warning"]
         : ["Completed after a failover", "info"];
   }
 }
@@ -47,7 +47,7 @@ function headline(execution: Execution): [string, "info" | "warning" | "danger"]
 /** Explain in plain words why an execution is in its state, unless it simply completed. */
 export function Explanation({ execution }: { execution: Execution }) {
   const { state, error, dead_letters: deadLetters } = execution;
-  const isClean = state === "COMPLETED" && !deadLetters;
+  const isClean = state === "COMPLETED" && !problemCounts(execution);
   const why = useWhy(execution, !isClean || execution.attempts > 1);
   const can = useCan();
   const { environment } = execution;
@@ -88,6 +88,12 @@ export function Explanation({ execution }: { execution: Execution }) {
         <p>
           The request must never be sent twice, and no response was recorded. The execution waits
           until you check the target and resolve it.
+        </p>
+      )}
+      {state === "COMPLETED" && Boolean(execution.caught_errors) && (
+        <p>
+          The process handled these errors and continued, so some work may not have been done. The
+          timeline shows which steps failed.
         </p>
       )}
       {state === "COMPLETED" && deadLetters > 0 && (

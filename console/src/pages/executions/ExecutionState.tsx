@@ -1,0 +1,8 @@
+import { Badge, StateBadge } from "@/ui";
+import type { Execution } from "./execution";
+
+/** Show an execution's state. A completion with caught errors must not look like a success. */
+export function ExecutionState({ state, caught_errors: caught }: Execution) {
+  if (state !== "COMPLETED" || !caught) return <StateBadge state={state} />;
+  return <Badge tone="warning">Completed with caught errors</Badge>;
+}

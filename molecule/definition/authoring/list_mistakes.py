@@ -1,0 +1,90 @@
+"""Warn about settings that surprise their author when a step receives several documents."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from molecule.definition.authoring.likely_mistakes import all_nodes
+from molecule.definition.process.model import (
+    OnError,
+    OutputMode,
+    ProcessDefinition,
+    StepNode,
+    TriggerNode,
+)
+from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.safe_yaml import YamlNode
+
+_LIST_TRIGGERS: Final = frozenset({"manual", "called", "process", "sql.cdc"})
+"""Triggers that may start an execution with several documents, however they are configured."""
+_SINGLE_DOCUMENT_FORMATS: Final = frozenset({"json", "text", "bytes"})
+_SPLITTING: Final = frozenset(
+    {
+        *("split", "http.paginate", "mail.fetch", "odata.query", "salesforce.query"),
+        *("fhir.search", "hubspot.search"),
+    }
+)
+
+
+def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> None:
+    """Add the warnings for one process. Called processes are checked in their own files."""
+    with_each = {(node.line, node.column) for _, node in all_nodes(root) if "each" in node.items}
+    many = _may_start_with_many(definition.trigger)
+    for step, receives_many in _walk(definition.steps, many=many):
+        if step.place.file != definition.file:
+            continue
+        if step.config.catches and (step.place.line, step.place.column) not in with_each:
+            _check_try(step, findings, many=receives_many)
+
+
+def _check_try(step: StepNode, findings: Findings, *, many: bool) -> None:
+    body = list(_walk(step.paths["body"], many=many))
+    if not any(has_many and _fails_for_one_document(inner) for inner, has_many in body):
+        return
+    if many:
+        what = "if one document fails, all documents go to `catch`, including those that succeeded"
+        hint = "set `each: true` to catch each document separately"
+    else:
+        what = "if one of the documents produced in `body` fails, the later ones are not processed"
+        hint = "produce the documents before the `try` and set `each: true`"
+    position = (step.place.line, step.place.column)
+    findings.warn(position, step.path, what, f"{hint}, or set `each: false` to confirm this")
+
+
+def _fails_for_one_document(step: StepNode) -> bool:
+    is_per_document = step.spec.per != "list" and not step.spec.per.startswith("block")
+    return is_per_document and step.on_error is OnError.FAIL
+
+
+def _walk(steps: tuple[StepNode, ...], *, many: bool) -> Iterator[tuple[StepNode, bool]]:
+    """Yield each step and the steps in it, with whether it may receive several documents."""
+    for step in steps:
+        yield step, many
+        is_single = step.spec.per == "block:each" and step.component.size == 1
+        for path in step.paths.values():
+            yield from _walk(path, many=many and not is_single)
+        many = _may_output_many(step, many=many)
+
+
+def _may_output_many(step: StepNode, *, many: bool) -> bool:
+    if step.spec.per == "list" and not step.spec.keeps and "rows" not in step.spec.fields:
+        return step.type not in ("aggregate", "combine") or (many and step.config.has("by"))
+    return many or any(map(_splits, step.all_steps()))
+
+
+def _splits(step: StepNode) -> bool:
+    """Return True if the step can turn one document into several."""
+    if step.output.mode is not OutputMode.REPLACE:
+        return False
+    if step.kind == "operation" and "rows" in step.spec.fields:
+        return step.config.text("rows") == "each"
+    if step.kind == "operation" and step.spec.reads_outside and "format" in step.spec.fields:
+        return step.config.optional_text("format") not in (None, *_SINGLE_DOCUMENT_FORMATS)
+    return step.type in _SPLITTING
+
+
+def _may_start_with_many(trigger: TriggerNode) -> bool:
+    if "per" not in trigger.config:
+        return trigger.type in _LIST_TRIGGERS
+    if trigger.config.text("per") == "event":
+        return trigger.config.text("format") not in _SINGLE_DOCUMENT_FORMATS
+    return trigger.config.text("per") == "batch"
