@@ -98,6 +98,7 @@ from molecule.api.routes import (
 from molecule.api.routes.submission_endpoints import SubmissionEndpoints
 from molecule.config import Limits
 from molecule.model.errors import InvalidInput, MoleculeError
+from molecule.model.settings.oidc_settings import OidcSettings
 from molecule.telemetry.span_recorder import SpanRecorder
 
 _MODEL: Final = "#/components/schemas/{model}"
@@ -112,6 +113,7 @@ def build(
     take_certificate: Callable[[], object] = bool,
     spans: SpanRecorder | None = None,
     metrics_require_token: bool = False,
+    oidc_settings: OidcSettings | None = None,
 ) -> FastAPI:
     """Build the REST application, which forwards requests to `node_client`.
 
@@ -196,7 +198,7 @@ def build(
         include(module.router(api))
     include(certificates.router(api, take_certificate))
     include(handler.router(listeners), prefix="")
-    include(mcp_endpoint.router(api), prefix="")
+    include(mcp_endpoint.router(api, oidc_settings), prefix="")
     probes = health_and_metrics.router(
         api, metrics, expired, metrics_require_token=metrics_require_token
     )

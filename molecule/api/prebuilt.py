@@ -15,6 +15,7 @@ from molecule.api.application import build, real_retry_timing
 from molecule.api.certificate_reloader import CertificateReloader
 from molecule.api.http.node_client import NodeClient
 from molecule.config import Limits, NodeConfig
+from molecule.model.settings.oidc_settings import OidcSettings
 from molecule.telemetry.span_recorder import SpanRecorder
 from molecule.wire.v1 import door_pb2 as d
 
@@ -29,9 +30,14 @@ class GatewayApplication:
     certificate: CertificateReloader
 
     def __init__(
-        self, limits: Limits, *, metrics_require_token: bool, spans: SpanRecorder | None = None
+        self,
+        limits: Limits,
+        *,
+        metrics_require_token: bool,
+        oidc: OidcSettings | None = None,
+        spans: SpanRecorder | None = None,
     ) -> None:
-        self.settings = (limits, metrics_require_token, spans)
+        self.settings = (limits, metrics_require_token, oidc, spans)
         self._clock_offset_s = 0.0
         self.app = build(
             self,
@@ -41,6 +47,7 @@ class GatewayApplication:
             take_certificate=lambda: self.certificate.reload(),  # noqa: PLW0108
             spans=spans,
             metrics_require_token=metrics_require_token,
+            oidc_settings=oidc,
         )
 
     def expire_deadlines(self) -> None:
@@ -74,11 +81,12 @@ _prebuilt: Final[list[GatewayApplication]] = []
 
 def prebuild(environ: Mapping[str, str]) -> None:
     """Build the application for the node in `environ`, or with the defaults if there is none."""
-    limits, metrics_require_token = Limits(), False
+    limits, metrics_require_token, oidc = Limits(), False, None
     if settings := environ.get("MOLECULE_NODE_CONFIG"):
         config = NodeConfig.model_validate_json(settings)
         limits, metrics_require_token = config.limits, config.metrics_require_token
-    application = GatewayApplication(limits, metrics_require_token=metrics_require_token)
+        oidc = config.oidc
+    application = GatewayApplication(limits, metrics_require_token=metrics_require_token, oidc=oidc)
     # FastAPI would otherwise resolve the included routers during the first requests.
     for route in application.app.routes:
         route.matches({"type": "http", "method": "GET", "path": "/", "headers": []})
@@ -87,9 +95,12 @@ def prebuild(environ: Mapping[str, str]) -> None:
 
 def application_for(config: NodeConfig, spans: SpanRecorder | None) -> GatewayApplication:
     """Return the prebuilt application if it has these settings, or else a new one."""
-    settings = (config.limits, config.metrics_require_token, spans)
+    settings = (config.limits, config.metrics_require_token, config.oidc, spans)
     if _prebuilt and _prebuilt[0].settings == settings:
         return _prebuilt[0]
     return GatewayApplication(
-        config.limits, metrics_require_token=config.metrics_require_token, spans=spans
+        config.limits,
+        metrics_require_token=config.metrics_require_token,
+        oidc=config.oidc,
+        spans=spans,
     )

@@ -48,16 +48,24 @@ async def definitions(api: ApiContext, request: Request) -> list[dict[str, Any]]
         {
             "name": f"{tool['environment']}_{tool['process']}",
             "description": tool["description"],
-            "inputSchema": {
-                **tool["schema"],
-                "properties": {
-                    **tool["schema"].get("properties", {}),
-                    mcp.KEY_ARGUMENT: _KEY_SCHEMA,
-                },
-            },
+            "inputSchema": _input_schema(_without_header_hints(tool["schema"])),
         }
         for tool in lossless_json.loads_stored(bytes(response.body))["tools"]
     ]
+
+
+def _input_schema(schema: dict[str, Any]) -> dict[str, Any]:
+    return {**schema, "properties": {**schema.get("properties", {}), mcp.KEY_ARGUMENT: _KEY_SCHEMA}}
+
+
+def _without_header_hints(schema: Any) -> Any:
+    """Remove `x-mcp-header`, which would promise that arguments are checked against headers."""
+    if not isinstance(schema, dict):
+        return schema
+    plain = {keyword: value for keyword, value in schema.items() if keyword != "x-mcp-header"}
+    if isinstance(properties := schema.get("properties"), dict):
+        plain["properties"] = {name: _without_header_hints(one) for name, one in properties.items()}
+    return plain
 
 
 async def call(

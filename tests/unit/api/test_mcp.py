@@ -1,10 +1,21 @@
 """The MCP endpoint's protocol and guards, against a fake node process."""
 
+import httpx2
 import pytest
+from mcp import Client
+from mcp.client.auth import utils as oauth
+from mcp.client.streamable_http import streamable_http_client
 
+from molecule.api.application import build
 from molecule.api.middleware.session_cookie import COOKIE
+from molecule.model.access_operations import mcp
 from molecule.model.errors import OutcomeUnknown
+from molecule.model.settings.oidc_settings import OidcSettings
 from tests.fakes.gateway_service import TOKEN
+
+VERSION = "io.modelcontextprotocol/protocolVersion"
+META = {VERSION: "2026-07-28", "io.modelcontextprotocol/clientCapabilities": {}}
+HEADERS = {"mcp-protocol-version": "2026-07-28", "mcp-method": "tools/call", "mcp-name": "dev_echo"}
 
 
 def message(method, **params):
@@ -131,3 +142,76 @@ async def test_lint_passes_the_files_on(http, node_client):
 
     assert result["structuredContent"] == {"findings": []}
     assert node_client.calls[-1].files == {"processes/a.yaml": b"x"}
+
+
+@pytest.mark.usefixtures("tool")
+@pytest.mark.parametrize(
+    ("mode", "version"), [("legacy", "2025-11-25"), ("auto", "2026-07-28"), ("2026-07-28",) * 2]
+)
+async def test_the_official_client_uses_each_revision(http, node_client, mode, version):
+    schema = {"type": "object", "properties": {"a": {"type": "integer", "x-mcp-header": "A"}}}
+    echo = {"environment": "dev", "process": "echo", "description": "Echo.", "schema": schema}
+    node_client.resources[mcp.LIST_TOOLS.name] = {"tools": [echo]}
+    transport = streamable_http_client("https://gateway.test/mcp", http_client=http)
+    async with Client(transport, mode=mode) as agent:
+        listed = (await agent.list_tools()).tools[0]
+        result = await agent.call_tool(listed.name, {"a": 1})
+        assert agent.protocol_version == version
+
+    assert listed.input_schema["properties"]["a"] == {"type": "integer"}
+    assert result.structured_content["documents"][0]["value"] == {"a": 1}
+
+
+@pytest.mark.usefixtures("tool")
+@pytest.mark.parametrize(
+    ("meta", "headers", "status", "code"),
+    [
+        (META, {"mcp-name": "=?base64?ZGV2X2VjaG8=?="}, 200, None),
+        (META, {"mcp-name": "dev_other"}, 400, -32020),
+        (META, {"mcp-name": "=?base64?!?="}, 400, -32020),
+        (META, {"mcp-method": None}, 400, -32020),
+        (META, {"mcp-protocol-version": None}, 400, -32020),
+        (META, {"mcp-protocol-version": "2025-11-25"}, 400, -32020),
+        (META | {VERSION: "2025-11-25"}, {}, 400, -32020),
+        (META | {VERSION: "2099-01-01"}, {"mcp-protocol-version": "2099-01-01"}, 400, -32022),
+        ({VERSION: "2026-07-28"}, {}, 400, -32602),
+        (None, {}, 400, -32602),
+    ],
+)
+async def test_the_metadata_of_a_current_request_is_checked(http, meta, headers, status, code):
+    sent = {name: value for name, value in (HEADERS | headers).items() if value}
+    body = message("tools/call", name="dev_echo", _meta=meta)
+    response = await http.post("/mcp", json=body, headers=sent)
+
+    error = response.json().get("error", {})
+    assert (response.status_code, error.get("code")) == (status, code)
+    assert code != -32022 or error["data"]["supported"][:2] == ["2026-07-28", "2025-11-25"]
+
+
+async def test_a_removed_method_is_not_found_in_the_current_revision(http):
+    headers = HEADERS | {"mcp-method": "ping"}
+    response = await http.post("/mcp", json=message("ping", _meta=META), headers=headers)
+
+    assert (response.status_code, response.json()["error"]["code"]) == (404, -32601)
+
+
+@pytest.mark.slow
+async def test_an_oauth_client_finds_the_provider(node_client, limits):
+    settings = OidcSettings(issuer="https://id.example.com/tenant", client_id="m")
+    transport = httpx2.ASGITransport(app=build(node_client, limits, oidc_settings=settings))
+    async with httpx2.AsyncClient(transport=transport, base_url="https://n1:7443") as http:
+        for headers in ({}, {"authorization": "Bearer expired"}):
+            refusal = await http.post("/mcp", json=message("ping"), headers=headers)
+            url = oauth.extract_resource_metadata_from_www_auth(refusal)
+            assert url == "https://n1:7443/.well-known/oauth-protected-resource/mcp"
+        metadata = await oauth.handle_protected_resource_response(await http.get(url))
+
+    assert str(metadata.resource) == "https://n1:7443/mcp"
+    assert list(map(str, metadata.authorization_servers)) == [settings.issuer]
+
+
+async def test_without_single_sign_on_there_is_no_oauth_metadata(http):
+    refusal = await http.post("/mcp", json=message("ping"), headers={"authorization": "Bearer x"})
+
+    assert refusal.headers["www-authenticate"] == 'Bearer realm="molecule"'
+    assert (await http.get("/.well-known/oauth-protected-resource/mcp")).status_code == 404
