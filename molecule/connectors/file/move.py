@@ -15,6 +15,12 @@ from typing import Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.file_output import (
+    SAME_PATH,
+    SAME_PATH_FIELD,
+    FileOutput,
+    fails_on_same_path,
+)
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.file.connector import File, as_step_error, check_name, stat_regular_file
@@ -52,6 +58,7 @@ FIELDS: Final[Mapping[str, Field]] = {
     "if_exists": Field.choice(
         "What to do if the destination already exists.", ("fail", "replace"), default="fail"
     ),
+    SAME_PATH: SAME_PATH_FIELD,
 }
 
 
@@ -61,11 +68,14 @@ class BaseMove:
     effect = Effect.IDEMPOTENT
     overlap_hazard = "checks and moves a file in separate operations"
     default_output = "keep"
+    path_field = "to"
 
     def __init__(self, config: Config) -> None:
         self._path = config.template("path")
         self._to = config.template("to")
         self.replaces = config.text("if_exists") == "replace"
+        # Without `replace`, the second move to a path fails anyway.
+        self.checks_same_path = self.replaces and fails_on_same_path(config)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the source and destination paths."""
@@ -78,6 +88,10 @@ class BaseMove:
         if to == name:
             raise data_error(f"to: {name} is the same as the source path", field="to")
         return Request(f"move {name} to {to}", {"path": name, "to": to})
+
+    def file_output(self, request: Request) -> FileOutput:
+        """Return the destination, with the source path standing for its content."""
+        return FileOutput(request.body["to"], request.body["path"].encode(errors="surrogatepass"))
 
 
 @operation(
@@ -179,7 +193,8 @@ def not_found_error(name: str) -> StepError:
 def already_exists_error(to: str) -> StepError:
     """Return the error for a destination that exists and must not be replaced."""
     return StepError(
-        f"{to}: the destination already exists",
+        f"{to}: the destination already exists. Give each file its own destination, or set "
+        "`if_exists: replace`",
         error_class=ErrorClass.PERMANENT,
         error_code="exists",
     )

@@ -9,6 +9,12 @@ from typing import Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.file_output import (
+    SAME_PATH,
+    SAME_PATH_FIELD,
+    FileOutput,
+    fails_on_same_path,
+)
 from molecule.component.formats import writing
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.records import CHARSETS, FORMATS
@@ -31,6 +37,7 @@ FIELDS: Final[Mapping[str, Field]] = {
         "Character encoding of the file. Ignored for JSON.", CHARSETS, default="utf-8"
     ),
     "layout": Field.layout(),
+    SAME_PATH: SAME_PATH_FIELD,
 }
 
 
@@ -39,6 +46,7 @@ class BaseWrite:
 
     effect = Effect.IDEMPOTENT
     default_output = "keep"
+    path_field = "path"
 
     def __init__(self, config: Config) -> None:
         self._path = config.template("path")
@@ -46,6 +54,7 @@ class BaseWrite:
         self._format = config.text("format")
         self._charset = config.text("charset")
         self._layout = read_layout(self._format, config.anything("layout"))
+        self.checks_same_path = fails_on_same_path(config)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the file's path and its serialized content."""
@@ -54,6 +63,10 @@ class BaseWrite:
         value = self._content.value(document, context.names) if self._content else document.value
         content = writing.write(value, self._format, charset=self._charset, layout=self._layout)
         return Request(f"write {name}", {"path": name, "content": content})
+
+    def file_output(self, request: Request) -> FileOutput:
+        """Return the file that the request writes."""
+        return FileOutput(request.body["path"], request.body["content"])
 
 
 @operation(
@@ -65,7 +78,8 @@ class BaseWrite:
         connection=True,
         errors=(
             "permanent: access denied. data: a value that the format cannot represent, "
-            "or path outside the root. transient.definite: disk error."
+            "path outside the root, or two documents with the same path (`same_path`). "
+            "transient.definite: disk error."
         ),
         across_failover="The file is written again and renamed into place, with the same result.",
         example=Example(

@@ -10,6 +10,12 @@ from typing import TYPE_CHECKING, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.file_output import (
+    SAME_PATH,
+    SAME_PATH_FIELD,
+    FileOutput,
+    fails_on_same_path,
+)
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.file.connector import File, as_step_error, check_name
@@ -20,6 +26,7 @@ from molecule.connectors.http.messages import REQUEST_HEAD_FIELDS, RequestHead
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
+from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import StepError
 
 if TYPE_CHECKING:
@@ -53,6 +60,7 @@ _OK, _PARTIAL_CONTENT, _RANGE_NOT_SATISFIABLE = 200, 206, 416
                 maximum=_BYTES_MAX,
             ),
             "follow_redirects": Field.boolean("Follow HTTP redirects."),
+            SAME_PATH: SAME_PATH_FIELD,
         },
         effect=None,
         connection=True,
@@ -98,6 +106,7 @@ class HttpDownload:
     effect = Effect.IDEMPOTENT
     overlap_hazard = "uses the same temporary file in every attempt"
     default_output = "keep"
+    path_field = "to"
 
     def __init__(self, config: Config) -> None:
         self._head = RequestHead(config)
@@ -105,6 +114,7 @@ class HttpDownload:
         self._sha256 = config.optional_template("sha256")
         self._bytes_max = config.integer("bytes_max")
         self._redirects = config.boolean("follow_redirects")
+        self.checks_same_path = fails_on_same_path(config)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the path, headers, destination and expected checksum."""
@@ -123,6 +133,12 @@ class HttpDownload:
             f"GET {path} to {to}",
             {"path": path, "headers": headers, "to": to, "sha256": expected},
         )
+
+    def file_output(self, request: Request) -> FileOutput:
+        """Return the destination, with the checksum or the request standing for its content."""
+        body = request.body
+        source = body["sha256"] or [body["path"], body["headers"]]
+        return FileOutput(body["to"], encode_value(source))
 
     async def perform(
         self, client: tuple[Http, File], request: Request, call: CallContext

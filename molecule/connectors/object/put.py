@@ -46,8 +46,9 @@ _CONCURRENT_PARTS: Final = 4
         connection=True,
         errors=(
             "permanent: access denied, bucket not found, or the object exists with "
-            "`if_exists: fail`. data: a value that the format cannot represent, or path "
-            "outside the prefix. transient.definite: connection failure, 429, 503. "
+            "`if_exists: fail`. data: a value that the format cannot represent, path "
+            "outside the prefix, or two documents with the same path (`same_path`). "
+            "transient.definite: connection failure, 429, 503. "
             "transient.unknown: timeout or reset after sending, other 5xx statuses."
         ),
         across_failover=(

@@ -22,7 +22,8 @@ def _spec(connector: str) -> Spec:
         connection=True,
         errors=(
             "permanent: access denied, or credentials rejected. data: a value that the "
-            "format cannot represent, or path outside the root. transient.definite: "
+            "format cannot represent, path outside the root, or two documents with the same "
+            "path (`same_path`). transient.definite: "
             "server or disk error. transient.unknown: no response to the rename."
         ),
         across_failover="The file is written again and renamed into place, with the same result.",

@@ -1,67 +1,89 @@
-"""Warn when many documents are written to the same file or object, overwriting each other.
+"""Warn when many documents are written to the same file or object.
 
-Users of tools that treat a file as one document tend to read records and write them straight back,
-which keeps only the last record. The warning is given only if there are certainly several
-documents, or if a query could be declared to return one row.
+Users of tools that treat a file as one document tend to read records and write them straight back.
+Within one execution that fails at run time; across executions, only the last record is kept. The
+warning is given only if there are certainly several documents, or if a query could be declared to
+return one row.
 """
 
 import re
 from typing import Final
 
+from molecule.component.file_output import SAME_PATH, WritesFiles
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
 from molecule.expression.expression import Expression
 from molecule.expression.template import StringTemplate, Template
 
-_SAME_FOR_ALL: Final = re.compile(
-    r"\s*\$(?:(?:trigger|execution|environment)(?:\.\w+)*|now\(\))\s*"
+_SAME_IN_EXECUTION: Final = re.compile(
+    r"\s*\$(?!trigger\.(?:line|record|member)\b)"
+    r"(?:(?:trigger|execution|environment)(?:\.\w+)*|now\(\))\s*"
 )
+_SAME_IN_FILE: Final = re.compile(r"\s*\$(?:trigger\.(?:file|name)|environment(?:\.\w+)*)\s*")
 _SINGLE_DOCUMENT_FORMATS: Final = frozenset({"json", "text", "bytes"})
 """Formats in which a file is a single document."""
 _WATCHES: Final = frozenset({"file.watch", "sftp.watch", "ftp.watch", "object.watch"})
 _READS: Final = frozenset({"file.read", "sftp.read", "ftp.read", "object.get"})
-_WRITES: Final = frozenset({"file.write", "sftp.write", "ftp.write", "object.put"})
+_HAVE_ROWS: Final = frozenset({"sql.query", "file.list", "sftp.list", "ftp.list", "object.list"})
 _MAY_MAKE_ONE: Final = frozenset({"aggregate", "combine", "sql.transform"})
+_OVERWRITE_HINT: Final = f"to keep only the last, set `{SAME_PATH}: overwrite`"
 
 
 def warn(definition: ProcessDefinition, findings: Findings) -> None:
     """Warn about each step that writes every document of a list to the same file."""
     trigger = definition.trigger
-    begins_with_many = (
-        trigger.type in _WATCHES
-        and trigger.config.text("per") == "event"
-        and trigger.config.text("format") not in _SINGLE_DOCUMENT_FORMATS
+    has_records = (
+        trigger.type in _WATCHES and trigger.config.text("format") not in _SINGLE_DOCUMENT_FORMATS
     )
-    _OverwriteChecker(definition.file, findings).check_steps(
-        definition.steps, many=begins_with_many
+    is_per_record = has_records and trigger.config.text("per") == "document"
+    _OverwriteChecker(definition.file, findings, is_per_record=is_per_record).check_steps(
+        definition.steps, many=has_records and not is_per_record, is_loop=False
     )
 
 
 class _OverwriteChecker:
-    def __init__(self, file: str, findings: Findings) -> None:
+    def __init__(self, file: str, findings: Findings, *, is_per_record: bool) -> None:
         self._file = file
         self._findings = findings
+        self._is_per_record = is_per_record
 
-    def check_steps(self, steps: tuple[StepNode, ...], *, many: bool) -> bool:
+    def check_steps(self, steps: tuple[StepNode, ...], *, many: bool, is_loop: bool) -> bool:
         """Check the steps and return True if several documents may come out of the last one.
 
-        `many` says whether several documents go in.
+        `many` says whether several documents go in, and `is_loop` whether the steps run in several
+        iterations of a `foreach`.
         """
         for step in steps:
-            if many and step.type in _WRITES and step.when is None:
-                self._check_write(step)
-            many = self._outputs_many(step, many=many)
+            # Called processes are checked separately.
+            if step.when is None and step.place.file == self._file:
+                self._check_write(step, many=many or is_loop)
+            many = self._outputs_many(step, many=many, is_loop=is_loop)
         return many
 
-    def _check_write(self, step: StepNode) -> None:
-        is_here = step.place.file == self._file  # Called processes are checked separately.
-        if is_here and _is_same_for_all(step.config.template("path")):
-            what = "every document is written to the same file, so only the last one is kept"
+    def _check_write(self, step: StepNode, *, many: bool) -> None:
+        operation = step.component
+        if not isinstance(operation, WritesFiles) or not operation.checks_same_path:
+            return
+        path = step.config.template(operation.path_field)
+        if _ends_in_slash(path):
+            return  # A move into a folder keeps each file's name.
+        if many and _uses_only(path, _SAME_IN_EXECUTION):
+            what = "every document is written to the same file, so the step fails if they differ"
             hint = "combine the documents first, or put a document field in the path with ${...}"
-            self._findings.warn((step.place.line, step.place.column), step.path, what, hint)
+        elif self._is_per_record and _uses_only(path, _SAME_IN_FILE):
+            what = "each record's execution writes the same file, so only the last record is kept"
+            hint = "use `per: event` and `combine`, or put a document field in the path with ${...}"
+        else:
+            return
+        position = (step.place.line, step.place.column)
+        self._findings.warn(position, step.path, what, f"{hint}; {_OVERWRITE_HINT}")
 
-    def _outputs_many(self, step: StepNode, *, many: bool) -> bool:
-        ends = {name: self.check_steps(path, many=many) for name, path in step.paths.items()}
+    def _outputs_many(self, step: StepNode, *, many: bool, is_loop: bool) -> bool:
+        is_loop = is_loop or (many and step.spec.per == "block:each")
+        ends = {
+            name: self.check_steps(path, many=many, is_loop=is_loop)
+            for name, path in step.paths.items()
+        }
         match step.spec.per:
             case "block":
                 return ends.get("body", any(ends.values()))
@@ -77,18 +99,24 @@ class _OverwriteChecker:
 def _makes_many(step: StepNode) -> bool:
     if step.output.mode is not OutputMode.REPLACE:
         return False
-    if step.type == "sql.query":
+    if step.type in _HAVE_ROWS:
         return step.config.text("rows") == "each"
     if step.type in _READS:
         return step.config.text("format") not in _SINGLE_DOCUMENT_FORMATS
-    return step.type == "split"
+    return step.type in {"split", "http.paginate"}
 
 
-def _is_same_for_all(path: Template) -> bool:
+def _ends_in_slash(path: Template) -> bool:
+    last = path.shape.parts[-1] if isinstance(path.shape, StringTemplate) else path.shape
+    return isinstance(last, str) and last.endswith("/")
+
+
+def _uses_only(path: Template, variables: re.Pattern[str]) -> bool:
+    """Return True if the path is fixed, or each of its expressions matches `variables`."""
     if path.fixed:
         return True
     return isinstance(path.shape, StringTemplate) and all(
-        _SAME_FOR_ALL.fullmatch(part.source) is not None
+        variables.fullmatch(part.source) is not None
         for part in path.shape.parts
         if isinstance(part, Expression)
     )

@@ -39,6 +39,7 @@ from molecule.engine.state.frames import (
 )
 from molecule.engine.state.run_state import Run
 from molecule.engine.state.stream_frame import Streamed
+from molecule.engine.state.written_files import WrittenFiles
 from molecule.model.document import Document, DocumentRef
 from molecule.model.encoding import delayed_requests, lossless_json
 from molecule.model.encoding.delayed_requests import DelayedRequest
@@ -99,6 +100,8 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         tree["may_repeat"] = True
     if run.caught_errors:
         tree["caught_errors"] = run.caught_errors
+    if run.written.listed:
+        tree["written"] = writer.documents(run.written.listed)
     if run.lost:
         tree["lost"] = sorted(run.lost)
     if run.first_failure is not None:
@@ -160,6 +163,7 @@ def restore(
     reader = FrameDecoder(blobs, run, parts or {})
     run.done, run.undoable = reader.documents(tree.get("done", [])), tree.get("undoable", 0)
     run.parents = Parents(reader.documents(tree["parents"]))
+    run.written = WrittenFiles(reader.documents(tree.get("written", [])))
     run.returned = reader.documents(tree.get("returned", []))
     run.documents_failed = tree["documents_failed"]
     run.caught_errors = tree.get("caught_errors", 0)

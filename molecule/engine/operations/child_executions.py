@@ -16,7 +16,7 @@ from molecule.component.dispatch_client import ExecutionStarted
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import early_return, step_contexts, step_outcomes
 from molecule.engine.flow.missing_documents import mark_missing
-from molecule.engine.operations import dispatch_results
+from molecule.engine.operations import dispatch_results, same_path
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import StoredSignal
 from molecule.engine.protocol.failures import Failure
@@ -109,6 +109,8 @@ def pack_result(
         head["caught_errors"] = run.caught_errors
     if run.first_failure is not None:
         head["first_failure"] = run.first_failure.to_dict()
+    if run.written.listed:
+        head["written"] = [list(file) for file in run.written]
     return (Document(HEADER_ID, head), *outputs, *run.returned, *own)
 
 
@@ -168,6 +170,8 @@ def _unpack_result(run: Run, sequence: Sequence, signal: StoredSignal) -> Docume
         early_return.return_documents(run, sequence, rest[outputs_end:returned_end])
     if header["failure"]:
         return failures.from_dict(header["failure"])
+    if conflict := same_path.claim_from_child(run, header.get("written", ())):
+        return conflict
     for parent in rest[returned_end:]:
         run.register_parent(sequence, parent)
     if header["ended"]:

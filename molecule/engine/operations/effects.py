@@ -22,6 +22,7 @@ from molecule.engine.operations import (
     operation_progress,
     request_deadlines,
     retries,
+    same_path,
     shared_effect_keys,
     waits,
 )
@@ -86,6 +87,7 @@ def on_prepared(run: Run, frame: Effects, event: RequestsPrepared) -> None:
     for item in frame.batch:
         if isinstance(item.request, Request):
             item.request = next(requests)
+    same_path.claim_batch(run, frame)
     frame.stage = Stage.IDLE
     proceed(run, frame)
 

@@ -46,6 +46,7 @@ from molecule.engine.state.frames import (
     walk,
 )
 from molecule.engine.state.stream_frame import Streamed
+from molecule.engine.state.written_files import WrittenFiles
 from molecule.model.document import Document
 from molecule.model.effect import COMPENSATION_PREFIX, ErrorClass
 from molecule.model.errors import invariant
@@ -193,6 +194,7 @@ class Run:
         self.stuck: list[Compensation] = []
         """The compensations that failed."""
         self.parents = Parents()
+        self.written = WrittenFiles()
         self.returned = DocumentList()
         """The documents that left through `return` outside any called process."""
         self.lost: set[DocumentId] = set()

@@ -402,6 +402,10 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "a file with the destination name already exists",
         "check both files, or set `if_exists: replace`",
     ),
+    "same_path": (
+        "two documents of one step would put different content at the same path",
+        "use `combine` first, give each document its own path, or set `on_same_path: overwrite`",
+    ),
     "another_disk": (
         "a file cannot be moved to a different file system",
         "write the file to the destination with `file.write`, then delete the original",

@@ -30,11 +30,8 @@ def is_warned_about(steps: str, trigger: str = "trigger: {type: manual}\n") -> b
     text = f"molecule: 1\nprocess: p\nowner: me\n{trigger}steps:\n{steps}"
     found = lint({**FILES, "processes/p.yaml": text.encode()}, REGISTRY, Limits())
     assert found.faults == ()
-    result = [one.what for one in found.warnings]
-    assert set(result) <= {
-        "every document is written to the same file, so only the last one is kept"
-    }
-    return bool(result)
+    assert all("the same file" in one.what for one in found.warnings)
+    return bool(found.warnings)
 
 
 @pytest.mark.parametrize("path", ["out.csv", "${$trigger.date}/${$environment.values.desk}.csv"])
@@ -60,11 +57,37 @@ def test_records_with_files_of_their_own_are_not() -> None:
 
 def test_one_document_may_have_any_name() -> None:
     assert not is_warned_about(WRITE % "out.csv")
-    assert not is_warned_about(WRITE % "out.csv", WATCH % "document")
     assert not is_warned_about(QUERY % "all" + WRITE % "out.csv")
     assert not is_warned_about(
         SPLIT + "- {id: c, type: combine, format: csv}\n" + WRITE % "out.csv"
     )
+
+
+def test_an_execution_per_record_needs_a_path_per_record() -> None:
+    assert is_warned_about(WRITE % "out.csv", WATCH % "document")
+    assert is_warned_about(WRITE % "${$trigger.file}.json", WATCH % "document")
+    assert not is_warned_about(WRITE % "${$execution.id}.json", WATCH % "document")
+    assert not is_warned_about(WRITE % "${$trigger.line}.json", WATCH % "document")
+    assert not is_warned_about(WRITE % "${$trigger.line}.json", WATCH % "event")
+
+
+def test_deliberate_overwriting_is_not_warned_about() -> None:
+    assert not is_warned_about(SPLIT + (WRITE % "a").replace("}", ", on_same_path: overwrite}"))
+
+
+def test_moves_that_replace_one_file_are_warned_about() -> None:
+    listing = "- {id: l, type: file.list, connection: f, timeout: 5s, rows: each}\n"
+    move = (
+        "- {id: m, type: file.move, connection: f, timeout: 5s, path: '${path}', to: %s, "
+        "if_exists: replace}\n"
+    )
+    assert is_warned_about(listing + move % "done.csv")
+    assert not is_warned_about(listing + move % "done/")
+
+
+def test_combining_inside_a_loop_still_writes_once_per_iteration() -> None:
+    loop = f"- id: e\n  type: foreach\n  steps:\n  - {{id: c, type: combine}}\n  {WRITE % 'a'}"
+    assert is_warned_about(SPLIT + loop)
 
 
 def test_blocks_hand_on_one_or_many() -> None:
