@@ -1,7 +1,8 @@
 """Infer a file's compression and format from its name and first bytes."""
 
 import re
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Mapping, Sequence
 from pathlib import PurePosixPath
 from typing import Final
 
@@ -32,12 +33,23 @@ _FORMAT_BY_CONTENT: Final[Mapping[str, re.Pattern[bytes]]] = {
     "parquet": re.compile(rb"PAR1"),
     "excel": re.compile(rb"PK\x03\x04|\xd0\xcf\x11\xe0"),
     "x12": re.compile(rb"\s*ISA[^\w\s][\w ]{2}[^\w\s]"),
-    "edifact": re.compile(rb"\s*UN(?:A[^\w\s]{2}|B[^\w\s]UNO)"),
+    "edifact": re.compile(rb"\s*UN(?:A[^\w\s]{2}|B\+|B[^\w\s]UNO)"),
     "hl7": re.compile(rb"\s*(?:MSH|[BF]HS)[^\w\s]{4}"),
     "xml": re.compile(rb"\s*<"),
     "json_lines": re.compile(rb"\s*[{\[][^\r\n]*[}\]][ \t]*[\r\n]\s*[{\[]"),
     "json": re.compile(rb"\s*[{\[]"),
 }
+_TYPICAL_LINE: Final[Mapping[str, re.Pattern[bytes]]] = {
+    "xml": re.compile(rb"<|[\w:.-]+=[\"']"),
+    "json_lines": re.compile(rb"[{\[].*[}\]]$"),
+    "json": re.compile(rb"[{}\[\]]|\"[^\"]*\"\s*:|.*[,{\[]$"),
+}
+"""The formats whose first character could also start a title, with the shape of their lines."""
+_CERTAIN_START: Final = re.compile(
+    rb"\s*(?:<[?!]|<(?s:.*)(?:</|/>)|[{\[][-+.\deE\s,\[]*(?:\"|\{|true|false|null|[\r\n]))"
+)
+_SAMPLE_LINES: Final = 100
+_TITLE_LINES_MAX: Final = 3
 _WORKBOOK_MEMBER: Final = re.compile(rb"\[Content_Types\]\.xml|xl/(?:workbook|worksheets|_rels)")
 
 
@@ -62,11 +74,51 @@ def detect_format(name: str, beginning: bytes) -> str:
     by_name = _FORMAT_BY_SUFFIX.get(path.suffix)
     # Without byte order marks and zero bytes, ASCII text looks the same in UTF-8 and UTF-16.
     text = beginning.lstrip(b"\xef\xbb\xbf\xff\xfe").replace(b"\0", b"")
-    by_content = next(
-        (format_ for format_, pattern in _FORMAT_BY_CONTENT.items() if pattern.match(text)), "csv"
-    )
+    by_content = _format_of_sample(text)
     if (by_name, by_content) == ("json", "json_lines"):
         return by_content
     if by_name == "json_lines" and text.partition(b"\n")[0].strip() in {b"[", b"{"}:
         return "json"
     return by_name or by_content
+
+
+def _format_of_sample(text: bytes) -> str:
+    """Return the format of most of the sample, whose first lines may be a title."""
+    lines = [line.strip() for line in text.splitlines()[:_SAMPLE_LINES] if line.strip()]
+    by_start = _format_by_start(text)
+    if by_start in _TYPICAL_LINE and not _CERTAIN_START.match(text):
+        is_table = _is_delimited(lines[1:]) and not _are_typical(lines[1:], by_start, "json_lines")
+        return "csv" if is_table else by_start
+    if by_start != "csv":
+        return by_start
+    for count in range(1, min(len(lines), _TITLE_LINES_MAX + 1)):
+        if b'"' in lines[count - 1]:
+            break  # After a quote, the next lines can be the value of a CSV field.
+        below = lines[count:]
+        format_ = _format_by_start(b"\n".join(below))
+        if format_ in {"x12", "edifact", "hl7"}:
+            return format_
+        if format_ in _TYPICAL_LINE and _are_typical(below, format_) and len(below) > 1:
+            return format_
+    return by_start
+
+
+def _format_by_start(text: bytes) -> str:
+    return next((name for name, start in _FORMAT_BY_CONTENT.items() if start.match(text)), "csv")
+
+
+def _are_typical(lines: Sequence[bytes], *formats: str) -> bool:
+    """Return whether most lines are typical of one of the formats."""
+    typical = sum(any(_TYPICAL_LINE[name].match(line) for name in formats) for line in lines)
+    return typical * 2 > len(lines)
+
+
+def _is_delimited(lines: Sequence[bytes]) -> bool:
+    """Return whether most of several lines contain one delimiter equally often."""
+    counts = Counter(
+        (delimiter, count)
+        for line in lines
+        for delimiter in b",;\t|"
+        if (count := line.count(delimiter))
+    )
+    return max(counts.values(), default=0) * 2 > max(len(lines), 2)

@@ -23,6 +23,10 @@ from molecule.component.formats.text_input import NumberedLine
 
 _DELIMITERS: Final = ",;\t|"
 _TITLE_ROWS_MAX: Final = 50
+_FIT_MIN: Final = 0.8
+"""The fraction of rows that must fit a later header for the sample to outweigh the first row."""
+_TEXT_TABLE_MIN: Final = 3
+"""The number of columns and of rows that show a table of only text below a title."""
 _SEP_LINE: Final = re.compile(rb'"?sep=([^\w\r\n"\x80-\xff])"?[,;\t ]*[\r\n]*', re.IGNORECASE)
 _NUMBER_OR_DATE: Final = re.compile(r"\s*[-+]?[$€£]?\d[\d\s.,:/'TZ+-]*[%€]?\s*")
 COMMENT_PREFIXES: Final = (b"# ", b"```")
@@ -40,6 +44,8 @@ class Candidate:
     start: int = 0
     possible_start: int = 0
     """A later row that could be the header, although the evidence is too weak to choose it."""
+    is_outweighed: bool = False
+    """Whether the first rows count as a title only because the other rows do not match them."""
 
     @property
     def data(self) -> Sequence[Row]:
@@ -97,7 +103,11 @@ def _candidate(
         if not layout.has_header or not rows:
             return Candidate(dialect, rows, layout.has_header, len(layout.columns))
         candidate = Candidate(dialect, rows, True, _width(rows[0]))
-        return candidate if layout.first_row else _skip_title(candidate, layout)
+        if layout.first_row:
+            return candidate
+        by_shape = _skip_title(candidate, layout)
+        by_weight = candidate if layout.columns else _skip_outweighed_rows(candidate)
+        return by_weight if by_weight.start > by_shape.start else by_shape
 
     plain = split(replace(dialect, trim=bool(layout.trim)))
     if layout.trim is None and _has_space_after_delimiters(plain):
@@ -166,6 +176,54 @@ def _is_title(candidate: Candidate, start: int, title_cells: int) -> bool:
     return is_padded or (is_set_apart and not may_be_one_column)
 
 
+def _skip_outweighed_rows(candidate: Candidate) -> Candidate:
+    """Move the header to a later row if the rest of the sample agrees with it and not the first.
+
+    This finds a title that contains delimiters, which can make it as wide as the table or wider.
+    """
+    rows, delimiter = candidate.rows, candidate.dialect.delimiter
+    for start, row in enumerate(rows[1:_TITLE_ROWS_MAX], start=1):
+        below = rows[start + 1 :]
+        if len(_filled(row)) > 1 and below and _is_header(row, below):
+            if _is_prose(row, below) and _is_header(below[0], below[1:]):
+                continue
+            is_title = _is_outweighed(rows[:start], row, below, delimiter)
+            if is_title and _fit(below, _width(row)) >= _FIT_MIN:
+                return replace(candidate, start=start, width=_width(row), is_outweighed=True)
+            break
+        if candidate.width > 1 and _fit([row], candidate.width) and len(row[2]) > 1:
+            break  # The first row has records of its own.
+    return candidate
+
+
+def _is_outweighed(above: Sequence[Row], header: Row, below: Sequence[Row], delimiter: str) -> bool:
+    first, table = above[0], [header, *below]
+    is_typed, is_prose = has_typed_column(header, below), _is_prose(first, table)
+    is_set_apart = header[0] > above[-1][0] + max(1, above[-1][1].count(b"\n"))
+    if _fit(table, _width(first)) > 1 - _FIT_MIN:
+        # The first row would work as the header, so it must look like a sentence.
+        has_number = any(map(is_number_or_date, first[2]))
+        signs = (is_set_apart, has_number, is_typed and any(map(str.isdigit, "".join(first[2]))))
+        is_comment = first[1].startswith(COMMENT_PREFIXES)
+        return is_prose and (sum(signs) + (is_typed and is_comment)) >= (1 if is_typed else 2)
+    is_one_cell = len(first[2]) == 1
+    if is_one_cell and delimiter != "," and _fit(below, _width(header)) < 1:
+        return False  # With commas as the delimiter, this can be a valid file with one column.
+    if is_typed:
+        return len(below) > 1
+    is_large = min(len(below), len(_filled(header))) >= _TEXT_TABLE_MIN
+    return is_large and (is_prose or (is_one_cell and len(first[2][0].split()) > 1))
+
+
+def _is_prose(row: Row, table: Sequence[Row]) -> bool:
+    """Return whether a space follows each delimiter in `row`, but not those in the table."""
+
+    def is_spaced(fields: Sequence[str]) -> bool:
+        return len(fields) > 1 and all(text.startswith(" ") for text in fields[1:])
+
+    return is_spaced(row[2]) and not any(is_spaced(other[2]) for other in table)
+
+
 def _is_header(row: Row, below: Sequence[Row]) -> bool:
     """Return whether a row has distinct names and the width of the rows below it."""
     names = _filled(row)
@@ -193,7 +251,7 @@ def is_number_or_date(text: str) -> bool:
 
 
 def _choose(comma: Candidate, others: Sequence[Candidate], options: ReadOptions) -> Candidate:
-    tables = [item for item in (comma, *others) if _is_table(item)]
+    tables = _weigh_titles([item for item in (comma, *others) if _is_table(item)])
     if not tables:
         return comma
     best_fit = max(item.fit for item in tables)
@@ -211,6 +269,22 @@ def _choose(comma: Candidate, others: Sequence[Candidate], options: ReadOptions)
             raise UnreadableInput(message)
         options.report.warn(f"{message} (the file was read with commas)")
     return chosen
+
+
+def _weigh_titles(tables: Sequence[Candidate]) -> list[Candidate]:
+    """Decide between readings that skip a title and those that take it as their header.
+
+    A title loses its claim on the delimiter if it would make the other reading's header invalid.
+    """
+    losers: list[Candidate] = []
+    for titled in (item for item in tables if item.start and item.fit >= _FIT_MIN):
+        line = titled.rows[titled.start][0]
+        for plain in (item for item in tables if not item.start):
+            if not _fit([row for row in plain.data if row[0] == line], plain.width):
+                losers.append(plain)
+            elif titled.is_outweighed and plain.fit > 1 / 2:
+                losers.append(titled)
+    return [item for item in tables if item not in losers] or list(tables)
 
 
 def _is_table(candidate: Candidate) -> bool:

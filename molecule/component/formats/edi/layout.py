@@ -20,6 +20,8 @@ class EdiLayout:
     """For each parent tag, the tags of the segments that nest under it."""
     wrapped: bool | None = None
     """Whether line breaks inside segments are ignored when reading. None detects it."""
+    rejects_wrong_counts: bool = True
+    """Whether a trailer with a wrong count is an invalid record instead of a warning."""
 
 
 def edi_layout(settings: SettingsReader, standard: Standard) -> EdiLayout:
@@ -27,7 +29,7 @@ def edi_layout(settings: SettingsReader, standard: Standard) -> EdiLayout:
     names = ["element", "component", "repetition", "segment"]
     if defaults.release:
         names += ["release", "decimal"]
-    settings.reject_unknown(*names, "line_end", "below", "wrapped")
+    settings.reject_unknown(*names, "line_end", "below", "wrapped", "wrong_counts")
     characters = {name: settings.character(name, getattr(defaults, name, ".")) for name in names}
     for at, (name, character) in enumerate(characters.items()):
         if not character.isascii() or character.isalnum() or character in " \t":
@@ -39,7 +41,10 @@ def edi_layout(settings: SettingsReader, standard: Standard) -> EdiLayout:
     line_ends = {"none": "", "lf": "\n", "crlf": "\r\n"}
     line_end = line_ends[settings.choice("line_end", tuple(line_ends), "none")]
     wrapped = settings.boolean("wrapped", default=False) if settings.has("wrapped") else None
-    return EdiLayout(standard, Delimiters(**characters), line_end, _below(settings), wrapped)
+    rejects = settings.choice("wrong_counts", ("reject", "warn"), "reject") == "reject"
+    return EdiLayout(
+        standard, Delimiters(**characters), line_end, _below(settings), wrapped, rejects
+    )
 
 
 def _below(settings: SettingsReader) -> dict[str, frozenset[str]]:

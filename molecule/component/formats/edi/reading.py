@@ -65,14 +65,17 @@ class _Envelope:
     raw: RawSegment
     count: int = 0
 
-    def mismatch(self, trailer: Segment) -> str:
-        """Describe how the trailer segment disagrees with the envelope; empty if it matches."""
-        count, control = _element_value(trailer, 1), _element_value(trailer, 2)
+    def wrong_count(self, trailer: Segment) -> str:
+        """Describe how the trailer's count disagrees with the envelope; empty if it matches."""
+        count = _element_value(trailer, 1)
+        if _equal(count, str(self.count)):
+            return ""
+        return f"the trailer's count is {count or 'missing'}, but the actual count is {self.count}"
+
+    def wrong_control_number(self, trailer: Segment) -> str:
+        """Describe how the trailer's control number disagrees; empty if it matches."""
+        control = _element_value(trailer, 2)
         header_control = _element_value(self.header, self.level.control)
-        if not _equal(count, str(self.count)):
-            return (
-                f"the trailer's count is {count or 'missing'}, but the actual count is {self.count}"
-            )
         if not _equal(control, header_control):
             return (
                 f"the trailer's control number is {control or 'missing'}, but "
@@ -106,6 +109,7 @@ class _Reader:
         self._standard = layout.standard
         self._envelope_tags = layout.standard.envelope_tags
         self._below = layout.below
+        self._rejects_wrong_counts = layout.rejects_wrong_counts
         self._wrapped = False if options.is_legacy else layout.wrapped
         self._start = INTERCHANGE_START[layout.standard.name]
         self.delimiters = DELIMITERS[layout.standard.name]
@@ -221,9 +225,14 @@ class _Reader:
 
     def _mismatch(self, envelope: _Envelope, raw: RawSegment) -> str:
         try:
-            return envelope.mismatch(self._parse_segment(raw))
+            trailer = self._parse_segment(raw)
         except _InvalidSegment as error:
             return str(error)
+        if wrong_count := envelope.wrong_count(trailer):
+            if self._rejects_wrong_counts:
+                return f"{wrong_count}; to accept this, set `wrong_counts: warn` in `layout`"
+            self._options.report.warn(f"{_describe_position(raw, trailer['tag'])}: {wrong_count}")
+        return envelope.wrong_control_number(trailer)
 
     def _close_unterminated_message(self, raw: RawSegment) -> Iterator[ReadResult]:
         if self._message is not None:
