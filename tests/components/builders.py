@@ -1,6 +1,7 @@
 """Short names for the builders of `molecule.sdk.testing`, and a way to skip time."""
 
 import asyncio
+from dataclasses import replace
 
 from molecule.sdk import testing
 
@@ -13,6 +14,17 @@ a_document = testing.make_document
 a_step = testing.make_step
 a_table = testing.make_table
 performed = testing.run_operation
+
+
+async def committed_move(client, config, value):
+    """Send a move's first request, and return a function that repeats the committed second one."""
+    operation = a_step(config).component
+    request = operation.prepare(a_document(value), a_context())
+    reply = await operation.perform(client, request, a_call())
+    assert reply.commit_first
+    return lambda **call: operation.perform(
+        client, reply.next_request, replace(a_call(**call), may_repeat=True)
+    )
 
 
 def let_pass(seconds: float) -> None:

@@ -16,7 +16,7 @@ from molecule.engine.state.document_lists import reference_of
 from molecule.model.document import DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError
-from tests.components.builders import Fence, let_pass, performed
+from tests.components.builders import Fence, committed_move, let_pass, performed
 from tests.connectors import tcp_proxy
 from tests.connectors.file_servers import SERVERS, WORD, FileServer
 
@@ -143,14 +143,19 @@ async def test_a_file_is_moved_once_and_over_no_other(
     server: FileServer, client: RemoteFiles
 ) -> None:
     server.put("in/a", "1")
+    config = f"{{type: {server.connector}.move, connection: i, path: in/a, to: done/now/}}"
+    repeat = await committed_move(client, config, {})
     for result in ("moved", "already moved"):
-        reply = await do(client, "move", "path: in/a, to: done/now/")
+        reply = await repeat()
         assert (reply.values, reply.detail) == (({"path": "done/now/a"},), f"in/a: {result}")
-    server.put("in/a", "2")
+    foreign = await error_of(client, "move", "path: in/a, to: done/now/")
+    assert (foreign.error_code, "is not known to have" in foreign.message) == ("not_found", True)
+    server.put("in/a", "22")
+    assert (await repeat()).detail == "in/a: already moved"
     assert (await error_of(client, "move", "path: in/a, to: done/now/")).error_code == "exists"
     assert (server.root / "done/now/a").read_text() == "1"
     await do(client, "move", "path: in/a, to: done/now/, if_exists: replace")
-    assert (server.names(), (server.root / "done/now/a").read_text()) == (["done/now/a"], "2")
+    assert (server.names(), (server.root / "done/now/a").read_text()) == (["done/now/a"], "22")
     assert (await error_of(client, "move", "path: in/a, to: in/b")).error_code == "not_found"
 
 
@@ -192,8 +197,14 @@ async def test_an_answer_that_is_lost_after_the_effect_does_no_harm(server: File
             def __call__(self) -> None:
                 line.cuts_answers = True
 
+        config = f"{{type: {server.connector}.move, connection: i, path: in/a, to: in/b}}"
+        move = await committed_move(client, config, {})
+        with pytest.raises(StepError) as raised:
+            await move(fence=Cut())
+        assert raised.value.error_class is ErrorClass.TRANSIENT_UNKNOWN
+        line.cuts_answers = False
+        await move()
         for operation, fields in (
-            ("move", "path: in/a, to: in/b"),
             ("write", "path: in/c"),
             ("delete", "path: in/b"),
         ):

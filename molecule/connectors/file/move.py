@@ -2,6 +2,8 @@
 
 Before the move, a hash of the effect key is stored in an extended attribute of the file. A retry
 uses it to recognize the file that it already moved, and leaves any new file at the old path alone.
+Where a file cannot be marked, a move takes two requests. The first only looks at the file. The
+second holds its version marker (stamp) and is committed before it is sent, so a retry can compare.
 """
 
 import asyncio
@@ -23,7 +25,13 @@ from molecule.component.file_output import (
 )
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.connectors.file.connector import File, as_step_error, check_name, stat_regular_file
+from molecule.connectors.file.connector import (
+    File,
+    FileInfo,
+    as_step_error,
+    check_name,
+    stat_regular_file,
+)
 from molecule.connectors.file.directories import (
     make_root,
     rename_no_replace,
@@ -48,6 +56,8 @@ class _MovePlan:
     is_done: bool = False
     has_both_names: bool = False
     """An earlier attempt linked the file to its new name but did not remove the old one."""
+    stamped: Request | None = None
+    """The request that must be committed first, because the file cannot be marked."""
 
 
 FIELDS: Final[Mapping[str, Field]] = {
@@ -108,8 +118,7 @@ class BaseMove:
         ),
         across_failover=(
             "A retry recognizes a completed move, even if a new file has the old name. "
-            "If the node cannot set extended attributes, or the file has left its "
-            "destination, the retry fails as not found."
+            "If the file has left its destination, the retry fails as not found."
         ),
         example=Example(
             config="{type: file.move, connection: inbox, path: '${path}', to: done/}",
@@ -131,9 +140,9 @@ class FileMove(BaseMove):
         name, to = request.body["path"], request.body["to"]
         try:
             async with asyncio.timeout(call.timeout_s):
-                move = await asyncio.to_thread(
-                    self._plan, client, name, to=to, mark=_move_marker(call.effect_key)
-                )
+                move = await asyncio.to_thread(self._plan, client, request, call)
+            if move.stamped is not None:
+                return Reply(next_request=move.stamped, commit_first=True)
             call.before_send()
             if not move.is_done:
                 # Run on the event loop, so that nothing can intervene between the fencing check and
@@ -146,7 +155,8 @@ class FileMove(BaseMove):
         outcome = "already moved" if move.is_done else "moved"
         return Reply(({"path": to},), f"{name}: {outcome}")
 
-    def _plan(self, client: File, name: str, *, to: str, mark: bytes) -> _MovePlan:
+    def _plan(self, client: File, request: Request, call: CallContext) -> _MovePlan:
+        name, to, mark = request.body["path"], request.body["to"], _move_marker(call.effect_key)
         source, target = client.resolve_entry(name), client.resolve_entry(to)
         source_status, target_status = (
             stat_regular_file(source, name),
@@ -159,14 +169,19 @@ class FileMove(BaseMove):
         )
         if target_status is not None and _read_marker(target) == mark:
             return _MovePlan(source, target, is_done=not is_same, has_both_names=is_same)
-        if source_status is None:
-            raise not_found_error(name)
+        source_info = FileInfo.from_stat(name, source_status) if source_status else None
+        target_info = FileInfo.from_stat(to, target_status) if target_status else None
+        if not is_same and is_already_moved(request, call, source_info, target_info):
+            return _MovePlan(source, target, is_done=True)
         if target_status is not None and not is_same and not self.replaces:
             raise already_exists_error(to)
         make_root(client.real_root)
         target.parent.mkdir(parents=True, exist_ok=True)
-        with contextlib.suppress(OSError):  # Not all file systems have extended attributes.
+        try:
             os.setxattr(source, _ATTRIBUTE, mark, follow_symlinks=False)
+        except OSError:  # Not all file systems have extended attributes.
+            stamped = stamped_request(request, call, source_info, target_info)
+            return _MovePlan(source, target, has_both_names=is_same, stamped=stamped)
         return _MovePlan(source, target, has_both_names=is_same)
 
     def _execute(self, move: _MovePlan, to: str) -> None:
@@ -181,12 +196,48 @@ class FileMove(BaseMove):
                 raise already_exists_error(to) from None
 
 
-def not_found_error(name: str) -> StepError:
+def stamped_request(
+    request: Request, call: CallContext, source: FileInfo | None, target: FileInfo | None
+) -> Request | None:
+    """Return the request with the stamps of both files, or None if the move can be sent now."""
+    if "stamp" in request.body or call.is_once:  # A `once` request is never repeated.
+        return None
+    stamps = {"stamp": _stamp(source), "replaced_stamp": _stamp(target)}
+    return Request(request.target, request.body | stamps)
+
+
+def is_already_moved(
+    request: Request, call: CallContext, source: FileInfo | None, target: FileInfo | None
+) -> bool:
+    """Return True if the file that a stamped request describes has reached its destination.
+
+    Raises `StepError` if it has not, and the source is gone or may be a new file.
+    """
+    name, to, stamp = request.body["path"], request.body["to"], request.body.get("stamp")
+    is_at_source = _stamp(source) == stamp
+    if _stamp(target) == stamp and not (is_at_source and request.body["replaced_stamp"] == stamp):
+        return True
+    if source is None:
+        note = f"; {to} exists, but this execution is not known to have moved it" if target else ""
+        raise not_found_error(name, note)
+    if stamp is not None and call.may_repeat and not is_at_source:
+        raise StepError(
+            f"{name}: the file changed after an interrupted move, and may be a new one; check "
+            f"whether the earlier file reached {to}",
+            error_class=ErrorClass.PERMANENT,
+            error_code="changed",
+        )
+    return False
+
+
+def _stamp(file: FileInfo | None) -> str:
+    return file.stamp if file is not None else ""
+
+
+def not_found_error(name: str, note: str = "") -> StepError:
     """Return the error for a file that does not exist."""
     return StepError(
-        f"{name}: no such file",
-        error_class=ErrorClass.PERMANENT,
-        error_code="not_found",
+        f"{name}: no such file{note}", error_class=ErrorClass.PERMANENT, error_code="not_found"
     )
 
 

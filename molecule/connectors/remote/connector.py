@@ -139,7 +139,11 @@ class Login:
                 raise
             parent, _, last = name.rpartition("/")
             resolved = _join(await self.resolve_folder(parent, create=True), last)
-            await self.session.make_folder(resolved)
+            try:
+                await self.session.make_folder(resolved)
+            except PermissionError as error:
+                message = f"cannot create the folder {name}: {error.strerror}"
+                raise PermissionError(error.errno, message) from None
         if not resolved.startswith(_join(self.root, "")):
             raise data_error(f"path: {name} is outside the connection root", field="path")
         self.folders[name] = resolved

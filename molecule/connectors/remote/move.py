@@ -1,13 +1,19 @@
 """The `sftp.move` and `ftp.move` operations.
 
-Unlike `file.move`, these cannot mark the file that they move. If a retry finds the source missing
-and the destination present, it must assume that its earlier attempt moved the file.
+A server cannot mark a file, so its size and modification time are committed before it is moved. A
+retry recognizes the moved file by them.
 """
 
 from molecule.component.contract import CallContext, Reply, Request
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Spec
-from molecule.connectors.file.move import FIELDS, BaseMove, already_exists_error, not_found_error
+from molecule.connectors.file.move import (
+    FIELDS,
+    BaseMove,
+    already_exists_error,
+    is_already_moved,
+    stamped_request,
+)
 from molecule.connectors.remote.connector import RemoteFiles
 
 
@@ -24,9 +30,9 @@ def _spec(connector: str) -> Spec:
             "rename."
         ),
         across_failover=(
-            "The move counts as done if the source is missing and the destination "
-            "exists. If a new file has taken the source name after the move, the retry "
-            "moves that file too when `if_exists` is `replace`, and fails otherwise."
+            "A retry recognizes a completed move by the file's size and modification time, "
+            "even if a new file has the old name. If the file has left its destination, the "
+            "retry fails."
         ),
         example=Example(
             config=f"{{type: {connector}.move, connection: inbox, path: '${{path}}', to: done/}}",
@@ -51,12 +57,12 @@ class RemoteMove(BaseMove):
         name, to = request.body["path"], request.body["to"]
         async with client.session_for_call(call, name) as (login, fence):
             source_info, target_info = await login.stat_file(name), await login.stat_file(to)
-            if source_info is None:
-                if target_info is None:
-                    raise not_found_error(name)
+            if is_already_moved(request, call, source_info, target_info):
                 return Reply(({"path": to},), f"{name}: already moved")
             if target_info is not None and not self.replaces:
                 raise already_exists_error(to)
+            if stamped := stamped_request(request, call, source_info, target_info):
+                return Reply(next_request=stamped, commit_first=True)
             source, target = (
                 await login.resolve_file(name),
                 await login.resolve_file(to, create=True),

@@ -10,7 +10,7 @@ import pytest
 from molecule.connectors.file import directories
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StaleToken, StepError
-from tests.components.builders import Fence, a_client, a_step, performed
+from tests.components.builders import Fence, a_client, a_step, committed_move, performed
 
 LIST = "{type: file.list, connection: i, pattern: '*.csv'}"
 MOVE = "{type: file.move, connection: i, path: '${name}', to: done/}"
@@ -221,15 +221,22 @@ async def test_a_target_on_another_disk_is_permanent(
     assert contents(tmp_path) == {"a.csv": "x"}
 
 
-async def test_without_attributes_a_repeat_says_that_there_is_no_such_file(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("config", [MOVE, REPLACE])
+async def test_without_attributes_a_repeat_recognizes_the_moved_file(
+    tmp_path: Path, config: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(os, "setxattr", without_attributes)
     (tmp_path / "a.csv").write_text("x")
-    await perform(tmp_path, MOVE)
-    with pytest.raises(StepError, match="no such file"):
-        await perform(tmp_path, MOVE)
-    assert contents(tmp_path) == {"done/a.csv": "x"}
+    repeat = await committed_move(a_client("file", f"{{root: {tmp_path}}}"), config, FILE)
+    assert contents(tmp_path) == {"a.csv": "x"}
+    assert [(await repeat()).detail for _ in range(2)] == ["a.csv: moved", "a.csv: already moved"]
+    (tmp_path / "a.csv").write_text("new")
+    assert (await repeat()).values == ({"path": "done/a.csv"},)
+    assert contents(tmp_path) == {"done/a.csv": "x", "a.csv": "new"}
+    (tmp_path / "done/a.csv").unlink()
+    with pytest.raises(StepError, match="may be a new one"):
+        await repeat()
+    assert contents(tmp_path) == {"a.csv": "new"}
 
 
 async def test_a_file_is_deleted_and_a_repeat_finds_nothing_to_do(tmp_path: Path) -> None:
