@@ -307,7 +307,7 @@ async def test_a_move_that_broke_off_behind_its_copy_is_finished_by_the_successo
     with monkeypatch.context() as patched:
         patched.setattr(ObjectFolder, "delete", dies)
         await live(client, cluster)
-    assert names(server)[1:] == ["done/flights-1.csv", "flights-1.csv"]
+    assert names(server)[2:] == ["done/flights-1.csv", "flights-1.csv"]
     await live(client, cluster)
     assert names(server) == ["done/flights-1.csv"]
     assert (cluster.values(), len(cluster.settled)) == ([{"a": "x"}], 1)

@@ -173,6 +173,24 @@ async def test_a_file_that_changed_since_it_was_read_is_another_one(
     assert (server.root / "done/flights-1.csv").read_text() == "a\nother\n"
 
 
+async def test_a_file_overwritten_with_the_same_size_and_time_is_read(
+    server: FileServer, client: RemoteFiles
+) -> None:
+    path = server.put("flights-1.csv", "a\nx\n")
+    modified_ns = path.stat().st_mtime_ns
+
+    class Overwriting(Cluster):
+        def take(self, submissions: Any, group: Any) -> None:
+            super().take(submissions, group)
+            path.write_text("a\ny\n")
+            os.utime(path, ns=(modified_ns, modified_ns))
+
+    cluster = Overwriting(finished=True)
+    await live(client, cluster)
+    assert cluster.values() == [{"a": "x"}, {"a": "y"}]
+    assert (server.names(), cluster.groups) == (["done/flights-1.csv"], {})
+
+
 async def test_a_file_that_is_too_large_to_copy_goes_to_failed_and_holds_up_nothing(
     server: FileServer, client: RemoteFiles
 ) -> None:

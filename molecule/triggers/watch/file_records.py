@@ -189,7 +189,7 @@ async def submit_batch(
 async def is_unreadable(
     scanner: FolderScanner, file: StableFile, declared: records.ReadOptions
 ) -> bool:
-    """Return whether the file cannot be parsed to its end."""
+    """Return whether the file cannot be parsed to its end. Raises `OSError`."""
     try:
         content = await scanner.open(file)
     except FileTooLarge:
@@ -206,6 +206,4 @@ def _has_parse_error(content: OpenFile, declared: records.ReadOptions) -> bool:
             pass
     except records.UnreadableInput:
         return True
-    except OSError:
-        return False
     return False

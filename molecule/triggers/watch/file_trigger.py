@@ -14,6 +14,7 @@ import fnmatch
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterator, Mapping
 from concurrent.futures import Executor
+from dataclasses import dataclass, field, replace
 from itertools import islice
 from typing import Any, ClassVar, Final
 
@@ -40,6 +41,7 @@ from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
 from molecule.triggers.messages import PERMANENT_REJECTIONS, TimeSlicer, log_warnings
+from molecule.triggers.watch.archiving import Archiver, MoveResult
 from molecule.triggers.watch.file_records import (
     EndOfFile,
     FileProgress,
@@ -57,12 +59,9 @@ from molecule.triggers.watch.folder_scanner import (
     OpenFile,
     StableFile,
     WatchedFolder,
-    finish_moves,
-    markers_folder,
-    move,
-    remove_move_marker,
-    write_move_marker,
 )
+from molecule.triggers.watch.grown_files import Readings, unchanged_records
+from molecule.triggers.watch.markers import Markers
 
 _FILES_OPEN_MAX: Final = 10_000
 """Maximum number of files with unfinished executions. It is high so that executions that wait for
@@ -73,6 +72,16 @@ _CHECKED_PER_POLL_MAX: Final = 64
 """Maximum number of files to check for completion in one poll."""
 _STATES: Final = ("completed", "failed")
 _FINAL: Final = ErrorClass.PERMANENT
+_REMOVED: Final = "the file was removed or replaced before it was read to its end"
+_ADVICE: Final = "raise `stable_for`, or have the writer rename finished files"
+_RUNS_AGAIN: Final = (
+    "the file grew after it was read, and all its records run again; set `if_grown: new_records`, "
+    f"{_ADVICE}"
+)
+_INCOMPLETE_RECORD: Final = (
+    "the file grew after it was read, and its last record then was incomplete; that record runs "
+    f"again in full; {_ADVICE}"
+)
 
 FIELDS: Final[Mapping[str, Field]] = {
     "pattern": Field.text("File name pattern without folders, such as `flights-*.csv.gz`."),
@@ -91,8 +100,14 @@ FIELDS: Final[Mapping[str, Field]] = {
     "stable_for": Field.duration(
         "How long a file must stay unchanged before it is read. Set this above the "
         "longest pause of the program that writes the file, or have that program rename "
-        "finished files; otherwise a partial file is read, and later read again in full.",
+        "finished files; otherwise a partial file is read.",
         default="1s",
+    ),
+    "if_grown": Field.choice(
+        "Which records run if a file grows after it was read and before it is moved. The "
+        "default is `new_records` with `per: document`, and `all_records` with `per: event`.",
+        ("new_records", "all_records"),
+        required=False,
     ),
     "every": Field.duration("Polling interval.", default="1s"),
     "order": Field.choice("Order in which files are processed.", ("name", "age"), default="name"),
@@ -111,6 +126,20 @@ ACROSS_FAILOVER: Final = (
 )
 
 
+@dataclass(slots=True)
+class _Watch:
+    """The state of one run of a trigger."""
+
+    context: TriggerContext
+    scanner: FolderScanner
+    archiver: Archiver
+    readings: Readings
+    in_progress: dict[str, StableFile] = field(default_factory=dict)
+    """The files that are submitted and not yet moved, by digest."""
+    read_errors: set[str] = field(default_factory=set)
+    """The names of the files whose read error was reported."""
+
+
 class FileTrigger(ABC):
     """Watches a folder on one node. Many files may be in progress, but one is read at a time."""
 
@@ -125,6 +154,8 @@ class FileTrigger(ABC):
         self._members = members_pattern(config)
         self._layout = read_layout(self._format, config.anything("layout"))
         self._per_document = config.text("per") == "document"
+        default = "new_records" if self._per_document else "all_records"
+        self._skips_submitted = (config.optional_text("if_grown") or default) == "new_records"
         self._stable_ms = config.duration_ms("stable_for")
         self._every_s = config.duration_ms("every") / 1000
         self._by_age = config.text("order") == "age"
@@ -143,52 +174,73 @@ class FileTrigger(ABC):
 
     async def run(self, context: TriggerContext) -> None:
         """Poll the folder, submit new files and move finished ones until cancelled."""
-        folder = self.folder(context.client)
-        scanner = FolderScanner(folder, self._stable_ms)
-        in_progress: dict[str, StableFile] = {}
-        markers = markers_folder(context.environment, context.process)
-        for digest in await finish_moves(folder, markers):
-            await context.settle_group(self._group(context, digest))
-            await remove_move_marker(folder, markers, digest)
+        watch = await self._start(context)
+        in_progress = watch.in_progress
         while True:
-            before = len(in_progress)
+            taken = 0
             names = {file.name for file in in_progress.values()}
-            for file in await scanner.stable_files(
+            for file in await watch.scanner.stable_files(
                 self.matches, now_ms=context.now_ms(), by_age=self._by_age
             ):
-                if len(in_progress) - before < _SUBMITTED_PER_POLL_MAX and _is_due(
-                    file, in_progress, names
-                ):
-                    await self._take(context, scanner, file, in_progress)
-            is_full = len(in_progress) - before >= _SUBMITTED_PER_POLL_MAX
-            fault = await self._move_finished_files(context, scanner, in_progress)
+                if taken < _SUBMITTED_PER_POLL_MAX and _is_due(file, in_progress, names):
+                    taken += await self._try_to_take(watch, file)
+            is_full = taken >= _SUBMITTED_PER_POLL_MAX
+            fault = await self._move_finished_files(watch)
+            await self._forget_obsolete(watch)
             if fault is not None and not is_full:
                 raise fault
             await context.wait(0 if is_full else self._every_s)
 
-    async def _move_finished_files(
-        self, context: TriggerContext, scanner: FolderScanner, in_progress: dict[str, StableFile]
-    ) -> Exception | None:
+    async def _start(self, context: TriggerContext) -> _Watch:
+        """Continue from the markers that an earlier run of the trigger left."""
+
+        async def report_unread(file: StableFile, reason: str) -> None:
+            await self._reject_file(context, file, reason)
+            await context.settle_group(self._group(context, file.digest))
+
+        folder = self.folder(context.client)
+        markers = Markers(folder, context.environment, context.process)
+        archiver = Archiver(folder, markers, self._after["failed"], report_unread)
+        readings = Readings(markers)
+        for key in await markers.load():
+            if not readings.restore(key):
+                if await archiver.finish_interrupted(key):
+                    await context.settle_group(self._group(context, key))
+                await markers.remove(key)
+        return _Watch(context, FolderScanner(folder, self._stable_ms), archiver, readings)
+
+    async def _move_finished_files(self, watch: _Watch) -> Exception | None:
         """Check the next files in progress, and move those that have finished.
 
         If a file cannot be moved, its error is returned instead of raised, so that it does not
         block the others.
         """
-        fault = None
+        fault, in_progress = None, watch.in_progress
         for digest, file in list(islice(in_progress.items(), _CHECKED_PER_POLL_MAX)):
             try:
-                is_over = await self._move_if_finished(context, scanner, file)
+                is_over = await self._move_if_finished(watch, file)
             except (OSError, StepError) as error:
                 if getattr(error, "error_class", _FINAL) is not _FINAL:
                     raise
                 is_over, fault = False, error
             del in_progress[digest]
-            if is_over:
-                scanner.forget(file.name)
-            else:
+            if not is_over:
                 # Requeue it at the end, so that others are checked next.
                 in_progress[digest] = file
         return fault
+
+    async def _forget_obsolete(self, watch: _Watch) -> None:
+        """Delete the progress records of content that is no longer in the folder."""
+        obsolete = watch.readings.obsolete(watch.scanner.seen, watch.in_progress)
+        for reading in obsolete[:_CHECKED_PER_POLL_MAX]:
+            group = self._group(watch.context, reading.digest)
+            progress = await watch.context.group(group)
+            if progress.open:
+                continue
+            if progress.known:
+                await _close(watch.context, group, progress, _REMOVED)
+                await watch.context.settle_group(group)
+            await watch.readings.remove(reading)
 
     def matches(self, name: str) -> bool:
         """Return whether a file name matches the pattern."""
@@ -197,41 +249,85 @@ class FileTrigger(ABC):
     def _group(self, context: TriggerContext, digest: str) -> str:
         return f"{context.environment}/{context.process}/{digest}"
 
-    async def _take(
-        self,
-        context: TriggerContext,
-        scanner: FolderScanner,
-        file: StableFile,
-        in_progress: dict[str, StableFile],
-    ) -> None:
+    async def _try_to_take(self, watch: _Watch, file: StableFile) -> bool:
+        """Submit a file; return True if it is newly in progress. A read error is retried later."""
         try:
-            content = await scanner.open(file)
+            is_taken = await self._take(watch, file)
+        except OSError as error:
+            if file.name not in watch.read_errors:
+                watch.context.report_warning(
+                    f"{file.display_name}: cannot be read, and is tried again at each poll: "
+                    f"{error.strerror or error}"
+                )
+            watch.read_errors = {file.name} | (watch.read_errors & watch.scanner.seen.keys())
+            return False
+        watch.read_errors.discard(file.name)
+        return is_taken
+
+    async def _take(self, watch: _Watch, file: StableFile) -> bool:
+        in_progress = watch.in_progress
+        try:
+            content = await watch.scanner.open(file)
         except FileTooLarge as error:
-            identified = scanner.identify_unread(file)
-            await self._reject_file(context, identified, str(error))
+            identified = watch.scanner.identify_unread(file)
+            await watch.readings.add(identified, None)
+            await self._reject_file(watch.context, identified, str(error))
             in_progress[identified.digest] = identified
-            return
+            return True
         if content is None:
-            return
+            return False
         with content:
             identified = content.source
             existing = in_progress.get(identified.digest)
-            if existing is not None:
-                if existing.name == identified.name:
-                    in_progress[identified.digest] = identified  # Only its metadata changed.
-            elif len(in_progress) < _FILES_OPEN_MAX and await self._submit_file(
-                context, scanner, content
-            ):
-                in_progress[identified.digest] = identified
+            if existing is not None and existing.name == identified.name:
+                in_progress[identified.digest] = identified  # Only its metadata changed.
+            if existing is not None or len(in_progress) >= _FILES_OPEN_MAX:
+                return False
+            await watch.readings.add(identified, content)
+            if not await self._submit_file(watch, content):
+                return False
+            in_progress[identified.digest] = identified
+            return True
 
-    async def _submit_file(
-        self, context: TriggerContext, scanner: FolderScanner, content: OpenFile
-    ) -> bool:
+    async def _skip_submitted(self, watch: _Watch, content: OpenFile) -> int:
+        """Return the record number below which a grown file was submitted before it grew."""
+        context, name = watch.context, content.source.display_name
+        skipped = 0
+        for earlier in watch.readings.grown_from(content.source):
+            group = self._group(context, earlier.digest)
+            progress = await context.group(group)
+            await _close(context, group, progress)
+            if not progress.through:
+                continue
+            if not self._skips_submitted:
+                context.report_warning(f"{name}: {_RUNS_AGAIN}")
+                continue
+            through, is_cut = await asyncio.to_thread(
+                unchanged_records,
+                self._read(context, content.chunks(earlier.size)),
+                self._read(context, content.chunks()),
+            )
+            if is_cut:
+                context.report_warning(f"{name}: {_INCOMPLETE_RECORD}")
+            if self._per_document:
+                skipped = max(skipped, min(through, progress.through))
+            elif progress.accepted:
+                skipped = max(skipped, through)
+        return skipped
+
+    def _read(
+        self, context: TriggerContext, chunks: Iterator[bytes]
+    ) -> Iterator[records.ReadResult]:
+        parsed = read(chunks, self._declared(context.client))
+        return flatten_arrays(parsed) if self._per_document and self._format == "json" else parsed
+
+    async def _submit_file(self, watch: _Watch, content: OpenFile) -> bool:
         """Submit the records that are not yet submitted.
 
-        Returns False if only the file's metadata changed during the read. A later poll finds it
-        again.
+        Returns False if the file grew or was touched during the read. A later poll finds it again.
+        Raises `OSError` if the file cannot be read now.
         """
+        context = watch.context
         # Known limit: a delayed duplicate of `record_group` can recreate a settled group as closed.
         # If the trigger then dies while reading a later file with the same content, its successor
         # skips the rest of that file.
@@ -244,6 +340,9 @@ class FileTrigger(ABC):
             # The group is closed but empty: a delayed command from an earlier run recreated it. If
             # this is the same file after all, the idempotency keys catch that.
             progress = GroupProgress()
+        skipped = await self._skip_submitted(watch, content)
+        if self._per_document:
+            progress = replace(progress, through=max(progress.through, skipped))
         reading = FileProgress(self.name, content, group, progress, context.now_ms())
         declared = self._declared(context.client)
         try:
@@ -252,9 +351,11 @@ class FileTrigger(ABC):
                 with dedicated_thread() as thread:
                     await self._submit_records(context, reading, parsed, thread)
             else:
-                await self._submit_whole(context, reading, read_all(content.chunks(), declared))
+                parsed = read_all(content.chunks(), declared)
+                added = (record for record in parsed if record.number >= skipped)
+                await self._submit_whole(context, reading, added)
         except FileChanged:
-            if await asyncio.to_thread(content.has_same_content):
+            if await asyncio.to_thread(content.has_same_start):
                 return False
             # The content changed, so a later poll finds it as a new file. Records that were read
             # from the old content are kept, and its group must still be closed.
@@ -272,12 +373,12 @@ class FileTrigger(ABC):
             reading.through = progress.through
             reading.add_dead_letter(reading.through, file.display_name, error.message, None)
             await context.submit((), reading.record(closed=True))
-        except (records.UnreadableInput, OSError) as error:
+        except records.UnreadableInput as error:
             reading.add_dead_letter(reading.through, file.display_name, str(error), None)
             await context.submit((), reading.record(closed=True))
         log_warnings(context, declared.report, file.display_name)
         if reading.failed_before:
-            scanner.failed_before.add(file.digest)
+            watch.scanner.failed_before.add(file.digest)
             reading.add_dead_letter(
                 reading.through,
                 file.display_name,
@@ -378,27 +479,60 @@ class FileTrigger(ABC):
             reading.add_dead_letter(number, place, error.message, content)
             return None
 
-    async def _move_if_finished(
-        self, context: TriggerContext, scanner: FolderScanner, file: StableFile
-    ) -> bool:
+    async def _move_if_finished(self, watch: _Watch, file: StableFile) -> bool:
+        """Move a file whose executions have finished; return True if nothing is left to do."""
+        context, scanner = watch.context, watch.scanner
         group = self._group(context, file.digest)
         progress = await context.group(group)
         if not progress.done:
             return not progress.known
+        before_growth = [
+            await context.group(self._group(context, earlier.digest))
+            for earlier in watch.readings.grown_from(file)
+        ]
+        if any(earlier.open for earlier in before_growth):
+            return False
         unreadable = progress.rejected > 0 and (
             progress.through == 0
             or await is_unreadable(scanner, file, self._declared(context.client))
         )
-        is_failed = progress.failed or unreadable or file.digest in scanner.failed_before
-        into = self._after["failed" if is_failed else "completed"]
-        markers = markers_folder(context.environment, context.process)
-        await write_move_marker(scanner.folder, markers, file, into)
-        if not await move(scanner.folder, file, into):
+        is_failed = (
+            progress.failed
+            or unreadable
+            or file.digest in scanner.failed_before
+            or (self._skips_submitted and any(earlier.failed for earlier in before_growth))
+        )
+        result = await watch.archiver.move(
+            file, self._after["failed" if is_failed else "completed"]
+        )
+        if result is MoveResult.TOUCHED:
             return False
-        await context.settle_group(group)
-        await remove_move_marker(scanner.folder, markers, file.digest)
         scanner.failed_before.discard(file.digest)
+        if result is MoveResult.REPLACED:
+            # The group is kept until it is known whether the new content has grown from this one.
+            scanner.digests.pop(file.name, None)
+            return True
+        await context.settle_group(group)
+        await watch.readings.remove_file(file)
+        await watch.archiver.markers.remove(file.digest)
+        scanner.forget(file.name)
         return True
+
+
+async def _close(
+    context: TriggerContext, group: str, progress: GroupProgress, reason: str = ""
+) -> None:
+    """Close the group of a file that will not be read further, with a dead letter for `reason`."""
+    if not progress.known or progress.closed:
+        return
+    bad = BadRecord(
+        DocumentId(str(progress.through)), progress.name, reason, None, progress.through
+    )
+    bad_records = (bad,) if reason else ()
+    rejected = progress.rejected + len(bad_records)
+    await context.submit(
+        (), GroupRecord(group, progress.name, progress.through, True, rejected, bad_records)
+    )
 
 
 def _is_due(

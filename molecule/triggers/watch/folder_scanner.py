@@ -1,16 +1,11 @@
-"""Find stable files in a watched folder of any kind, read them and move them afterwards.
-
-Before a file is moved, a hidden marker file records the intent. The marker is removed after the
-file's progress record in the cluster (its group) is deleted. A trigger that takes over can
-therefore recognise a move that its predecessor made, and delete the record.
-"""
+"""Find stable files in a watched folder of any kind, and read them."""
 
 import asyncio
 import contextlib
 import hashlib
 import io
-import json
 import os
+import sys
 import tempfile
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
@@ -18,13 +13,10 @@ from types import TracebackType
 from typing import BinaryIO, Final, Protocol, Self
 
 from molecule.connectors.support.lenient_utf8 import escape_invalid_bytes
-from molecule.model.errors import NotFound, StorageFull
+from molecule.model.errors import StorageFull
 from molecule.triggers.watch.encrypted_copy import EncryptedCopy
 
 _CHUNK_BYTES: Final = 256 * 1024
-_MARKERS_FOLDER: Final = ".molecule"
-_DIGEST_PREFIX_LENGTH: Final = 8
-_PARTIAL_SUFFIX: Final = ".part"
 
 
 class FileChanged(Exception):
@@ -79,10 +71,10 @@ class WatchedFolder(Protocol):
         """Write a small file atomically. Its name may end in `.part` until it is complete."""
         ...
 
-    async def move(self, name: str, to: str, version: FileVersion) -> None:
+    async def move(self, name: str, to: str, version: FileVersion | None) -> None:
         """Move a file, creating the target folder and replacing any file of that name.
 
-        Raises `FileChanged` if the file no longer matches `version`.
+        Raises `FileChanged` if the file no longer matches `version`, unless that is None.
         """
         ...
 
@@ -113,12 +105,15 @@ class OpenFile:
     file: BinaryIO
     source: StableFile
     state: tuple[int, int]
+    size: int
+    """The number of bytes that the digest covers."""
 
     @classmethod
     def from_file(cls, file: BinaryIO, source: StableFile) -> "OpenFile":
         """Wrap an open file, reading it once to compute its digest."""
         state = _size_and_mtime(file)
-        return cls(file, replace(source, digest=_digest(file)), state)
+        digest = _digest(_chunks(file))
+        return cls(file, replace(source, digest=digest), state, file.tell())
 
     def __enter__(self) -> Self:
         return self
@@ -131,19 +126,22 @@ class OpenFile:
     ) -> None:
         self.file.close()
 
-    def chunks(self) -> Iterator[bytes]:
-        """Yield the whole content from the start."""
-        self.file.seek(0)
-        return iter(lambda: self.file.read(_CHUNK_BYTES), b"")
+    def chunks(self, size: int | None = None) -> Iterator[bytes]:
+        """Yield the content that the digest covers, or only its first `size` bytes."""
+        return _chunks(self.file, self.size if size is None else size)
+
+    def digest_of_first(self, size: int) -> str:
+        """Return the digest of the first `size` bytes."""
+        return _digest(self.chunks(size))
 
     def check_unchanged(self) -> None:
         """Raise `FileChanged` if the file changed after it was opened. A copy never changes."""
         if _size_and_mtime(self.file) != self.state:
             raise FileChanged
 
-    def has_same_content(self) -> bool:
-        """Return whether the content is unchanged, as when only the timestamp was updated."""
-        return _digest(self.file) == self.source.digest
+    def has_same_start(self) -> bool:
+        """Return whether the content that was read is intact, as after a `touch` or an append."""
+        return self.digest_of_first(self.size) == self.source.digest
 
 
 @dataclass(slots=True)
@@ -185,18 +183,19 @@ class FolderScanner:
         )
 
     async def open(self, file: StableFile) -> OpenFile | None:
-        """Open a file, or return None if it is missing, changed or unreadable.
+        """Open a file, or return None if it is missing or changed.
 
-        A later poll tries such a file again. Raises `FileTooLarge` if the file cannot be copied.
+        Raises `FileTooLarge` if the file cannot be copied, and `OSError` if it cannot be read.
         """
-        try:
-            opened = await self.folder.open(file.name)
-            content = await asyncio.to_thread(OpenFile.from_file, opened, file)
-        except OSError:
-            return None
-        if await self.folder.stat(file.name) != file.version:
-            opened.close()
-            return None
+        with contextlib.ExitStack() as unless_returned:
+            try:
+                opened = unless_returned.enter_context(await self.folder.open(file.name))
+                content = await asyncio.to_thread(OpenFile.from_file, opened, file)
+            except FileNotFoundError:
+                return None
+            if await self.folder.stat(file.name) != file.version:
+                return None
+            unless_returned.pop_all()
         self.digests[file.name] = content.source
         return content
 
@@ -251,86 +250,35 @@ def _add(copy: EncryptedCopy, chunk: bytes) -> None:
         raise StorageFull(f"cannot copy a watched file to {directory}: {error.strerror}") from None
 
 
-def markers_folder(environment: str, process: str) -> str:
-    """Return the folder of a process's move markers. Several processes may watch one folder."""
-    return f"{_MARKERS_FOLDER}/{environment}.{process}"
+async def digest_at(folder: WatchedFolder, name: str) -> str:
+    """Return a file's digest, or "" if the file is missing, forbidden or too large to read.
 
-
-async def write_move_marker(
-    folder: WatchedFolder, markers: str, file: StableFile, into: str
-) -> None:
-    """Durably record that a file is about to be moved."""
-    marker = json.dumps({"name": file.name, "folder": into})
-    await folder.write(f"{markers}/{file.digest}", marker.encode())
-
-
-async def move(folder: WatchedFolder, file: StableFile, into: str) -> bool:
-    """Move a file without overwriting a different one; do nothing if it is gone or changed.
-
-    Returns False if the file is still there and only its metadata changed. It must then be scanned
-    again first.
+    Raises `OSError` for other errors, which may be transient.
     """
-    into = into.rstrip("/")
-    to = f"{into}/{file.name}"
-    if await folder.stat(to) is not None and await _digest_at(folder, to) != file.digest:
-        to = f"{into}/{file.digest[:_DIGEST_PREFIX_LENGTH]}-{file.name}"
-    try:
-        await folder.move(file.name, to, file.version)
-    except FileChanged:
-        return await _digest_at(folder, file.name) != file.digest
-    return True
-
-
-async def finish_moves(folder: WatchedFolder, markers: str) -> list[str]:
-    """Return the digests of files that an earlier run of the trigger moved but left markers for.
-
-    The caller must delete these files' progress records in the cluster, and then their markers. If
-    a file was not moved, only its marker is removed, and a later scan handles the file again.
-    """
-    try:
-        digests = sorted(await folder.files(markers))
-    except NotFound:
-        return []
-    done: list[str] = []
-    for digest in digests:
-        if digest.endswith(_PARTIAL_SUFFIX) or await _is_unmoved(folder, markers, digest):
-            await remove_move_marker(folder, markers, digest)
-        else:
-            done.append(digest)
-    return done
-
-
-async def remove_move_marker(folder: WatchedFolder, markers: str, digest: str) -> None:
-    """Remove a file's move marker, once its progress record in the cluster has been deleted."""
-    await folder.delete(f"{markers}/{digest}")
-
-
-async def _is_unmoved(folder: WatchedFolder, markers: str, digest: str) -> bool:
-    with await folder.open(f"{markers}/{digest}") as note:
-        marker = await asyncio.to_thread(note.read)
-    try:
-        name = str(json.loads(marker)["name"]).rpartition("/")[2]
-    except (ValueError, LookupError, TypeError):
-        # A server that lost power may keep the marker's name but not its content, so check every
-        # file. Settling too early could run a file twice, and never settling would hide all later
-        # files with the same content.
-        return any([await _digest_at(folder, name) == digest for name in await folder.files()])
-    return await _digest_at(folder, name) == digest
-
-
-async def _digest_at(folder: WatchedFolder, name: str) -> str:
-    """Return a file's digest, or "" if the file is missing or too large to read."""
+    if await folder.stat(name) is None:
+        return ""
     try:
         with await folder.open(name) as file:
-            return await asyncio.to_thread(_digest, file)
-    except (OSError, FileTooLarge):
+            return await asyncio.to_thread(_digest, _chunks(file))
+    except (FileNotFoundError, PermissionError, FileTooLarge):
         return ""
 
 
-def _digest(file: BinaryIO) -> str:
-    file.seek(0)
+def _chunks(file: BinaryIO, size: int = sys.maxsize) -> Iterator[bytes]:
+    """Yield the first `size` bytes. Several of these iterators may read one file in turns."""
+    offset = 0
+    while offset < size:
+        file.seek(offset)
+        chunk = file.read(min(_CHUNK_BYTES, size - offset))
+        if not chunk:
+            return
+        offset += len(chunk)
+        yield chunk
+
+
+def _digest(chunks: Iterator[bytes]) -> str:
     digest = hashlib.sha256()
-    while chunk := file.read(_CHUNK_BYTES):
+    for chunk in chunks:
         digest.update(chunk)
     return digest.hexdigest()
 

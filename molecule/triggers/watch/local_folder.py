@@ -39,7 +39,7 @@ class LocalFolder:
         """Write a file under a temporary name, then rename it."""
         await asyncio.to_thread(_write, self._root / name, content)
 
-    async def move(self, name: str, to: str, version: FileVersion) -> None:
+    async def move(self, name: str, to: str, version: FileVersion | None) -> None:
         """Rename a file immediately after checking that it is unchanged."""
         await asyncio.to_thread(_move, self._root / name, self._root / to, version)
 
@@ -93,11 +93,11 @@ def _write(path: Path, content: bytes) -> None:
     sync_folder(path.parent)
 
 
-def _move(path: Path, to: Path, version: FileVersion) -> None:
+def _move(path: Path, to: Path, version: FileVersion | None) -> None:
     NODE.checked(path)
     NODE.checked(to)
     to.parent.mkdir(parents=True, exist_ok=True)
-    if _stat(path) != version:
+    if version is not None and _stat(path) != version:
         raise FileChanged
     try:
         path.replace(to)

@@ -63,16 +63,17 @@ class ObjectFolder:
         async with _store_request(name):
             await self._client.store.put_async(name, content)
 
-    async def move(self, name: str, to: str, version: FileVersion) -> None:
+    async def move(self, name: str, to: str, version: FileVersion | None) -> None:
         """Copy the object, then delete the original."""
-        if await self.stat(name) != version:
+        current = await self.stat(name)
+        if version is not None and current != version:
             raise FileChanged
         async with _store_request(name, _COPY_S):
             try:
                 await self._client.store.copy_async(name, to)
             except FileNotFoundError:
                 raise FileChanged from None
-        if await self.stat(name) != version:
+        if await self.stat(name) != current:
             raise FileChanged
         await self.delete(name)
 

@@ -14,6 +14,7 @@ from molecule.triggers.watch.folder_scanner import (
     FileVersion,
     copy_to_temp_file,
 )
+from molecule.triggers.watch.markers import MARKER_PREFIX
 
 _RESPONSE_TIMEOUT_S: Final = 60
 """Timeout for a response, or for the next chunk of a file."""
@@ -29,9 +30,10 @@ class RemoteFolder:
     async def files(self, folder: str = "") -> Mapping[str, FileVersion]:
         """Return the files directly in `folder`.
 
-        In the root, only matching files are listed, because some servers need one request per file.
+        In the root, only markers and matching files are listed, because some servers need one
+        request per file.
         """
-        matches = _match_all if folder else self._matches
+        matches = _match_all if folder else self._is_listed
         async with self._login() as (login, timeout):
             versions = {}
             try:
@@ -76,21 +78,28 @@ class RemoteFolder:
             await login.session.write(f"{path}.part", content)
             await login.session.rename(f"{path}.part", path, replaces=True, before_send=_no_fencing)
 
-    async def move(self, name: str, to: str, version: FileVersion) -> None:
+    async def move(self, name: str, to: str, version: FileVersion | None) -> None:
         """Rename a file after checking that it is unchanged."""
         async with self._login() as (login, _):
             target = await login.resolve_file(to, create=True)
             facts = await _stat_file(login, name)
-            if facts is None or _to_version(facts) != version:
+            if facts is None or version not in (None, _to_version(facts)):
                 raise FileChanged
             path = await login.resolve_file(name)
-            await login.session.rename(path, target, replaces=True, before_send=_no_fencing)
+            try:
+                await login.session.rename(path, target, replaces=True, before_send=_no_fencing)
+            except PermissionError as error:
+                message = f"cannot move {name} to {to}: {error.strerror}"
+                raise PermissionError(error.errno, message) from None
 
     async def delete(self, name: str) -> None:
         """Delete a file if it exists."""
         async with self._login() as (login, _):
             if await _stat_file(login, name) is not None:
                 await login.session.delete(await login.resolve_file(name), before_send=_no_fencing)
+
+    def _is_listed(self, name: str) -> bool:
+        return self._matches(name) or name.startswith(f"{MARKER_PREFIX}.")
 
     @asynccontextmanager
     async def _login(self) -> AsyncIterator[tuple[Login, asyncio.Timeout]]:

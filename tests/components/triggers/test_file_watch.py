@@ -155,7 +155,7 @@ async def test_a_move_made_by_a_dead_predecessor_is_recognised(tmp_path: Path) -
         (root / "flights-1.csv").write_text("a,b\n1,2\n")
         await live(root, cluster, dies_at=dies_at)
     assert cluster.settled == []
-    assert len(notes(root)) == 1
+    assert len(notes(root)) == 2
     await live(root, cluster)
     assert len(cluster.settled) == 1
     assert notes(root) == []
