@@ -127,7 +127,7 @@ class _DraftRun:
             for effect in result.effects
         )
         dead_letters = (
-            {**_failure(entry.failure), "document": readable(entry.document.value)}
+            {**_failure(entry.failure), "document": readable(entry.document.summarized().value)}
             for entry in result.dead_letters
         )
         lists = {

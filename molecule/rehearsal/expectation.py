@@ -107,7 +107,7 @@ def dead_letters(
         {
             "step": display_name(entry.failure.step, steps),
             "code": entry.failure.code,
-            "document": readable(entry.document.value),
+            "document": readable(entry.document.summarized().value),
         }
         for entry in failed
     ]

@@ -286,6 +286,8 @@ def _check_documents(state: ClusterState) -> Iterator[str]:
         for record in table.values():
             wanted.update(record.digests)
     wanted.update(entry.digest for entry in state.baselines.values())
+    for queue in state.item_queues.values():
+        wanted.update(digest for item in queue.items.values() for digest in item.digests)
     for letter in state.letters.values():
         wanted.update((*letter.digests, *letter.edit.digests))
     for digest, times in wanted.items():

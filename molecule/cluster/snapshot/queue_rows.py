@@ -38,6 +38,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
         effect=item.effect,
         tries_max=item.tries_max,
         depth=item.depth,
+        digests=item.digests,
     ).SerializeToString(deterministic=True)
 
 
@@ -55,6 +56,7 @@ def restore(state: ClusterState, _key: str, value: bytes) -> None:
         effect=row.effect,
         tries_max=row.tries_max,
         depth=row.depth,
+        digests=tuple(row.digests),
     )
     queue = state.item_queues.setdefault(QueueName(row.environment, row.queue), ItemQueue())
     queue.items[item.serial] = item

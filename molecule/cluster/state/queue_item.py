@@ -46,6 +46,8 @@ class Item:
     """Failures after which the item moves to the failed queue, as requested by its consumer."""
     depth: int = 0
     """The `Execution.depth` of an execution that a trigger creates from this item."""
+    digests: tuple[str, ...] = ()
+    """The stored documents that the value refers to: the parts of a collected `large` file."""
 
     @property
     def size_bytes(self) -> int:

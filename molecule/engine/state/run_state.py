@@ -429,9 +429,7 @@ class Run:
     ) -> None:
         """Queue a dead letter, or fail the execution if that would exceed the limit."""
         if self.count_dead_letters(1, failure.step, latest=failure):
-            self.unsent.dead_letters.append(
-                FailedDocument(document.summarized(), failure, stood_at)
-            )
+            self.unsent.dead_letters.append(FailedDocument(document, failure, stood_at))
             self.documents_failed += counts
             if counts and self.first_failure is None:
                 # Every later checkpoint stores it, and only its message is used.

@@ -83,6 +83,17 @@ def decode_value(payload: bytes) -> Any:
         raise InvalidInput(f"the payload is not a valid encoded value: {error}") from None
 
 
+def stored_parts(payload: bytes) -> list[DocumentRef]:
+    """Return the parts of the `Stored` values in encoded documents.
+
+    Whatever keeps the payload must refer to these parts, or they are deleted.
+    """
+    if b'"$bytes":{' not in payload:
+        return []
+    values = (document.value for document in decode_documents(payload))
+    return [part for value in values if isinstance(value, Stored) for part in value.parts]
+
+
 def _may_have_tags(encoded: bytes) -> bool:
     """Return False if the JSON certainly has no tag key, even in escaped form."""
     return any(tag in encoded for tag in _ENCODED_TAGS)

@@ -15,7 +15,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.dead_letter import DeadLetterRecord
 from molecule.model import operations
 from molecule.model.encoding import dead_letter_origin as letter_names
-from molecule.model.encoding import lossless_json
+from molecule.model.encoding import lossless_json, payload
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming.ids import LetterId
 from molecule.node.access import visibility
@@ -106,6 +106,9 @@ class DeadLetterQueries:
         """Return a dead letter's documents in their JSON form."""
         has_content = row.inline is not None or row.digest
         content = await self._payloads.read_row(row) if has_content else b""
+        if payload.stored_parts(content):
+            summaries = [document.summarized() for document in payload.decode_documents(content)]
+            content = payload.encode_documents(summaries)
         documents: list[Any] = lossless_json.loads_stored(content) if content else []
         return documents
 

@@ -38,7 +38,7 @@ from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
-from molecule.node.submission import listener_requests
+from molecule.node.submission import large_inputs, listener_requests
 from molecule.node.submission.saturation import is_saturated
 from molecule.rpc import large_payloads
 from molecule.scheduler import placement_hint
@@ -468,6 +468,11 @@ class Submitter:
         hashed = (deployment.environment, version.process, submission.content.encode() or content)
         is_large = len(hashed[-1]) >= large_payloads.LARGE_BYTES
         digest = await asyncio.to_thread(body_digest, *hashed) if is_large else body_digest(*hashed)
+        stored = None if is_repeat else await self._payloads.payload(content)
+        if stored is not None and actor.kind is ActorKind.EXECUTION:
+            stored.refers_to.extend(large_inputs.references(content))
+        elif stored is not None and submission.origin:
+            stored.refers_to.extend(large_inputs.retained_references(self._state(), content))
         return c.SubmitExecution(
             execution=new_execution_id(wall_ms()),
             idempotency_key=submission.idempotency_key,
@@ -475,7 +480,7 @@ class Submitter:
             environment=deployment.environment,
             process=version.process,
             version=version.id,
-            input=None if is_repeat else await self._payloads.payload(content),
+            input=stored,
             concurrency_key=stamp.concurrency_key,
             track=stamp.track,
             actor=wire_conversion.actor_to_wire(actor),

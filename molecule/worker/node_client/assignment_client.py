@@ -366,6 +366,8 @@ class AssignmentClient:
                 document_payload = await self.to_payload(content)
             else:
                 document_payload = c.Payload(stored=await self.put(content))
+            if isinstance(one.document.value, Stored):
+                document_payload.refers_to.extend(map(_reference, one.document.value.parts))
             records.append(self._dead_letter(one, document_payload))
         return records
 

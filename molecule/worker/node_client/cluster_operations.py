@@ -191,6 +191,11 @@ class ClusterOperations:
         unique_id = DocumentId(f"{self._execution}-{added.document.id.replace('.', '-')}")
         # The cluster concatenates these fragments into a list without parsing them.
         text = payload.encode_documents([replace(added.document, id=unique_id)])[1:-1].decode()
+        value = added.document.value
+        refers_to = [
+            c.DocumentRef(digest=part.digest, size_bytes=part.size_bytes)
+            for part in (value.parts if isinstance(value, Stored) else ())
+        ]
 
         def build_command(sequence: int) -> c.Command:
             body = c.CollectDocument(
@@ -204,6 +209,7 @@ class ClusterOperations:
                 count=added.count,
                 last=added.is_last,
                 timeout_ms=added.timeout_ms,
+                refers_to=refers_to,
             )
             return c.Command(version=1, collect_document=body)
 

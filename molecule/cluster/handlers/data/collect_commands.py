@@ -4,6 +4,7 @@ Invariant: a document is either in a pending list or in the input of the one exe
 that list, and it moves within one log entry. A repeated command does not add it again.
 """
 
+from collections.abc import Iterable
 from typing import Final
 
 from molecule.cluster.handlers.executions import submission_commands
@@ -25,7 +26,7 @@ from molecule.cluster.state.queue_item import QueueName
 from molecule.cluster.state.replicated_limits import clamp_duration, clamp_instant
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.naming import execution_ids
-from molecule.model.naming.ids import ExecutionId
+from molecule.model.naming.ids import Digest, ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire
 
 COLLECTED: Final = "collected"
@@ -70,14 +71,20 @@ def collect_document(
     put_at_ms = data_loss_window.put_at_ms(state, execution)
     if is_complete:
         last = (command.document, put_at_ms)
-        outcome = _submit_list(state, name, collection, changes, last)
+        outcome = _submit_list(state, name, collection, changes, last, refers_to=command.refers_to)
         if isinstance(outcome, Rejected):
             return outcome
         answer = CachedResult(COLLECTED, str(outcome.facts["execution"]))
     else:
         _put(state, name, collection, changes)
         item_queues.add(
-            state, name, changes, value=command.document, key=effect, put_at_ms=put_at_ms
+            state,
+            name,
+            changes,
+            value=command.document,
+            key=effect,
+            put_at_ms=put_at_ms,
+            refers_to=command.refers_to,
         )
         answer = CachedResult(COLLECTED)
     return cached_results.cache_result(execution, command.effect_key, answer, changes)
@@ -144,15 +151,22 @@ def _submit_list(
     collection: Collection,
     changes: Changes,
     *last: tuple[str, int],
+    refers_to: Iterable[wire.DocumentRef] = (),
 ) -> Outcome:
     """Submit an execution whose input is a `collect` list; a rejection leaves the list as is.
 
     `last` is an optional final document that is not in the list yet, with its enqueue time.
+    `refers_to` lists the stored parts of that document.
     """
     queue = state.item_queues.get(name)
     queued = list(queue.items.values()) if queue is not None else []
     entries = [*((item.value, item.put_at_ms) for item in queued), *last]
     documents = ",".join(document for document, _ in entries)
+    parts = [
+        wire.DocumentRef(digest=digest, size_bytes=state.documents[Digest(digest)].size_bytes)
+        for item in queued
+        for digest in item.digests
+    ]
     # This string is unique, because the serial increases with every accepted execution.
     unique_seed = f"{join_row_key(name)} {state.serial_last}"
     bits = int.from_bytes(fingerprint(unique_seed), "big") % (1 << execution_ids.UNIQUE_BITS)
@@ -163,7 +177,7 @@ def _submit_list(
         environment=name.environment,
         process=collection.process,
         version=collection.version,
-        input=wire.Payload(inline=f"[{documents}]".encode()),
+        input=wire.Payload(inline=f"[{documents}]".encode(), refers_to=[*parts, *refers_to]),
         concurrency_key=collection.concurrency_key,
         track=dict(collection.track),
         priority=collection.priority,

@@ -6,9 +6,11 @@ Invariant: an item is either available in one queue or taken by one execution. I
 that execution completes, and returned to its position otherwise.
 """
 
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
+from molecule.cluster.rules.data import document_refs
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
@@ -17,6 +19,7 @@ from molecule.cluster.state.replicated_limits import clamp_instant
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.naming import queue_names, site_addresses
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.wire.v1 import commands_pb2 as wire
 
 _DOUBLE_LIMIT_RULES: Final = 6
 """First rules version that doubles the queue limits for an execution that has taken queue items
@@ -72,12 +75,16 @@ def add(
     delay_ms: int = 0,
     depth: int = 0,
     put_at_ms: int = 0,
+    refers_to: Sequence[wire.DocumentRef] = (),
 ) -> Item:
     """Append a value to a queue and return the item. A `put_at_ms` of 0 means now."""
     state.serial_last += 1
     due_at_ms = clamp_instant(state.time_ms + delay_ms)
     put_at_ms = put_at_ms or state.time_ms
-    item = Item(state.serial_last, value, key, put_at_ms, due_at_ms, depth=depth)
+    for part in refers_to:
+        document_refs.add_reference(state, changes, digest=part.digest, size_bytes=part.size_bytes)
+    digests = tuple(part.digest for part in refers_to)
+    item = Item(state.serial_last, value, key, put_at_ms, due_at_ms, depth=depth, digests=digests)
     _mark_dirty(changes, name, item.serial)
     put(state, name, item)
     return item
@@ -162,6 +169,7 @@ def remove(state: ClusterState, name: QueueName, item: Item, changes: Changes) -
     _mark_dirty(changes, name, item.serial)
     queue = state.item_queues[name]
     queue.remove(item)
+    document_refs.release(state, changes, item.digests)
     if not queue.items:
         del state.item_queues[name]
     budget = budget_of(name)

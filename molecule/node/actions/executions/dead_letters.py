@@ -39,6 +39,7 @@ from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.router import QueryRouter
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
+from molecule.node.submission import large_inputs
 from molecule.node.submission.submitter import (
     AskWorker,
     Submitter,
@@ -154,6 +155,9 @@ class DeadLetterActions:
         if dead_letter_commands.previous_redrive_outcome(self._state(), command) is None:
             await self._fill_command(command, name, row, fields)
             command.input.CopyFrom(await self._payloads.payload(content))
+            if "document" not in fields:
+                parts = large_inputs.retained_references(self._state(), content)
+                command.input.refers_to.extend(parts)
         return command
 
     async def plan(self, name: str, fields: operations.RedriveArguments) -> Mapping[str, Any]:

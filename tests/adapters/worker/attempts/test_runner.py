@@ -7,6 +7,7 @@ import weakref
 import pytest
 
 from molecule.config import Limits
+from molecule.model.document import DocumentRef, Stored
 from molecule.model.encoding import payload
 from molecule.rpc import error_codec
 from molecule.wire.v1 import commands_pb2 as c
@@ -392,3 +393,12 @@ async def test_many_short_steps_let_others_have_their_turn(monkeypatch: pytest.M
     assert (await found.run()).state == "COMPLETED"
     beside.cancel()
     assert turns > 50
+
+
+async def test_a_dead_letter_keeps_its_large_file() -> None:
+    stored = Stored("big.csv", [DocumentRef("ab" * 32, 9)])
+    found = owners("steps: [{id: bad, type: raise, code: X, on_error: dead_letter}]", stored)
+    await found.run()
+    (letter,) = found.node.dead_letters
+    assert [part.digest for part in letter.payload.refers_to] == ["ab" * 32]
+    assert payload.decode_documents(letter.payload.inline)[0].value == stored

@@ -200,3 +200,15 @@ def test_a_restored_replica_goes_on_with_the_same_lists() -> None:
     )
     assert input_of(replica.result(collect_document=result)) == [b"[1,2,4]"]
     assert waiting(replica) == ["3"]
+
+
+def test_a_list_keeps_its_large_files_and_passes_them_to_its_execution() -> None:
+    replica = Replica()
+    for name, is_last in (("a", False), ("b", True)):
+        token = replica.start(name)
+        parts = [wire.DocumentRef(digest=name * 64, size_bytes=9)]
+        outcome = replica.collect(name, token, name, "{}", refers_to=parts, last=is_last)
+        replica.end(name, token)
+        assert replica.state.documents[name * 64].count == 1
+    assert replica.execution(outcome.facts["value"]).input.digests == ("a" * 64, "b" * 64)
+    assert replica.state.documents["a" * 64].count == 1
