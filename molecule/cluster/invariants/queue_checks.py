@@ -7,7 +7,7 @@ from molecule.cluster.lifecycle import subscriptions
 from molecule.cluster.rules.data import item_queues
 from molecule.cluster.state import collection_timers
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.queue_item import ItemQueue
+from molecule.cluster.state.queue_item import ItemKey, ItemQueue
 
 
 def violations(state: ClusterState) -> Iterator[str]:
@@ -29,6 +29,8 @@ def violations(state: ClusterState) -> Iterator[str]:
         for execution in state.executions.values()
         for serial in (execution.progress.items if execution.progress else ())
     ]
+    listed += [(name, serial) for name, kept in state.leftovers.items() for serial in kept.items]
+    yield from _check_ordering_keys(state)
     if sorted(taken) != sorted(listed):
         yield (
             f"items listed by executions and taken items differ: {sorted(listed)}, {sorted(taken)}"
@@ -48,3 +50,22 @@ def violations(state: ClusterState) -> Iterator[str]:
     ends = sorted((entry.until_ms, name) for name, entry in state.collections.items())
     if ends != state.collection_ends:
         yield f"collection timeouts: indexed {state.collection_ends}, recounted {ends}"
+
+
+def _check_ordering_keys(state: ClusterState) -> Iterator[str]:
+    """Check the counts of blocked ordering keys, and that only one process works on each."""
+    recount: Counter[tuple[str, ItemKey | None, str]] = Counter()
+    recount.update(
+        (one.environment, one.item_key, one.process) for one in state.executions.values()
+    )
+    recount.update((one.environment, one.item_key, "") for one in state.leftovers.values())
+    counted = {
+        (*key, process): count
+        for key, counts in state.item_keys.items()
+        for process, count in counts.items()
+    }
+    if counted != {key: count for key, count in recount.items() if key[1] is not None}:
+        yield f"blocked ordering keys: counted {counted}, recounted {recount}"
+    for key, counts in state.item_keys.items():
+        if len(counts.keys() - {""}) > 1:
+            yield f"several processes work on the ordering key {key}: {sorted(counts)}"

@@ -173,6 +173,9 @@ def _check_stragglers(state: ClusterState) -> Iterator[str]:
     keys = sorted((straggler.key, id_) for id_, straggler in state.stragglers.items())
     if keys != sorted((key, id_) for key, ids in state.key_stragglers.items() for id_ in ids):
         yield "stragglers and their index by concurrency key differ"
+    wholes = {part_ids.parent_of(name) or name for name in state.stragglers}
+    if unbacked := state.leftovers.keys() - wholes:
+        yield f"executions have leftovers but no straggler: {sorted(unbacked)}"
     timed = [straggler for straggler in state.stragglers.values() if not straggler.node]
     if len(timed) != len(state.straggler_ends):
         yield "timed stragglers and their expiry index differ"
@@ -264,6 +267,13 @@ def _check_dedup(state: ClusterState) -> Iterator[str]:
             yield f"the index of dedup window {window} is out of order"
     if any(execution_id in state.ended for execution_id in state.executions):
         yield "an execution is both live and finished"
+    retries = [
+        (item.origin, item.id)
+        for item in state.executions.values()
+        if item.origin and part_ids.parent_of(item.id) is None
+    ]
+    if sorted(retries) != sorted((key, id_) for key, ids in state.retries.items() for id_ in ids):
+        yield "unfinished retries and their index differ"
 
 
 def _check_groups(state: ClusterState) -> Iterator[str]:
@@ -411,12 +421,14 @@ def _check_children(state: ClusterState) -> Iterator[str]:
 
 
 def _check_claims(state: ClusterState) -> Iterator[str]:
-    """Check that each claim without an expiry is listed by an unfinished execution."""
-    listed = sorted(
+    """Check that each claim without an expiry is listed by an execution or its leftovers."""
+    listed = [
         (name, execution.id)
         for execution in state.executions.values()
         for name in (execution.progress.claims if execution.progress else ())
-    )
+    ]
+    listed += [(name, holder) for holder, kept in state.leftovers.items() for name in kept.claims]
+    listed.sort()
     claims = state.claims.items()
     open_claims = sorted(
         (name, execution_id)

@@ -9,8 +9,8 @@ is never accepted as new.
 from collections import OrderedDict
 from typing import Final
 
-from molecule.cluster.rules.data import diff_baselines, item_queues, key_claims
-from molecule.cluster.rules.executions import child_executions, event_reruns
+from molecule.cluster.rules.data import diff_baselines
+from molecule.cluster.rules.executions import child_executions, event_reruns, leftovers
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, Version
 from molecule.cluster.state.entry_changes import Changes, DirtyMarks
 from molecule.cluster.state.execution import EndedExecution, Execution
@@ -70,9 +70,8 @@ def remember(state: ClusterState, execution: Execution, version: Version, change
     """
     is_part = part_ids.parent_of(execution.id) is not None
     progress = execution.progress
-    if progress is not None and (progress.claims or progress.items or progress.compared):
-        key_claims.finish(state, execution, changes)
-        item_queues.finish(state, execution, changes)
+    leftovers.finish(state, execution, changes)
+    if progress is not None and progress.compared:
         diff_baselines.finish(state, execution, changes)
     original = event_reruns.on_finished(state, execution, changes)
     if original is not None and original.id not in state.stragglers:

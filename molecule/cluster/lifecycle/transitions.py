@@ -19,7 +19,13 @@ from molecule.cluster.lifecycle import (
     waiting_callers,
 )
 from molecule.cluster.rules.data import document_refs, retention
-from molecule.cluster.rules.executions import child_executions, dead_letter_resolution, stragglers
+from molecule.cluster.rules.executions import (
+    child_executions,
+    concurrent_retries,
+    dead_letter_resolution,
+    leftovers,
+    stragglers,
+)
 from molecule.cluster.rules.scheduling import connection_gates, run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Node, Version
 from molecule.cluster.state.entry_changes import Changes, HistoryRow, Transition
@@ -48,6 +54,7 @@ def accept(state: ClusterState, execution: Execution, changes: Changes) -> None:
     """Add a new execution as PENDING, and make it ready unless its concurrency key is blocked."""
     changes.touch(execution)
     state.executions[execution.id] = execution
+    concurrent_retries.add(state, execution)
     state.keys[execution.idempotency_key] = execution.id
     state.totals["accepted"] += 1
     state.counts[_S.PENDING] += 1
@@ -286,7 +293,8 @@ def end(
     for part in child_executions.unfinished(state, execution):
         part.callers = ()  # the waiting parent is finishing too
         end(state, part, _S.CANCELLED, changes, reason="whole_ended")
-    if child_executions.parent_or_self(state, execution).concurrency_key:
+    whole = child_executions.parent_or_self(state, execution)
+    if whole.concurrency_key or leftovers.has_any(state, whole):
         in_doubt_until_ms = in_flight_until_ms(state, execution)
         stragglers.register(state, execution, changes, in_doubt_until_ms=in_doubt_until_ms)
     _leave_state(state, execution, changes)
@@ -389,6 +397,7 @@ def _remove_finished(
     run_queues.leave_key(state, execution, changes)
     child_executions.detach(state, execution, changes)
     del state.executions[execution.id]
+    concurrent_retries.remove(state, execution)
     run_queues.count_open(state, execution, -1)
     dedup_window.remember(state, execution, run_queues.version_of(state, execution), changes)
     retention.retain(state, execution, changes, result=result, serial=state.serial_last)

@@ -19,6 +19,7 @@ from molecule.cluster.state.execution import (
     Signal,
     WorkerCrash,
 )
+from molecule.cluster.state.queue_item import ItemKey
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import (
     EffectKey,
@@ -165,6 +166,8 @@ def execution_row(execution: Execution) -> state_pb2.ExecutionRow:
         is_late=execution.is_late,
         trace=execution.trace,
         is_rerunnable=execution.is_rerunnable,
+        item_queue=execution.item_key.queue if execution.item_key else "",
+        item_key=execution.item_key.key if execution.item_key else "",
         lasting_effects=execution.lasting_effects,
         begins_at=execution.begins_at,
         accepted_serial=execution.accepted_serial,
@@ -318,6 +321,7 @@ def restore(state: ClusterState, key: str, value: bytes) -> None:
         is_late=row.is_late,
         trace=row.trace,
         is_rerunnable=row.is_rerunnable,
+        item_key=ItemKey(row.item_queue, row.item_key) if row.item_key else None,
         lasting_effects=row.lasting_effects,
         begins_at=sys.intern(row.begins_at),
         accepted_serial=row.accepted_serial,

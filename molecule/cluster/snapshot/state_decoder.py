@@ -12,7 +12,8 @@ from typing import Final
 from molecule.cluster.lifecycle import deadline_breaches, dedup_window, subscriptions
 from molecule.cluster.node_handlers import upgrade_commands
 from molecule.cluster.rules import listener_routes
-from molecule.cluster.rules.data import retention
+from molecule.cluster.rules.data import item_queues, retention
+from molecule.cluster.rules.executions import concurrent_retries
 from molecule.cluster.rules.reporting import audit_log
 from molecule.cluster.rules.scheduling import connection_gates, run_queues
 from molecule.cluster.snapshot import (
@@ -327,6 +328,7 @@ READERS: Final[Mapping[str, Callable[[ClusterState, str, bytes], None]]] = {
     "key_holds": dead_letter_rows.restore_hold,
     "letters": dead_letter_rows.restore,
     "stragglers": straggler_rows.restore,
+    "leftovers": straggler_rows.restore_leftovers,
     "retained": _load_retained,
     "connections": _load_connection,
     "forgotten": _load_forgotten_keys,
@@ -360,6 +362,10 @@ def _rebuild_indexes(state: ClusterState) -> None:
         state.keys[execution.idempotency_key] = execution.id
         state.counts[execution.state] += 1
         run_queues.count_open(state, execution, 1)
+        concurrent_retries.add(state, execution)
+        item_queues.count_key(
+            state, execution.environment, execution.item_key, execution.process, 1
+        )
         if execution.deadline_at_ms and execution.state not in PARKED:
             state.deadlines.add(execution.deadline_at_ms, execution.id)
         never_began = execution.state is _S.PENDING and not execution.started_at_ms

@@ -1,9 +1,13 @@
 """Encode and decode the rows of stragglers: finished executions that may still be running."""
 
-from molecule.cluster.rules.executions import stragglers
+from molecule.cluster.rules.executions import leftovers, stragglers
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.concurrency_key import KeyName, Straggler
+from molecule.cluster.state.leftovers import Leftovers
+from molecule.cluster.state.queue_item import ItemKey
 from molecule.model.naming.ids import ExecutionId, NodeId, ProcessName, Token
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.wire.v1 import commands_pb2 as wire
 from molecule.wire.v1 import state_pb2
 
 
@@ -36,6 +40,37 @@ def restore(state: ClusterState, _key: str, value: bytes) -> None:
         ended_at_ms=row.ended_at_ms,
     )
     stragglers.put(state, straggler)
+
+
+def encode_leftovers(state: ClusterState, key: str) -> bytes | None:
+    """Encode what a finished execution keeps; return None if it has been released."""
+    record = state.leftovers.get(ExecutionId(key))
+    if record is None:
+        return None
+    item_queue, item_key = record.item_key or ("", "")
+    return state_pb2.LeftoversRow(
+        environment=record.environment,
+        state=record.state.value,
+        items=[
+            wire.QueueItem(queue=queue, serial=serial) for serial, queue in record.items.items()
+        ],
+        claims=record.claims,
+        item_queue=item_queue,
+        item_key=item_key,
+    ).SerializeToString(deterministic=True)
+
+
+def restore_leftovers(state: ClusterState, key: str, value: bytes) -> None:
+    """Load what a finished execution keeps from its row."""
+    row = state_pb2.LeftoversRow.FromString(value)
+    record = Leftovers(
+        environment=row.environment,
+        state=ExecutionState(row.state),
+        items={item.serial: item.queue for item in row.items},
+        claims=tuple(row.claims),
+        item_key=ItemKey(row.item_queue, row.item_key) if row.item_key else None,
+    )
+    leftovers.put(state, ExecutionId(key), record)
 
 
 def rebuild_indexes(state: ClusterState) -> None:

@@ -29,10 +29,11 @@ from molecule.cluster.state.execution import (
 )
 from molecule.cluster.state.failover_report import FailoverReport
 from molecule.cluster.state.key_table import Claim, KeyTable, TableName
+from molecule.cluster.state.leftovers import Leftovers
 from molecule.cluster.state.listener import Listener
 from molecule.cluster.state.node_admission import Admission, JoinToken
 from molecule.cluster.state.operator_controls import OperatorControls
-from molecule.cluster.state.queue_item import ItemQueue, QueueName
+from molecule.cluster.state.queue_item import ItemKey, ItemQueue, QueueName
 from molecule.cluster.state.quota import Usage
 from molecule.cluster.state.replicated_limits import Bounds
 from molecule.cluster.state.restore_records import (
@@ -380,6 +381,7 @@ class ClusterState:
     key_holds: dict[KeyName, KeyHold] = field(default_factory=dict)
     """Concurrency keys that are blocked until their dead letters are resolved."""
     stragglers: dict[ExecutionId, Straggler] = field(default_factory=dict)
+    leftovers: dict[ExecutionId, Leftovers] = field(default_factory=dict)
     retained: dict[RetentionClass, OrderedDict[ExecutionId, RetainedExecution]] = field(
         default_factory=lambda: {name: OrderedDict() for name in DOCUMENT_CLASSES}
     )
@@ -421,7 +423,7 @@ class ClusterState:
     hold it.
     """
     key_stragglers: dict[KeyName, dict[ExecutionId, None]] = field(default_factory=dict)
-    """Stragglers by concurrency key. Each counts against the key's concurrency limit."""
+    """Stragglers by concurrency key, which may be empty. Each counts against the key's limit."""
     straggler_ends: DueTimes = field(default_factory=DueTimes)
     """Stragglers whose owner has stopped, by the time at which their last request can no longer be
     in flight.
@@ -448,6 +450,12 @@ class ClusterState:
     routes: dict[tuple[str, str, str], ProcessName] = field(default_factory=dict)
     """The process with the enabled listener for each environment, method and path pattern."""
     item_queues: dict[QueueName, ItemQueue] = field(default_factory=dict)
+    item_keys: dict[tuple[str, ItemKey], dict[str, int]] = field(default_factory=dict)
+    """By environment and ordering key, how many unfinished executions each process has for items
+    of that key. Leftovers count under an empty process name.
+    """
+    retries: dict[str, dict[ExecutionId, None]] = field(default_factory=dict)
+    """The unfinished retries and redrives of each origin, in acceptance order."""
     items_bytes: dict[str, int] = field(default_factory=dict)
     """Total size of all queues, by environment."""
     baselines: dict[tuple[str, ProcessName, str], StoredSet] = field(default_factory=dict)

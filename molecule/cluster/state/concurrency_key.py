@@ -57,6 +57,7 @@ class Straggler:
 
     execution: ExecutionId
     key: KeyName
+    """Its key string is empty if the execution has only queue items or claims to keep."""
     token: Token
     """Fencing token of the last assignment."""
     node: NodeId

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Final, NamedTuple
 
+from molecule.cluster.state.queue_item import ItemKey
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import (
     Digest,
@@ -288,6 +289,8 @@ class Execution:
     """True if its trigger may run it again after a failure; see `event_reruns.py`."""
     lasting_effects: int = 0
     """If rerunnable, the number of compensations and of `once` effects that may have happened."""
+    item_key: ItemKey | None = None
+    """The ordering key of the queue item that a trigger turned into this execution."""
     progress: Progress | None = None
 
     @property

@@ -25,6 +25,13 @@ class QueueName(NamedTuple):
     queue: str
 
 
+class ItemKey(NamedTuple):
+    """An ordering key within a queue."""
+
+    queue: str
+    key: str
+
+
 @dataclass(frozen=True, slots=True)
 class Item:
     """A queue item whose value is a JSON string."""

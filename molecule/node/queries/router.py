@@ -58,6 +58,7 @@ class QueryRouter:
         slow_start: SlowStart | None = None,
     ) -> None:
         self._age_s, self._config, self._leader = age_s, config, leader
+        self.state = state
         page_size_max = config.limits.page_size_max
         self.locator = ResourceLocator(state, store)
         self.executions = ExecutionQueries(state=state, store=store, page_size_max=page_size_max)

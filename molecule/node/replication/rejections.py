@@ -109,6 +109,17 @@ ERRORS: Final[Mapping[str, tuple[type[MoleculeError], str]]] = {
         "the cluster is in maintenance and accepts no new work{because}",
     ),
     "item_taken": (Conflict, "another execution already took this item from the queue {queue}"),
+    "item_key_busy": (
+        Overlap,
+        "another process has not finished an earlier item with this key from the queue {queue}",
+    ),
+    "retry_unfinished": (
+        Conflict,
+        (
+            "execution {execution} sends the same effect keys and may still undo their effects: "
+            "wait until it has finished, or cancel it"
+        ),
+    ),
     # Processes
     "unknown_process": (
         NotFound,

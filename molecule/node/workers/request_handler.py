@@ -129,7 +129,7 @@ class WorkerStateReader:
             raise StaleToken("the trigger was moved to another node", held=token)
         queue = queue_names.parse_query_name(name)
         if queue is not None:
-            return self._queue(QueueName(*queue))
+            return self._queue(QueueName(*queue), token)
         group = self._state().groups.get(GroupId(name))
         if group is None:
             return w.GroupState(known=False)
@@ -141,9 +141,11 @@ class WorkerStateReader:
             known=True, name=group.name, fire=order.fire, round=order.round, **progress
         )
 
-    def _queue(self, name: QueueName) -> w.GroupState:
+    def _queue(self, name: QueueName, token: int) -> w.GroupState:
+        state = self._state()
+        trigger = next((one.process for one in state.triggers.values() if one.token == token), None)
         available = item_queues.available(
-            self._state(), name, count=_RESPONSE_ITEMS_MAX, bytes_max=_RESPONSE_BYTES_MAX
+            state, name, count=_RESPONSE_ITEMS_MAX, bytes_max=_RESPONSE_BYTES_MAX, trigger=trigger
         )
         waiting = [
             w.WaitingItem(

@@ -88,7 +88,10 @@ def claim_key(state: ClusterState, command: wire.ClaimKey, changes: Changes) -> 
     ):
         return Rejected("limit", {"limit": "claims_max"})
     if current_claim is not None and current_claim.effect != effect:
-        if command.wait and not current_claim.until_ms and not _has_claimed(state, execution, name):
+        # A document must not be dropped as the duplicate of an execution that was cancelled.
+        holders = (current_claim.execution, *current_claim.others)
+        must_wait = command.wait or all(holder in state.leftovers for holder in holders)
+        if must_wait and not current_claim.until_ms and not _has_claimed(state, execution, name):
             return Rejected("under_way", {"by": current_claim.execution})
         answer = CachedResult(key_claims.DUPLICATE, current_claim.execution)
         return cached_results.cache_result(execution, command.effect_key, answer, changes)

@@ -16,6 +16,7 @@ from molecule.cluster.lifecycle import compensation, dedup_window, transitions
 from molecule.cluster.rules.data import document_refs, item_queues, retention
 from molecule.cluster.rules.executions import (
     child_executions,
+    concurrent_retries,
     data_loss_window,
     dead_letter_resolution,
     event_reruns,
@@ -90,7 +91,9 @@ def submit_execution(
     version = _version_for(state, command)
     if version is None:
         return Rejected("unknown_process")
-    refusal = _validate(state, command, version)
+    refusal = _validate(state, command, version) or concurrent_retries.check(
+        state, command, version
+    )
     if is_redrive:
         # A redrive is neither skipped for newer executions of its key nor replaces them; it queues.
         refusal = refusal or dead_letter_resolution.check_resolvable(state, command.redrive.letter)
@@ -139,8 +142,7 @@ def submit_execution(
         data_loss_window.suspend_trigger_period(state, name, changes)
     changes.add_event(state, execution, "accepted", facts)
     if queue is not None and taken is not None:
-        execution.depth = taken.depth
-        item_queues.remove(state, queue, taken, changes)
+        item_queues.consume(state, execution, queue, taken, changes)
     if is_redrive:
         dead_letter_commands.resolve_by_redrive(state, command, execution, changes)
     if node is not None:
@@ -255,11 +257,12 @@ def _validate(
     if 0 < command.expires_at_ms <= state.time_ms:
         return Rejected("expired", {"expires_at_ms": command.expires_at_ms})
     if command.HasField("item") and (item := command.item).queue:
-        queue_item = item_queues.find(
-            state, QueueName(command.environment, item.queue), item.serial
-        )
+        queue = QueueName(command.environment, item.queue)
+        queue_item = item_queues.find(state, queue, item.serial)
         if queue_item is None or queue_item.holder:
             return Rejected("item_taken", {"queue": item.queue})
+        if item_queues.is_key_busy(state, queue, queue_item, trigger=command.process):
+            return Rejected("item_key_busy", {"queue": item.queue})
     limit = limit_reached(state, name)
     return Rejected("overloaded", {"limit": limit}) if limit else None
 

@@ -6,7 +6,7 @@ Invariant: an item is either available in one queue or taken by one execution. I
 that execution completes, and returned to its position otherwise.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -14,7 +14,7 @@ from molecule.cluster.rules.data import document_refs
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.queue_item import NO_CONSUMER, Item, ItemQueue, QueueName
+from molecule.cluster.state.queue_item import NO_CONSUMER, Item, ItemKey, ItemQueue, QueueName
 from molecule.cluster.state.replicated_limits import clamp_instant
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.naming import queue_names, site_addresses
@@ -25,6 +25,8 @@ _DOUBLE_LIMIT_RULES: Final = 6
 """First rules version that doubles the queue limits for an execution that has taken queue items
 itself.
 """
+_KEY_RULES: Final = 8
+"""First rules version in which a trigger's executions block their ordering key for others."""
 _BACKOFF_MS: Final = 1_000
 _BACKOFF_DOUBLINGS_MAX: Final = 6
 """After a failure, an item is redelivered after 1 s, 2 s, 4 s and so on, up to about a minute."""
@@ -108,22 +110,64 @@ def taken_by_effect(
     return [item for item in candidates if item is not None and item.effect == effect]
 
 
-def available(state: ClusterState, name: QueueName, *, count: int, bytes_max: int) -> list[Item]:
+def available(
+    state: ClusterState, name: QueueName, *, count: int, bytes_max: int, trigger: str | None = None
+) -> list[Item]:
     """Return up to `count` due items; none while an operator has paused the queue.
 
-    The items fit into `bytes_max`, except that the first is always included.
+    The items fit into `bytes_max`, except that the first is always included. `trigger` is the
+    process whose trigger asks.
     """
-    queue = state.item_queues.get(name) if name not in state.controls.queues else None
+    queue = state.item_queues.get(name)
+    if queue is None or name in state.controls.queues:
+        return []
     due_items: list[Item] = []
-    for due_at_ms, serial in queue.ready[:count] if queue is not None else ():
-        item = queue.items[serial] if queue is not None else None
-        if item is None or due_at_ms > state.time_ms:
+    for due_at_ms, serial in queue.ready:
+        if due_at_ms > state.time_ms or len(due_items) == count:
             break
+        item = queue.items[serial]
+        if is_key_busy(state, name, item, trigger=trigger):
+            continue
         bytes_max -= item.size_bytes
         if due_items and bytes_max < 0:
             break
         due_items.append(item)
     return due_items
+
+
+def is_key_busy(state: ClusterState, name: QueueName, item: Item, *, trigger: str | None) -> bool:
+    """Return whether an execution that a trigger started for the item's key is unfinished.
+
+    The executions of the process `trigger` do not count, because a concurrency key orders them.
+    """
+    processes = state.item_keys.get((name.environment, ItemKey(name.queue, item.key)), ())
+    return any(process != trigger for process in processes)
+
+
+def consume(
+    state: ClusterState, execution: Execution, name: QueueName, item: Item, changes: Changes
+) -> None:
+    """Remove the item for which a trigger started the execution, and block its ordering key."""
+    execution.depth = item.depth
+    # The cluster's own queues have only one consumer.
+    if item.key and state.rules_version >= _KEY_RULES and queue_names.NAME.match(name.queue):
+        execution.item_key = ItemKey(name.queue, item.key)
+        count_key(state, name.environment, execution.item_key, execution.process, 1)
+    remove(state, name, item, changes)
+
+
+def count_key(
+    state: ClusterState, environment: str, key: ItemKey | None, process: str, change: int
+) -> None:
+    """Change the number of a process's executions that block an ordering key."""
+    if key is None:
+        return
+    counts = state.item_keys.setdefault((environment, key), {})
+    counts[process] = counts.get(process, 0) + change
+    if not counts[process]:
+        del counts[process]
+    if not counts:
+        del state.item_keys[environment, key]
 
 
 def take(
@@ -147,21 +191,26 @@ def take(
         execution.progress.items[item.serial] = name.queue
 
 
-def finish(state: ClusterState, execution: Execution, changes: Changes) -> None:
+def finish(
+    state: ClusterState,
+    environment: str,
+    items: Mapping[int, str],
+    ended_as: ExecutionState,
+    changes: Changes,
+) -> None:
     """Delete the queue items that an execution took if it completed; otherwise requeue them.
 
     If the execution failed, an item that has no tries left moves to the failed queue instead.
     """
-    progress = execution.progress
-    for serial, queue in (progress.items if progress is not None else {}).items():
-        name = QueueName(execution.environment, queue)
+    for serial, queue in items.items():
+        name = QueueName(environment, queue)
         item = state.item_queues[name].items[serial]
-        if execution.state is ExecutionState.COMPLETED:
+        if ended_as is ExecutionState.COMPLETED:
             remove(state, name, item, changes)
-        elif item.tries + 1 >= item.tries_max and execution.state is ExecutionState.FAILED:
+        elif item.tries + 1 >= item.tries_max and ended_as is ExecutionState.FAILED:
             move_to_failed(state, name, item, changes)
         else:
-            _requeue(state, name, item, changes, failed=execution.state is ExecutionState.FAILED)
+            _requeue(state, name, item, changes, failed=ended_as is ExecutionState.FAILED)
 
 
 def remove(state: ClusterState, name: QueueName, item: Item, changes: Changes) -> None:

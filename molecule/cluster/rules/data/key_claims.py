@@ -6,6 +6,7 @@ Invariant: while a claim is valid, only the effect that made it is allowed to pr
 """
 
 import heapq
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
 
@@ -15,7 +16,7 @@ from molecule.cluster.state.execution import Execution, ensure_progress
 from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.key_table import Claim
 from molecule.cluster.state.replicated_limits import clamp_instant
-from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.naming.ids import ExecutionId
 
 CLAIMED: Final = "claimed"
 DUPLICATE: Final = "duplicate"
@@ -72,31 +73,45 @@ def share(
     own_claims[name] = window_ms
 
 
-def finish(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Update the claims of a finished execution.
-
-    If the execution completed, each claim stays valid for its window. Otherwise the claim is
-    released, unless an unfinished retry shares it.
-    """
+def commit(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    """Keep each claim of a completed execution valid for its window."""
     progress = execution.progress
     for name, window_ms in (progress.claims if progress is not None else {}).items():
         changes.dirty.mark("claims", name)
         claim = state.claims[name]
-        others = [
-            execution_id
-            for execution_id in (claim.execution, *claim.others)
-            if execution_id != execution.id
-        ]
-        if execution.state is ExecutionState.COMPLETED:
-            for other in map(state.executions.__getitem__, others):
-                changes.touch(other)
-                del ensure_progress(other).claims[name]
-            until_ms = clamp_instant(state.time_ms + window_ms)
-            put(state, name, Claim(claim.effect, execution.id, until_ms))
-        elif others:
+        for other in _other_holders(claim, execution.id):
+            _drop_from_holder(state, other, name, changes)
+        until_ms = clamp_instant(state.time_ms + window_ms)
+        put(state, name, Claim(claim.effect, execution.id, until_ms))
+
+
+def release(
+    state: ClusterState, execution: ExecutionId, names: Iterable[str], changes: Changes
+) -> None:
+    """Release the claims of an execution that did not complete, unless a retry shares them."""
+    for name in names:
+        changes.dirty.mark("claims", name)
+        claim = state.claims[name]
+        if others := _other_holders(claim, execution):
             state.claims[name] = replace(claim, execution=others[0], others=tuple(others[1:]))
         else:
             del state.claims[name]
+
+
+def _other_holders(claim: Claim, execution: ExecutionId) -> list[ExecutionId]:
+    return [holder for holder in (claim.execution, *claim.others) if holder != execution]
+
+
+def _drop_from_holder(
+    state: ClusterState, holder: ExecutionId, name: str, changes: Changes
+) -> None:
+    if (running := state.executions.get(holder)) is not None:
+        changes.touch(running)
+        del ensure_progress(running).claims[name]
+        return
+    changes.dirty.mark("leftovers", holder)
+    remaining = tuple(claim for claim in state.leftovers[holder].claims if claim != name)
+    state.leftovers[holder] = replace(state.leftovers[holder], claims=remaining)
 
 
 def put(state: ClusterState, name: str, claim: Claim) -> None:

@@ -140,7 +140,12 @@ def on_finished(
 
 def _is_part(execution: Execution) -> bool:
     # A redrive processes one document, which may be only a part of the event.
-    return bool(execution.begins_at) or execution.idempotency_key.startswith(REDRIVE_KEY_PREFIX)
+    return bool(execution.begins_at) or is_redrive(execution)
+
+
+def is_redrive(execution: Execution) -> bool:
+    """Return whether the execution was started for a dead letter."""
+    return execution.idempotency_key.startswith(REDRIVE_KEY_PREFIX)
 
 
 def _left_no_trace(execution: Execution) -> bool:

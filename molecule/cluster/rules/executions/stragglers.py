@@ -5,6 +5,8 @@ slightly later, and a request may stay in flight longer still. The next executio
 once the owner has sent its final acknowledgement or is lost, and no in-doubt effect can be in
 flight.
 
+A straggler also keeps its queue items and `dedup` claims; see `leftovers.py`.
+
 A parked execution with `on_park: pass` is also a straggler while one of its requests may be in
 flight.
 
@@ -14,11 +16,11 @@ Invariant: each straggler has either a node that will report back or a time at w
 from dataclasses import replace
 from typing import Final
 
-from molecule.cluster.rules.executions import child_executions
+from molecule.cluster.rules.executions import child_executions, leftovers
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Node
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
-from molecule.cluster.state.concurrency_key import Straggler
+from molecule.cluster.state.concurrency_key import KeyName, Straggler
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import NO_NODE, Execution
 from molecule.cluster.state.replicated_limits import clamp_instant
@@ -52,16 +54,17 @@ def register(
 ) -> None:
     """Register a finishing execution as a straggler if it may still be running.
 
-    Only an execution that has a concurrency key, or whose parent has one, is registered.
+    An execution is registered only if it or its parent has a concurrency key or leftovers.
     """
     keyed = child_executions.parent_or_self(state, execution)
-    if state.rules_version < RULES or not run_queues.is_queued_for_key(state, keyed):
+    is_needed = run_queues.is_queued_for_key(state, keyed) or leftovers.has_any(state, keyed)
+    if state.rules_version < RULES or not is_needed or execution.id in state.stragglers:
         return
     is_acknowledged = execution.token_ended == execution.token
     has_owner = execution.state is ExecutionState.ASSIGNED and not is_acknowledged
-    key = run_queues.key_of(keyed)
+    key = KeyName(keyed.environment, keyed.process, keyed.concurrency_key)
     until_ms = max(in_doubt_until_ms, _abandoned_until_ms(state, execution))
-    if key is None or not (has_owner or until_ms > state.time_ms):
+    if not (has_owner or until_ms > state.time_ms):
         return
     straggler = Straggler(
         execution=execution.id,
@@ -212,6 +215,9 @@ def _release(state: ClusterState, straggler: Straggler, changes: Changes, *, rea
     if not others:
         del state.key_stragglers[straggler.key]
     state.straggler_ends.remove(straggler.until_ms, straggler.execution)
+    leftovers.on_straggler_gone(state, straggler.execution, straggler.key, changes)
+    if not straggler.key.key:
+        return
     ended = state.ended.get(straggler.execution)
     if ended is not None:
         facts = {"reason": reason, "concurrency_key": straggler.key.key}

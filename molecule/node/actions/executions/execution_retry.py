@@ -7,14 +7,18 @@ compensated, so an execution that ran a compensation cannot be retried.
 
 from collections.abc import Iterable
 
+from molecule.cluster.rules.executions import concurrent_retries
 from molecule.cluster.rules.executions.data_loss_window import LONG_AGO_MS
+from molecule.cluster.state.command_outcome import Rejected
 from molecule.model import operations
 from molecule.model.effect import COMPENSATION_PREFIX
 from molecule.model.errors import Conflict, InvalidInput, NotFound, Purged, WrongState
 from molecule.model.naming import part_ids
+from molecule.model.runtime import version_traits
 from molecule.model.runtime.execution_states import TERMINAL
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.queries.router import QueryRouter
+from molecule.node.replication import rejections
 from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import door_pb2 as d
 
@@ -51,11 +55,24 @@ class RetryBuilder:
                 "execution can be retried; release, resolve or cancel it",
                 state=original["state"],
             )
+        version = None
+        if not is_known:
+            version = self._reads.state().versions.get((original["process"], original["version"]))
+            # Check this first, because an unfinished retry may still add to the timelines.
+            other = concurrent_retries.undoing_retry(self._reads.state(), original["origin"], None)
+            if other is not None:
+                rejection = Rejected("retry_unfinished", {"execution": other.id})
+                raise rejections.rejection_error(rejection)
+        may_undo = version is not None and version_traits.UNDOES in version.traits
         # Another retry of the same origin may have compensated effects that this one would skip.
         chain = dict.fromkeys((request.retry_of, original["origin"]))
         compensated = ", ".join(
             dict.fromkeys(
-                [step for execution in chain for step in await self._compensated_steps(execution)]
+                [
+                    step
+                    for execution in chain
+                    for step in await self._compensated_steps(execution, may_undo=may_undo)
+                ]
             )
         )
         if compensated and not is_known:
@@ -88,8 +105,11 @@ class RetryBuilder:
                 submission.track.update(original["track"])
         return filled
 
-    async def _compensated_steps(self, execution: str) -> Iterable[str]:
-        """Return the steps that were compensated, according to the retained timeline."""
+    async def _compensated_steps(self, execution: str, *, may_undo: bool) -> Iterable[str]:
+        """Return the steps that were compensated, according to the retained timeline.
+
+        With `may_undo`, raises `Conflict` if the timeline was purged.
+        """
         steps: dict[str, None] = {}
         cursor: str | None = ""
         while cursor is not None:
@@ -98,6 +118,11 @@ class RetryBuilder:
                     operations.GET_TIMELINE, execution, {"cursor": cursor}
                 )
             except (Purged, NotFound):
+                if may_undo:
+                    raise Conflict(
+                        f"the timeline of {execution} was purged, so it is unknown whether its "
+                        "effects were undone: submit the input as a new execution"
+                    ) from None
                 break
             for line in page["items"]:
                 if line["kind"] == "taken_back":

@@ -1,6 +1,7 @@
 """A retry takes all from the execution that it repeats, and is another execution."""
 
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -8,6 +9,7 @@ from molecule.access.policy import ADMIN
 from molecule.model.effect import TAKES_BACK
 from molecule.model.errors import Conflict, InvalidInput, NotFound, WrongState
 from molecule.model.naming.ids import ExecutionId
+from molecule.model.runtime.version_traits import UNDOES
 from molecule.node.actions.executions.execution_retry import RetryBuilder
 from molecule.node.queries.router import QueryRouter
 from molecule.node.submission.submitter import Submitter
@@ -171,3 +173,17 @@ async def test_what_was_taken_back_is_known_behind_a_full_timeline(node: OneNode
     await node.commit_command(end_attempt=result)
     with pytest.raises(Conflict, match=r"compensated these steps \(undo\): flight\."):
         await retry(node, "e1", "again")
+
+
+async def test_a_saga_is_not_retried_concurrently_or_without_its_timeline(
+    node: OneNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await node.deploy("saga", traits=[UNDOES])
+    await ended(node, "e1", "FAILED", process="saga")
+    again = await retry(node, "e1", "again")
+    with pytest.raises(Conflict, match=f"{again} sends the same effect keys"):
+        await retry(node, "e1", "third")
+    await node.commit_command(cancel_execution=c.CancelExecution(execution=again))
+    monkeypatch.setattr(node.store, "timeline", AsyncMock(return_value=[]))
+    with pytest.raises(Conflict, match="the timeline of e1 was purged"):
+        await retry(node, "e1", "third")

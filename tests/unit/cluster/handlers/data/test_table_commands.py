@@ -208,6 +208,7 @@ def test_a_key_is_free_again_when_its_execution_does_not_complete(state: str) ->
         replica.end("e1", first, "FAILED")
     else:
         replica.say(cancel_execution=wire.CancelExecution(execution="e1"))
+        replica.end("e1", first, "PENDING", reason="stopped")
     assert answer(replica.claim("e2", second, "g1")) == "duplicate"  # as it was answered
     assert answer(replica.claim("e2", second, "g2")) == "claimed"
     assert state_checks.violations(replica.state) == []

@@ -91,10 +91,11 @@ def test_an_item_is_gone_when_its_execution_completed(state: str, left: list[str
     assert values(replica) == left
 
 
-def test_a_cancelled_execution_gives_its_items_back_at_once() -> None:
+def test_a_cancelled_execution_gives_its_items_back_without_a_delay() -> None:
     replica, token = filled("1", "2")
     replica.take("e1", token, "g")
     replica.say(cancel_execution=wire.CancelExecution(execution="e1"))
+    replica.end("e1", token, "PENDING", reason="stopped")
     assert taken(replica.take("e2", replica.start("e2"), "g")) == "[1]"
 
 

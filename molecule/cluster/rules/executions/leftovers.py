@@ -1,0 +1,85 @@
+"""Release the queue items, `dedup` claims and ordering key of a finished execution.
+
+An execution that is cancelled or times out ends immediately, but its last request may still be in
+flight. Another execution must not receive the same item or claim until that request has ended.
+
+Invariant: an execution has leftovers only while it or one of its children is a straggler.
+"""
+
+from typing import Final
+
+from molecule.cluster.rules.data import item_queues, key_claims
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.concurrency_key import KeyName
+from molecule.cluster.state.entry_changes import Changes
+from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.leftovers import Leftovers
+from molecule.model.naming import part_ids
+from molecule.model.naming.ids import ExecutionId
+from molecule.model.runtime.execution_states import ExecutionState
+
+RULES: Final = 8
+"""First rules version in which a straggler keeps its items and claims."""
+
+
+def has_any(state: ClusterState, execution: Execution) -> bool:
+    """Return whether the execution holds something that it would keep as a straggler."""
+    progress = execution.progress
+    has_taken = progress is not None and bool(progress.items or progress.claims)
+    return state.rules_version >= RULES and (has_taken or execution.item_key is not None)
+
+
+def finish(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    """Commit or release what a finished execution holds, or keep it for its stragglers."""
+    progress, item_key = execution.progress, execution.item_key
+    claims, items = (progress.claims, progress.items) if progress is not None else ({}, {})
+    if not (claims or items or item_key):
+        return
+    item_queues.count_key(state, execution.environment, item_key, execution.process, -1)
+    if execution.state is ExecutionState.COMPLETED:
+        key_claims.commit(state, execution, changes)
+        item_queues.finish(state, execution.environment, items, execution.state, changes)
+        return
+    leftovers = Leftovers(execution.environment, execution.state, items, tuple(claims), item_key)
+    key = KeyName(execution.environment, execution.process, execution.concurrency_key)
+    if state.rules_version >= RULES and has_stragglers(state, execution.id, key):
+        changes.dirty.mark("leftovers", execution.id)
+        put(state, execution.id, leftovers)
+    else:
+        _release(state, execution.id, leftovers, changes)
+
+
+def put(state: ClusterState, execution: ExecutionId, leftovers: Leftovers) -> None:
+    """Insert leftovers into the table, and block their ordering key for every process."""
+    state.leftovers[execution] = leftovers
+    item_queues.count_key(state, leftovers.environment, leftovers.item_key, "", 1)
+
+
+def on_straggler_gone(
+    state: ClusterState, straggler: ExecutionId, key: KeyName, changes: Changes
+) -> None:
+    """Release the leftovers of a former straggler or its parent, unless another one remains."""
+    execution = _whole(straggler)
+    leftovers = state.leftovers.get(execution)
+    if leftovers is None or has_stragglers(state, execution, key):
+        return
+    changes.dirty.mark("leftovers", execution)
+    del state.leftovers[execution]
+    item_queues.count_key(state, leftovers.environment, leftovers.item_key, "", -1)
+    _release(state, execution, leftovers, changes)
+
+
+def has_stragglers(state: ClusterState, execution: ExecutionId, key: KeyName) -> bool:
+    """Return whether the execution or one of its children is a straggler."""
+    return any(_whole(name) == execution for name in state.key_stragglers.get(key, ()))
+
+
+def _whole(execution: ExecutionId) -> ExecutionId:
+    return part_ids.parent_of(execution) or execution
+
+
+def _release(
+    state: ClusterState, execution: ExecutionId, leftovers: Leftovers, changes: Changes
+) -> None:
+    key_claims.release(state, execution, leftovers.claims, changes)
+    item_queues.finish(state, leftovers.environment, leftovers.items, leftovers.state, changes)
