@@ -220,6 +220,11 @@ def _explain_moves(events: Sequence[TimelineEvent], state: ClusterState) -> Iter
         if reason == "worker_died" and died is not None and died["index"] == event["index"]:
             text += f": {_describe_death(died['facts'])}"
             evidence["death"] = dict(died["facts"])
+        elif reason == reason_codes.UNREACHABLE:
+            # The report's evidence changes if the node is declared lost later.
+            if report := _report_of_early_move(state, event):
+                text += f"; failover report {report}"
+                evidence = {"postmortem": report}
         elif reason in reason_codes.OWNER_LOST and loss is not None:
             detail = loss.evidence or (f"{loss.silent_for_ms} ms" if loss.silent_for_ms else "")
             text += f" ({detail})" if detail else ""
@@ -239,6 +244,15 @@ def _explain_moves(events: Sequence[TimelineEvent], state: ClusterState) -> Iter
             reason=reason,
             **evidence,
         )
+
+
+def _report_of_early_move(state: ClusterState, event: TimelineEvent) -> str:
+    """Return the id of the report that lists this move off an unreachable node, if any."""
+    for loss in state.losses.values():
+        indexes = (moved.index for moved in loss.executions.values())
+        if loss.node == event["node"] and event["index"] in indexes:
+            return loss.id
+    return ""
 
 
 def _explain_repeats(events: Sequence[TimelineEvent]) -> Iterator[Answer]:

@@ -7,8 +7,12 @@ Invariant: an execution with a concurrency key or a `once` effect never moves he
 version declares.
 """
 
+from typing import Final
+
 from molecule.cluster.lifecycle import failover
 from molecule.cluster.rules.executions import child_executions
+from molecule.cluster.rules.reporting import failover_tracking
+from molecule.cluster.rules.reporting.failover_tracking import LossEvidence
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Node
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -18,6 +22,9 @@ from molecule.model.effect import Effect
 from molecule.model.naming.ids import NodeId
 from molecule.model.runtime import reason_codes
 from molecule.wire.v1 import commands_pb2 as wire
+
+_REPORT_RULES: Final = 8
+"""First rules version whose failover reports include the executions that move here."""
 
 
 def mark_unreachable(
@@ -31,8 +38,15 @@ def mark_unreachable(
     _set_unreachable(node, changes, is_unreachable=True)
     held = map(state.executions.__getitem__, node.held)
     moving = [execution for execution in held if _may_overlap(state, execution)]
+    report = None
+    if moving and state.rules_version >= _REPORT_RULES:
+        detail = f"links lost from {', '.join(command.reporters)}" if command.reporters else ""
+        evidence = LossEvidence(reason_codes.UNREACHABLE, detail)
+        report = failover_tracking.open_report(state, node, changes, evidence)
     for execution in moving:
         failover.fail_over(state, execution, changes, reason=reason_codes.UNREACHABLE)
+        if report is not None:
+            failover_tracking.record_moved(report, execution, doubts=0, index=state.index)
     return Applied(node.incarnation, {"moved": len(moving)})
 
 

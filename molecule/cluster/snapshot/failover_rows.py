@@ -30,7 +30,11 @@ def encode(state: ClusterState, key: str) -> bytes | None:
         late_words=report.late_words,
         executions=[
             state_pb2.LossRow.Moved(
-                execution=name, token=moved.token, became=moved.became, doubts=moved.doubts
+                execution=name,
+                token=moved.token,
+                became=moved.became,
+                doubts=moved.doubts,
+                index=moved.index,
             )
             for name, moved in report.executions.items()
         ],
@@ -60,7 +64,7 @@ def restore(state: ClusterState, key: str, value: bytes) -> None:
         late_words=row.late_words,
         executions={
             ExecutionId(moved.execution): MovedExecution(
-                Token(moved.token), moved.became, moved.doubts
+                Token(moved.token), moved.became, moved.doubts, moved.index
             )
             for moved in row.executions
         },

@@ -15,11 +15,13 @@ class MovedExecution(NamedTuple):
     token: Token
     became: str
     doubts: int
+    index: int = 0
+    """Log index at which it left the unreachable node; 0 if it moved when the node was lost."""
 
 
 @dataclass(slots=True)
 class FailoverReport:
-    """The report on one lost incarnation of a node. Only the state machine changes it."""
+    """The report on one lost or unreachable node incarnation."""
 
     id: str
     node: NodeId

@@ -98,8 +98,12 @@ class ExplanationQueries:
                 f"there is no post-mortem {name}; ids have the form NODE.INCARNATION, and "
                 f"only the newest {failover_tracking.REPORTS_MAX} are kept"
             )
+        moved = dict(loss.executions)
         report = await self._visible_part(core_views.failover_report_view(loss))
-        executions = [await self._with_outcome(entry, loss.index) for entry in report["executions"]]
+        executions = [
+            await self._with_outcome(entry, moved[entry["execution"]].index or loss.index)
+            for entry in report["executions"]
+        ]
         return {**report, "executions": executions}
 
     async def _with_outcome(self, entry: View, loss_index: int) -> View:

@@ -1816,10 +1816,13 @@ class LossRow(_message.Message):
         TOKEN_FIELD_NUMBER: _builtins.int
         BECAME_FIELD_NUMBER: _builtins.int
         DOUBTS_FIELD_NUMBER: _builtins.int
+        INDEX_FIELD_NUMBER: _builtins.int
         execution: _builtins.str
         token: _builtins.int
         became: _builtins.str
         doubts: _builtins.int
+        index: _builtins.int
+        """Log index of a move that preceded the loss; 0: it moved with the loss."""
         def __init__(
             self,
             *,
@@ -1827,10 +1830,11 @@ class LossRow(_message.Message):
             token: _builtins.int = ...,
             became: _builtins.str = ...,
             doubts: _builtins.int = ...,
+            index: _builtins.int = ...,
         ) -> None: ...
         _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
         def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-        _ClearFieldArgType: _TypeAlias = _typing.Literal["became", b"became", "doubts", b"doubts", "execution", b"execution", "token", b"token"]  # noqa: Y015
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["became", b"became", "doubts", b"doubts", "execution", b"execution", "index", b"index", "token", b"token"]  # noqa: Y015
         def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
         def WhichOneof(self, oneof_group: _Never) -> None: ...
 

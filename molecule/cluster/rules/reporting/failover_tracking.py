@@ -33,7 +33,10 @@ class LossEvidence:
 def open_report(
     state: ClusterState, node: Node, changes: Changes, evidence: LossEvidence
 ) -> FailoverReport:
-    """Open the failover report for the current incarnation of `node`."""
+    """Open the failover report for the current incarnation of `node`.
+
+    If executions already left the incarnation while it was unreachable, the report includes them.
+    """
     led = _was_leader(state, node.id)
     loss = FailoverReport(
         id=f"{node.id}.{node.incarnation}",
@@ -49,6 +52,9 @@ def open_report(
         led=led,
         without_leader_ms=state.claim_leaderless_ms if led else 0,
     )
+    if (earlier := state.losses.pop(loss.id, None)) is not None:
+        loss.moved, loss.doubts, loss.executions = earlier.moved, earlier.doubts, earlier.executions
+        loss.repeated, loss.late_words = earlier.repeated, earlier.late_words
     changes.dirty.mark("losses", loss.id)
     state.losses[loss.id] = loss
     while len(state.losses) > REPORTS_MAX:
@@ -68,13 +74,18 @@ def _was_leader(state: ClusterState, node: NodeId) -> bool:
     return state.claim_former == node and since_ms <= _RECENT_LEADER_FACTOR * state.lease_hold_ms
 
 
-def record_moved(loss: FailoverReport, execution: Execution, *, doubts: int) -> None:
-    """Record an execution taken from the lost node; call after its state has changed."""
+def record_moved(
+    loss: FailoverReport, execution: Execution, *, doubts: int, index: int = 0
+) -> None:
+    """Record an execution taken from the node; call after its state has changed.
+
+    `index` is the current log index if the node has not been declared lost.
+    """
     loss.moved += 1
     loss.doubts += doubts
     if len(loss.executions) < _MOVED_LISTED_MAX:
         became = execution.state.value
-        loss.executions[execution.id] = MovedExecution(execution.token, became, doubts)
+        loss.executions[execution.id] = MovedExecution(execution.token, became, doubts, index)
     if execution.progress is not None:
         execution.progress.lost_with = loss.id
 

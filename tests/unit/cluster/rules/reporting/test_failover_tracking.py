@@ -4,6 +4,7 @@ from molecule.cluster.rules.reporting import failover_tracking
 from molecule.cluster.views import core_views
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import Replica
+from tests.unit.cluster.node_handlers.test_restore_commands import check
 
 
 def lose(replica: Replica, node: str, *, life: str = "1") -> None:
@@ -60,3 +61,28 @@ def test_the_loss_that_is_forgotten_is_the_same_on_a_replica_that_was_restored()
     for one in (replica, twin):
         lose(one, "n1", life=str(failover_tracking.REPORTS_MAX - 1))
     assert twin.machine.state_hash() == replica.machine.state_hash()
+
+
+def test_a_report_includes_the_executions_that_fast_failover_moved() -> None:
+    replica = Replica()
+    replica.deploy("quick", fast_failover=True)
+    token = replica.start("early", process="quick")
+    replica.start("late")
+    incarnation = replica.state.nodes["n1"].incarnation
+    replica.say(
+        mark_unreachable=wire.MarkUnreachable(
+            epoch=replica.state.epoch, node="n1", incarnation=incarnation, reporters=["n2"]
+        )
+    )
+    moved_at = replica.state.index
+    (report,) = replica.state.losses.values()
+    assert (report.reason, list(report.executions)) == ("unreachable", ["early"])
+    replica.end("early", token)
+    replica.say(report_node_death=wire.ReportNodeDeath(node="n1", life="1"))
+    check(replica)
+    (report,) = replica.state.losses.values()
+    assert (report.reason, report.moved, report.late_words) == ("node_dead", 2, 1)
+    assert {name: moved.index for name, moved in report.executions.items()} == {
+        "early": moved_at,
+        "late": 0,
+    }
