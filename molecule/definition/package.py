@@ -26,7 +26,7 @@ from molecule.definition.process.model import ProcessDefinition, TriggerNode
 from molecule.definition.process.parser import parse_process
 from molecule.definition.process.subprocess_calls import CALLED_TRIGGER, ProcessIndex
 from molecule.definition.resources import environment_codec as settings_of
-from molecule.definition.resources import route_checks
+from molecule.definition.resources import key_tables, route_checks
 from molecule.definition.resources.build_results import (
     BuildResult,
     BuiltOptions,
@@ -297,6 +297,9 @@ class _Builder:
             self.connect(fresh, environment)
             checked.update(fresh)
             route_checks.check_route_references(definition, environment, self.findings)
+            # The steps of a called process also appear in each of its callers.
+            undeclared = key_tables.undeclared(definition, environment)
+            self.findings.extend(finding for finding in undeclared if finding.file == file)
             # A called process is part of its callers and has no version of its own.
             if definition.trigger.type != CALLED_TRIGGER:
                 versions[definition.name] = self._build_version(file, definition, environment)
@@ -523,6 +526,7 @@ def _merge(stored: Environment, added: Environment) -> Environment:
         {**stored.routes, **added.routes},
         {**stored.record_documents, **added.record_documents},
         {**stored.sites, **added.sites},
+        (*stored.key_tables, *added.key_tables),
     )
 
 

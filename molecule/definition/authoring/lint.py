@@ -23,6 +23,7 @@ from molecule.definition.process import fast_failover
 from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.process.subprocess_calls import CALLED_TRIGGER
 from molecule.definition.process.volatile_checks import VOLATILE
+from molecule.definition.resources import key_tables
 from molecule.definition.resources.build_results import ParsedRepository
 from molecule.definition.syntax import ignored_files
 from molecule.definition.syntax.findings import Findings
@@ -88,7 +89,10 @@ def lint_parsed(
         for finding in warnings
         if (finding.file, finding.line, finding.column) not in error_positions
     ]
-    suggestions = _suggest_fast_failover(read.definitions.values(), roots)
+    suggestions = [
+        *_suggest_fast_failover(read.definitions.values(), roots),
+        *_suggest_key_tables(read.definitions.values(), roots),
+    ]
     return LintResult(
         _sorted_unique(errors), _sorted_unique(other_warnings), _sorted_unique(suggestions)
     )
@@ -111,6 +115,18 @@ def _suggest_fast_failover(
             what = "every step is safe to repeat, so failover need not wait for a lost node's lease"
             hint = "set `fast_failover: true`, or `false` to hide this suggestion"
             yield Finding(definition.file, node.line, node.column, "options", what, hint)
+
+
+def _suggest_key_tables(
+    definitions: Iterable[ProcessDefinition], roots: Mapping[str, YamlNode]
+) -> Iterator[Finding]:
+    """Suggest declaring the key tables in each environment that declares none."""
+    names = sorted({name for definition in definitions for name, _ in key_tables.uses(definition)})
+    for path, root in roots.items():
+        if names and path.startswith("environments/") and key_tables.FIELD not in root.items:
+            what = "key tables are not declared, so a misspelled name would create a new table"
+            hint = f"check these names, and add `{key_tables.FIELD}: [{', '.join(names)}]`"
+            yield Finding(path, root.line, root.column, "", what, hint)
 
 
 def _load_root(files: Mapping[str, bytes], path: str, limits: Limits) -> YamlNode | None:

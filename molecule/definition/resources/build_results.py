@@ -161,6 +161,8 @@ class Environment:
     """Whether to record samples of step outputs, by process. The key `*` gives the default."""
     sites: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
     """The `values`, `connections` and `triggers` that differ at a site, by the site's name."""
+    key_tables: tuple[str, ...] = ()
+    """The key tables that processes may use; empty if they may use any."""
 
     def records_documents(self, process: str) -> bool:
         """Return whether executions of the process record samples of their steps' outputs."""

@@ -41,6 +41,7 @@ _ENVIRONMENT_FIELDS = (
     "routes",
     "record_documents",
     "sites",
+    "key_tables",
 )
 _SITE_FIELDS = ("values", "connections", "triggers")
 _SWITCH = {"on": True, "off": False, "true": True, "false": False}
@@ -167,7 +168,12 @@ def read_environment(
         recorded = _switches(root, "record_documents", reader)
     routes = read_routes(_optional_map(root, "routes", reader), reader, environment=stem)
     sites = _read_sites(root, reader, nodes)
-    return Environment(stem, routes=routes, record_documents=recorded, sites=sites, **shared), nodes
+    declared = root.items.get("key_tables")
+    key_tables = (reader.texts(declared, "key_tables") if declared is not None else None) or ()
+    environment = Environment(
+        stem, routes=routes, record_documents=recorded, sites=sites, key_tables=key_tables, **shared
+    )
+    return environment, nodes
 
 
 def _read_sites(

@@ -37,6 +37,8 @@ def encode(environment: Environment, files: Mapping[str, str]) -> bytes:
         stored["record_documents"] = environment.record_documents
     if environment.sites:
         stored["sites"] = environment.sites
+    if environment.key_tables:
+        stored["key_tables"] = sorted(set(environment.key_tables))
     return orjson.dumps(stored, option=orjson.OPT_SORT_KEYS)
 
 
@@ -52,6 +54,7 @@ def decode(settings: bytes) -> Environment:
             stored.get("routes", {}),
             stored.get("record_documents", {}),
             stored.get("sites", {}),
+            tuple(stored.get("key_tables", ())),
         )
     except (orjson.JSONDecodeError, KeyError, TypeError):
         raise DamagedData(

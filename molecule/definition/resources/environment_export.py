@@ -19,8 +19,7 @@ def format_environment(settings: Mapping[str, Any]) -> str:
     parts |= {name: settings[name] for name in ("values", "connections") if settings[name]}
     if settings.get("routes"):
         parts["routes"] = {name: route["written"] for name, route in settings["routes"].items()}
-    if settings.get("sites"):
-        parts["sites"] = settings["sites"]
+    parts |= {name: settings[name] for name in ("sites", "key_tables") if settings.get(name)}
     text: str = yaml.dump(
         parts, Dumper=PortableDumper, sort_keys=False, allow_unicode=True, width=math.inf
     )

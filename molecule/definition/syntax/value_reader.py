@@ -243,7 +243,7 @@ class ValueReader:
             FieldKind.KEYS: lambda _, node, at, name: self._keys(node, at, name),
             FieldKind.RULES: lambda _, node, at, name: self._rules(node, at, name),
             FieldKind.SCHEMA: lambda _, node, at, __: self._schema(node, at),
-            FieldKind.TEXTS: lambda _, node, at, __: self._texts(node, at),
+            FieldKind.TEXTS: lambda _, node, at, __: self.texts(node, at),
             FieldKind.TEXT_MAP: lambda _, node, at, __: self.text_map(node, at),
             FieldKind.TABLE: lambda _, node, at, __: self._table(node, at),
             FieldKind.TABLES: lambda _, node, at, __: self._tables(node, at),
@@ -420,7 +420,8 @@ class ValueReader:
         self.report(node, where, f"must be true or false, got {_describe_node(node)}")
         return None
 
-    def _texts(self, node: YamlNode, where: str) -> tuple[str, ...] | None:
+    def texts(self, node: YamlNode, where: str) -> tuple[str, ...] | None:
+        """Return the strings of a list or a single string, or None after reporting an error."""
         items = node.elements if node.kind == "list" else [node]
         result = [self.text(item, f"{where}[{at}]") for at, item in enumerate(items)]
         valid = tuple(item for item in result if item is not None)

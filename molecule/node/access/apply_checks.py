@@ -60,6 +60,7 @@ class ApplyChanges:
                     "sites",
                 )
             )
+            or self._before.get("key_tables") != self._after.get("key_tables")
             or not self._before
         ):
             policy.require(actor, permission, Resource(self._environment))

@@ -287,7 +287,7 @@ def _build_actions(
             limits=limits,
         ),
         ExecutionActions(forwarder=forwarder, state=state, limits=limits),
-        TableActions(forwarder=forwarder, state=state, limits=limits),
+        TableActions(forwarder=forwarder, state=state, limits=limits, sources=sources),
         _build_credential_actions(deps),
         _build_encryption(deps),
         ProcessDeleter(forwarder=forwarder, sources=sources, state=state, gate=gate, limits=limits),

@@ -23,7 +23,8 @@ from molecule.model.encoding import lossless_json
         summary="Read the value of a row from a replicated key-value table.",
         fields={
             "table": Field.text(
-                "Name of the key-value table in this environment. Tables need no declaration."
+                "Name of the key-value table. If the environment has `key_tables`, it must be "
+                "listed there."
             ),
             "key": Field.expression("Expression for the row key."),
             "by": Field.text(

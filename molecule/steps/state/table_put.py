@@ -27,7 +27,8 @@ from molecule.model.errors import InvalidConfig, StepError
         summary=("Write a row to a replicated key-value table, optionally under a condition."),
         fields={
             "table": Field.text(
-                "Name of the key-value table in this environment. Tables need no declaration."
+                "Name of the key-value table. If the environment has `key_tables`, it must be "
+                "listed there."
             ),
             "key": Field.expression("Expression for the row key."),
             "value": Field.template("Value of the row. Default: the document.", required=False),

@@ -3,6 +3,8 @@
 from collections.abc import Callable
 from typing import Any
 
+import orjson
+
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
@@ -12,6 +14,7 @@ from molecule.model import operations
 from molecule.model.encoding import lossless_json
 from molecule.model.errors import Conflict, LimitExceeded, MoleculeError, NotFound
 from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
+from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.wire.v1 import commands_pb2 as c
@@ -21,8 +24,14 @@ class TableActions:
     """Authorizes and proposes changes to table rows."""
 
     def __init__(
-        self, *, forwarder: Forwarder, state: Callable[[], ClusterState], limits: Limits
+        self,
+        *,
+        forwarder: Forwarder,
+        state: Callable[[], ClusterState],
+        limits: Limits,
+        sources: SourceQueries | None = None,
     ) -> None:
+        self._sources = sources
         self._forwarder = forwarder
         self._state = state
         self._limits = limits
@@ -40,6 +49,7 @@ class TableActions:
         `OutcomeUnknown` is passed to the caller without a retry.
         """
         environment, table, key = name.split("/", 2)
+        await self._require_declared(environment, table)
         condition = str(fields.get("if", "always"))
         change = c.TableChange(
             table=table,
@@ -52,6 +62,18 @@ class TableActions:
         if condition == "equals":
             change.expected = self._expected(environment, change, fields.get("equals"))
         await self._propose(actor, environment, change, within_s=within_s)
+
+    async def _require_declared(self, environment: str, table: str) -> None:
+        """Raise `NotFound` if a write would create a table that the environment does not list."""
+        if self._sources is None or TableName(environment, table) in self._state().key_tables:
+            return
+        settings = await self._sources.settings(environment)
+        declared = orjson.loads(settings).get("key_tables") if settings else None
+        if declared and table not in declared:
+            raise NotFound(
+                f"environment {environment} has no key table {table}: use one of "
+                f"{', '.join(declared)}, or add it to `key_tables` in environments/{environment}.yaml"
+            )
 
     def _expected(self, environment: str, change: c.TableChange, value: Any) -> str:
         """Return the JSON string that a row must hold for a conditional write to succeed.

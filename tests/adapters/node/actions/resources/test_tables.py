@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
+from molecule.access.policy import ADMIN
 from molecule.model.errors import (
     Conflict,
     InvalidInput,
@@ -15,11 +16,13 @@ from molecule.model.errors import (
     OutcomeUnknown,
     Unauthenticated,
 )
+from molecule.node.actions.resources.tables import TableActions
 from molecule.node.replication.proposer import GroupResult
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
+from tests.adapters.node import deployment_site
 from tests.adapters.node.gateway_fixture import GatewayFixture
-from tests.adapters.node.one_node import one_node
+from tests.adapters.node.one_node import OneNode, one_node
 
 
 @pytest_asyncio.fixture
@@ -136,3 +139,15 @@ async def test_rows_are_changed_with_a_token_only(gateway: GatewayFixture) -> No
     request = d.ActRequest(action="table_delete", id="test/orders/1")
     with pytest.raises(Unauthenticated):
         await gateway.service.act(request)
+
+
+async def test_a_write_creates_only_a_declared_table(node: OneNode) -> None:
+    site = deployment_site.Site(node)
+    await site.apply(settings=deployment_site.DEV + "key_tables: [marks]")
+    tables = TableActions(
+        forwarder=node.forwarder, state=lambda: node.state, limits=node.limits, sources=site.sources
+    )
+    await tables.put(ADMIN, "dev/marks/a", {"value": 1}, within_s=5)
+    with pytest.raises(NotFound, match="has no key table makrs: use one of marks"):
+        await tables.put(ADMIN, "dev/makrs/a", {"value": 1}, within_s=5)
+    assert list(node.state.key_tables) == [("dev", "marks")]
