@@ -86,6 +86,15 @@ class Retention(Settings):
     failed_documents_bytes_max: int = _size_limit_field(20 * _GB)
     timelines_bytes_max: int = _size_limit_field(10 * _GB)
     history_bytes_max: int = _size_limit_field(10 * _GB)
+    versions_max: int = Field(
+        0,
+        ge=0,
+        le=1_000_000,
+        description=(
+            "How many of the newest versions of each process are kept; 0 keeps all. Older versions "
+            "stay while they are active, rollback targets, awaiting approval or running."
+        ),
+    )
     early_floor_ms: int = Field(
         _HOUR_MS,
         ge=1_000,

@@ -112,6 +112,17 @@ def outdated_part(state: ClusterState, content: Content) -> str:
     return ""
 
 
+def requested_versions(state: ClusterState) -> set[tuple[str, str]]:
+    """Return the process and version of everything that an open promotion request would deploy."""
+    changes = map(CHANGE_SETS.decode, state.access.kinds.get(CHANGE_SETS.name, {}).values())
+    return {
+        (item.process, item.version)
+        for change in changes
+        if change.status in OPEN
+        for item in change.content.processes
+    }
+
+
 def settings_digest(state: ClusterState, environment: str) -> str:
     """Return the digest of an environment's settings; empty if it does not exist."""
     current = state.environments.get(environment)

@@ -19,7 +19,7 @@ from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.executions import ExecutionQueries
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.source_files import SourceQueries, find_version
 from molecule.storage.state_store import StateStore
 
 _INPUT_BYTES_MAX: Final = 256 * 1024
@@ -48,7 +48,7 @@ class ExecutionCaseQueries:
         files = {
             "input": await self.payloads.read_row(row) or b"[]",
             "package": await self.sources.package(
-                self.state().versions[process, execution["version"]]
+                find_version(self.state(), process, execution["version"])
             ),
         }
         values = orjson.loads(await self.sources.settings(environment))["values"]

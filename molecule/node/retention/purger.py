@@ -16,7 +16,8 @@ from typing import Final, Protocol
 import structlog
 
 from molecule.cluster.handlers.data import retention_commands
-from molecule.cluster.rules.data import retention
+from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules.data import retention, unused_versions
 from molecule.cluster.rules.executions import dead_letter_resolution
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome
@@ -25,6 +26,7 @@ from molecule.model.errors import MoleculeError, OutcomeUnknown, StorageFull
 from molecule.model.runtime.disk_usage import DiskPressure
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.model.settings.storage_settings import Retention
+from molecule.node.access import change_sets
 from molecule.scheduler import retention_cutoffs
 from molecule.storage.retention_sql import Usage
 from molecule.wire.v1 import commands_pb2 as c
@@ -119,8 +121,9 @@ class Purger:
             try:
                 cutoffs = await self.due_cutoffs(level())
                 processes = await self.due_process_cutoffs()
-                if cutoffs or processes or self._has_unfinished_purge():
-                    command = c.PurgeEnded(epoch=epoch, processes=processes)
+                versions = self.due_versions()
+                if cutoffs or processes or versions or self._has_unfinished_purge():
+                    command = c.PurgeEnded(epoch=epoch, processes=processes, versions=versions)
                     await self.purge(command, cutoffs)
             except MoleculeError as error:
                 # Leadership was lost or the disk is full. The next pass tries again.
@@ -178,6 +181,21 @@ class Purger:
                     c.ProcessHorizon(environment=environment, process=process, before_ms=before_ms)
                 )
         return moved
+
+    def due_versions(self) -> list[str]:
+        """Return the versions that exceed `versions_max` and that nothing needs."""
+        state, settings = self._state(), self._settings
+        is_enabled = state.rules_version >= feature_gates.FIELDS["PurgeEnded.versions"]
+        if not (settings.versions_max and is_enabled):
+            return []
+        unused = unused_versions.beyond(
+            state,
+            newest=settings.versions_max,
+            stored_before_ms=self._now_ms() - settings.early_floor_ms,
+        )
+        requested = change_sets.requested_versions(state) if unused else set()
+        due = ["/".join(name) for name in unused if name not in requested]
+        return due[: self._limits.purge_command_executions_max]
 
     async def purge(self, command: c.PurgeEnded, cutoffs: Cutoffs) -> int:
         """Propose size-limited purge commands until no data remains before the cutoffs.

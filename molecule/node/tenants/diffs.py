@@ -18,6 +18,8 @@ async def of_process(state: ClusterState, sources: SourceQueries, change: Proces
     sides = []
     for version in (change.previous_version, change.version):
         name = (ProcessName(change.process), VersionId(version))
+        if version and name not in state.versions:
+            return f"version {version} of {change.process} was purged (retention.versions_max)\n"
         sides.append(await sources.package(state.versions[name]) if version else b"")
     return await of_packages(*sides)
 

@@ -44,7 +44,12 @@ def build_tenants(
             EnvironmentPolicyActions(records, state),
             ChangeSetQueries(store, sources, state),
             PromotionActions(
-                store=store, forwarder=forwarder, payloads=payloads, state=state, limits=limits
+                store=store,
+                forwarder=forwarder,
+                payloads=payloads,
+                sources=sources,
+                state=state,
+                limits=limits,
             ),
         ),
     )

@@ -10,7 +10,7 @@ still running therefore cannot end up with a finish time before a cutoff.
 from dataclasses import replace
 
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
-from molecule.cluster.rules.data import retention
+from molecule.cluster.rules.data import retention, unused_versions
 from molecule.cluster.rules.executions import dead_letter_resolution
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -43,6 +43,8 @@ def purge_ended(state: ClusterState, command: wire.PurgeEnded, changes: Changes)
         state.horizons[name] = max(state.horizons[name], before_ms)
     for process_cutoff in command.processes:
         _advance_process_cutoff(state, process_cutoff, changes)
+    if command.versions:
+        unused_versions.delete(state, command.versions, changes)
     changes.cutoffs_advanced = True
     budget = command.slice_max
     for name in DOCUMENT_CLASSES:

@@ -2,7 +2,7 @@
 
 Process definitions are validated before the command is proposed.
 
-Invariant: a version never changes, and every active version exists.
+Invariant: a version's content never changes, and every active version exists.
 """
 
 from dataclasses import replace

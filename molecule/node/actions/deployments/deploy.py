@@ -36,6 +36,7 @@ from molecule.node.access import apply_checks, attachments
 from molecule.node.access.record_store import RecordStore
 from molecule.node.actions.deployments import (
     deploy_batches,
+    needed_connections,
     required_software,
     site_send_warnings,
     undeploy,
@@ -255,6 +256,10 @@ class Deployer:
             packages = (built.package for built in reply.versions)
             await check_shared_settings(self._sources, packages, reply.environment_settings)
         self._check_rates(reply.versions)
+        current = await self._sources.settings(environment)
+        needed_connections.check_kept(
+            self._state(), environment, current, reply.environment_settings
+        )
         return reply
 
     async def _build_folder(self, build: w.BuildPackage) -> w.WorkerReply:
@@ -281,10 +286,8 @@ class Deployer:
         state = self._state()
         packages = {built.process: built.package for built in reply.versions}
         absent = [item for item in state.deployed_in(environment) if item.process not in packages]
-        connections = orjson.loads(reply.environment_settings)["connections"]
         for deployment in absent:
             upgrade_guard.check_commands(state, [undeploy.delete_command(actor, deployment)])
-            undeploy.check_connections_kept(state, deployment, connections)
         await undeploy.check_no_callers(self._sources, {item.process for item in absent}, packages)
         return absent
 

@@ -13,9 +13,10 @@ from molecule.model.operations import ReasonArguments
 from molecule.node.access import change_sets, promotion_rules
 from molecule.node.access.change_sets import OPEN, ChangeSet, Status
 from molecule.node.actions import change_reason
-from molecule.node.actions.deployments import deploy, deploy_batches
+from molecule.node.actions.deployments import deploy, deploy_batches, needed_connections
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action
+from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication import rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.tenants.change_set_queries import summary
@@ -32,12 +33,14 @@ class PromotionActions:
         store: ChangeSetStore,
         forwarder: Forwarder,
         payloads: PayloadStore,
+        sources: SourceQueries,
         state: Callable[[], ClusterState],
         limits: Limits,
     ) -> None:
         self._store = store
         self._forwarder = forwarder
         self._payloads = payloads
+        self._sources = sources
         self._state = state
         self._limits = limits
 
@@ -127,6 +130,8 @@ class PromotionActions:
         commands = []
         if change.content.changes_settings:
             settings = self._store.settings(change)
+            current = await self._sources.settings(environment)
+            needed_connections.check_kept(self._state(), environment, current, settings)
             commands.append(
                 await deploy.settings_command(author, environment, settings, self._payloads)
             )

@@ -104,23 +104,6 @@ async def check_no_callers(
                 )
 
 
-def check_connections_kept(
-    state: ClusterState, deployment: Deployment, connections: Collection[str]
-) -> None:
-    """Raise `Conflict` if unfinished executions of a deployment would lose a connection."""
-    environment, process = name = deployment.environment, deployment.process
-    if not run_queues.open_executions(state, name):
-        return
-    for gate in state.versions[process, deployment.version].gates:
-        if gate.connection not in connections and not gate.connection.startswith("guard:"):
-            raise Conflict(
-                f"process {process} has unfinished executions that need the connection "
-                f"{gate.connection}: keep it in environments/{environment}.yaml until they "
-                "have finished, or cancel them",
-                process=process,
-            )
-
-
 def deletion_view(state: ClusterState, deployment: Deployment) -> View:
     """Return the consequences of deleting a deployment."""
     name = (deployment.environment, deployment.process)

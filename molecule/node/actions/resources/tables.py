@@ -72,7 +72,8 @@ class TableActions:
         if declared and table not in declared:
             raise NotFound(
                 f"environment {environment} has no key table {table}: use one of "
-                f"{', '.join(declared)}, or add it to `key_tables` in environments/{environment}.yaml"
+                f"{', '.join(declared)}, or add it to `key_tables` in "
+                f"environments/{environment}.yaml"
             )
 
     def _expected(self, environment: str, change: c.TableChange, value: Any) -> str:
