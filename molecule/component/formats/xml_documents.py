@@ -47,11 +47,21 @@ def decode_xml(content: bytes | str, charset: str = "") -> str:
     return _DECLARATION.sub(r"\1", content.removeprefix("\ufeff")).rstrip(_PADDING)
 
 
-def parse_xml(text: str, *, base_url: str | None = None, resolver: Any = None) -> Any:
-    """Return the root element of a string from `decode_xml`. Raises `InvalidXml`."""
+def parse_xml(
+    text: str, *, base_url: str | None = None, resolver: Any = None, is_schema: bool = False
+) -> Any:
+    """Return the root element of a string from `decode_xml`. Raises `InvalidXml`.
+
+    A schema or WSDL may declare entities, as several W3C schemas do. Only entities whose text is in
+    the document itself are expanded, within libxml2's limit on amplification.
+    """
     etree = import_etree()
     parser = etree.XMLParser(
-        encoding="utf-8", resolve_entities=False, no_network=True, load_dtd=False, huge_tree=False
+        encoding="utf-8",
+        resolve_entities="internal" if is_schema else False,
+        no_network=True,
+        load_dtd=False,
+        huge_tree=False,
     )
     if resolver is not None:
         parser.resolvers.add(resolver)
@@ -59,7 +69,7 @@ def parse_xml(text: str, *, base_url: str | None = None, resolver: Any = None) -
         root = etree.fromstring(text.encode(errors="surrogatepass"), parser, base_url=base_url)
     except etree.XMLSyntaxError as error:
         raise InvalidXml(error.lineno or 1, f"invalid XML: {error.msg}") from None
-    subset = root.getroottree().docinfo.internalDTD
+    subset = None if is_schema else root.getroottree().docinfo.internalDTD
     if subset is not None and (any(True for _ in subset.iterentities()) or _has_entity(root)):
         raise InvalidXml(1, "the document uses XML entities, which are not supported")
     return root

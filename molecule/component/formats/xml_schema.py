@@ -46,11 +46,13 @@ class XmlSchema:
         class Resolver(etree.Resolver):  # type: ignore[name-defined,misc]  # imported lazily
             def resolve(self, url: str, _public_id: str, context: Any) -> Any:
                 # Returning None would let libxml2 open the URL itself.
-                text = texts.get(posixpath.normpath(unquote(url.removeprefix(_URL_PREFIX))), "<")
+                path = posixpath.normpath(unquote(url.removeprefix(_URL_PREFIX)))
+                text = _without_doctype(texts[path]) if path in texts else "<"
                 return self.resolve_string(text.encode(), context, base_url=url)
 
         self.files = {path: text for path, text in texts.items() if path != _INLINE}
-        root = parse_xml(texts[main], base_url=_URL_PREFIX + quote(main), resolver=Resolver())
+        base_url = _URL_PREFIX + quote(main)
+        root = parse_xml(texts[main], base_url=base_url, resolver=Resolver(), is_schema=True)
         try:
             self._schema = etree.XMLSchema(root)
         except etree.XMLSchemaParseError as error:
@@ -96,7 +98,7 @@ def load_schema(source: str, files: Mapping[str, bytes] | None) -> XmlSchema:
             raise InvalidConfig(f"{origin}{path} is not a file in the repository's {FOLDER} folder")
         try:
             texts[path] = decode_xml(source if path == _INLINE else files[path])
-            root = parse_xml(texts[path])
+            root = parse_xml(texts[path], is_schema=True)
         except (InvalidXml, StepError) as error:
             raise InvalidConfig(f"{path}: {error}") from None
         for reference in root.iterchildren(*REFERENCE_TAGS):
@@ -116,6 +118,14 @@ def load_schema(source: str, files: Mapping[str, bytes] | None) -> XmlSchema:
 @lru_cache(maxsize=16)
 def _compile(main: str, texts: tuple[tuple[str, str], ...]) -> XmlSchema:
     return XmlSchema(main, dict(texts))
+
+
+def _without_doctype(text: str) -> str:
+    """Expand a schema's entities, so that libxml2 does not read its DOCTYPE with other options."""
+    if "<!DOCTYPE" not in text:
+        return text
+    root = parse_xml(text, is_schema=True)
+    return "\n" * (root.sourceline - 1) + str(import_etree().tostring(root, encoding="unicode"))
 
 
 def _message(error: Any) -> str:

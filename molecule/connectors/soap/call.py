@@ -12,16 +12,20 @@ from molecule.component.imported_api import Api, ApiOperation
 from molecule.connectors.http.content_types import ContentType
 from molecule.connectors.http.error_responses import status_error
 from molecule.connectors.http.messages import sanitize_path
-from molecule.connectors.soap import wsdl_documents
+from molecule.connectors.soap import wsdl
 from molecule.connectors.soap.connector import Soap
+from molecule.connectors.soap.envelope_headers import add_addressing, header_of
 from molecule.connectors.soap.faults import fault_error
-from molecule.connectors.soap.json_values import from_json, to_json
+from molecule.connectors.soap.xsd.decoding import Decoder, as_map, to_xml
+from molecule.connectors.soap.xsd.encoding import Encoder
+from molecule.connectors.soap.xsd.layout import UNKNOWN
+from molecule.connectors.soap.xsd.model import XSI, Particle
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
-from molecule.model.errors import StepError
+from molecule.model.errors import InvalidConfig, StepError
 
-_SOAP_12: Final = "http://www.w3.org/2003/05/soap-envelope"
+_UNDECLARED_SHOWN_MAX: Final = 5
 _ON_LOOP_BYTES_MAX: Final = 64 * 1024
 
 
@@ -32,38 +36,30 @@ class SoapCall:
 
     def __init__(self, api: Api, operation: ApiOperation, config: Config) -> None:
         binding = operation.binding
-        self._wsdl = wsdl_documents.load(api.settings["documents"])
-        self._binding = self._wsdl.services[binding["service"]].ports[binding["port"]].binding
-        self._operation = self._binding.get(binding["operation"])
+        definitions = wsdl.load(api.settings["documents"])
+        ports = {(port.service, port.name): port for port in definitions.ports}
+        port = ports[binding["service"], binding["port"]]
+        self._operation = definitions.operation(port, binding["operation"])
+        self._schemas = definitions.schemas
+        self._encoder = Encoder(self._schemas, omits_nulls=config.text("nulls") == "omit")
+        self._keeps_empty = config.text("empty_elements") == "keep"
         self._path = binding["path"]
         self._body = config.optional_template("body") if "body" in config else None
         self._headers = config.optional_template("soap_headers")
         self._is_full = config.text("response") == "full"
-        self._declared_faults = {
-            part.element.qname.text
-            for message in self._operation.abstract.fault_messages.values()
-            for part in message.parts.values()
-            if part.element is not None
-        }
         self.effect = operation.effect
-        self.default_output = "replace" if has_result(self._operation) else "keep"
+        self.default_output = "replace" if self._operation.response.body else "keep"
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request. Credentials are added later, so that they are never stored."""
-        from zeep.exceptions import Error
-
-        message = self._operation.input
         body = self._body.value(document, context.names) if self._body else {}
         headers = self._headers.value(document, context.names) if self._headers else {}
         try:
-            value = from_json(body, message.body.type, "body") if message.body else {}
-            arguments, fields = ((), value) if isinstance(value, dict) else ((value,), {})
-            envelope = self._operation.create(*arguments, **fields).content
-            self._add_headers(envelope, headers)
-        except (Error, TypeError, ValueError) as error:
+            envelope = self._envelope(body, headers)
+        except (InvalidConfig, RecursionError, ValueError) as error:
             raise data_error(f"the input does not match the WSDL: {error}", field="body") from None
-        action = self._operation.soapaction or ""
-        if self._binding.nsmap["soap-env"] == _SOAP_12:
+        action = self._operation.soap_action
+        if self._operation.envelope_namespace == wsdl.SOAP_12:
             parameter = f'; action="{action}"' if action else ""
             http_headers = {"Content-Type": f"application/soap+xml; charset=utf-8{parameter}"}
         else:
@@ -79,17 +75,26 @@ class SoapCall:
             },
         )
 
-    def _add_headers(self, envelope: Any, headers: Any) -> None:
-        from zeep.wsdl.utils import get_or_create_header
+    def _envelope(self, value: Any, headers: Any) -> Any:
+        etree, namespace = import_etree(), self._operation.envelope_namespace
+        prefixes = {"soap-env": namespace, "xsi": XSI[1:-1]}
+        envelope = etree.Element(f"{{{namespace}}}Envelope", nsmap=prefixes)
+        body, message = etree.SubElement(envelope, f"{{{namespace}}}Body"), self._operation.request
+        if message.body and message.has_several_parts:
+            self._encoder.content(body, message.body, value, "body")
+        elif message.body:
+            self._encoder.element(body, message.body, value, "body")
+        self._add_headers(envelope, headers)
+        return envelope
 
+    def _add_headers(self, envelope: Any, headers: Any) -> None:
         if not isinstance(headers, dict):
             raise data_error("soap_headers: must be a map", field="soap_headers")
-        declared = dict(self._operation.input.header.type.elements)
+        declared = self._operation.request.headers
         for name, value in headers.items():
-            parent = get_or_create_header(envelope)  # type: ignore[no-untyped-call,unused-ignore]
+            parent = header_of(envelope)
             if name in declared:
-                element = declared[name]
-                element.render(parent, from_json(value, element.type, f"soap_headers.{name}"))
+                self._encoder.element(parent, declared[name], value, f"soap_headers.{name}")
             elif name.startswith("{"):
                 _add_element(parent, name, value)
             else:
@@ -118,14 +123,10 @@ class SoapCall:
         return self._reply(client, request, response)
 
     def _finish_envelope(self, client: Soap, request: Request) -> bytes:
-        from zeep.wsa import WsAddressingPlugin
-
         envelope = parse_xml(decode_xml(request.body["content"]))
-        if self._operation.abstract.wsa_action:
-            addressing: Any = WsAddressingPlugin
-            options = {"address": client.base_url + request.body["path"]}
-            addressing().egress(envelope, {}, self._operation, options)
-        client.add_token(envelope)
+        if action := self._operation.addressing_action:
+            add_addressing(envelope, action, client.base_url + request.body["path"])
+        client.add_security(envelope)
         return _serialize(envelope)
 
     def _reply(
@@ -133,12 +134,14 @@ class SoapCall:
     ) -> Reply:
         status, headers, content = response
         is_success, detail = status in range(200, 300), f"{request.target} -> {status}"
-        if is_success and not content.strip() and not has_result(self._operation):
+        if is_success and not content.strip() and not self._operation.response.body:
             return Reply((self._result({}, None),), detail)
         body, problem = None, "it has no SOAP body"
         try:
             charset = ContentType.parse(headers.get("content-type", "")).charset or ""
-            body = parse_xml(decode_xml(content, charset)).find("{*}Body")
+            envelope = parse_xml(decode_xml(content, charset))
+            import_etree().strip_tags(envelope, import_etree().Comment, import_etree().PI)
+            body = envelope.find("{*}Body")
         except InvalidXml as error:
             problem = str(error)
         fault = None if body is None else body.find(f"{body.tag.removesuffix('Body')}Fault")
@@ -153,7 +156,9 @@ class SoapCall:
             )
             if fault is None:
                 raise http
-            raise fault_error(request.target, fault, self._declared_faults, http)
+            raise fault_error(
+                request.target, fault, self._operation.faults, Decoder(self._schemas), http
+            )
         if body is None:
             raise StepError(
                 f"{detail}, but the response is not a SOAP message ({problem}); check base_url",
@@ -163,34 +168,45 @@ class SoapCall:
         return self._parse_result(body, detail)
 
     def _parse_result(self, body: Any, detail: str) -> Reply:
-        output, headers, value = self._operation.output, {}, None
-        import_etree().strip_tags(body.getparent(), import_etree().Comment)
+        decoder, headers = Decoder(self._schemas, self._keeps_empty), {}
         try:
-            # Services add elements without updating their WSDL. zeep's public `deserialize`
-            # unwraps results by their content, which would not match the output schema.
-            with self._wsdl.settings(strict=False):
-                if has_result(self._operation) and len(body):
-                    value = to_json(output._deserialize_body(body)["body"])  # noqa: SLF001
-                if self._is_full and output is not None:
-                    parsed = output._deserialize_headers(body.getparent().find("{*}Header"))  # noqa: SLF001
-                    headers = to_json(parsed.get("header", {}))
-        except Exception as error:  # noqa: BLE001  # zeep raises many built-in types
+            value = self._decode_body(body, decoder)
+            header = body.getparent().find("{*}Header")
+            if self._is_full and header is not None:
+                declared = self._operation.response.headers.items()
+                parts = (Particle(element, 0, field_name=name) for name, element in declared)
+                headers = decoder.root(header, wsdl.wrapper("Header", parts)) or {}
+        except (InvalidConfig, RecursionError) as error:
             detail = f"{detail}, but the response does not match the WSDL: {error}"
             if self.effect is Effect.PURE:
                 raise StepError(
                     detail, error_class=ErrorClass.DATA, error_code="unreadable_response"
                 ) from None
             # The write has taken effect, so the step must not fail.
-            value = to_json(body)
+            value = to_xml(body)
+        if decoder.undeclared:
+            names = ", ".join(list(decoder.undeclared)[:_UNDECLARED_SHOWN_MAX])
+            detail += f"; the response has content that the WSDL does not declare: {names}"
         return Reply((self._result(headers, value),), detail)
+
+    def _decode_body(self, body: Any, decoder: Decoder) -> Any:
+        message, children = self._operation.response, list(body)
+        if not children:
+            return None
+        if message.body is None:
+            return {UNKNOWN: decoder.unknown(children)}
+        if message.has_several_parts:
+            return decoder.root(body, message.body)
+        # The name of an RPC response's wrapper is not significant.
+        main = next((one for one in children if one.tag == message.body.name), children[0])
+        value = decoder.root(main, message.body)
+        if others := decoder.unknown([one for one in children if one is not main]):
+            value = as_map(value)
+            value[UNKNOWN] = [*value.get(UNKNOWN, ()), *others]
+        return value
 
     def _result(self, headers: Any, body: Any) -> Any:
         return {"headers": headers, "body": body} if self._is_full else body
-
-
-def has_result(operation: Any) -> bool:
-    """Return whether a zeep operation has a response with a body."""
-    return operation.output is not None and operation.output.body is not None
 
 
 def _serialize(envelope: Any) -> bytes:

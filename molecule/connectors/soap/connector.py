@@ -1,13 +1,15 @@
-"""The `soap` connector: an `http` connection that can also send a WS-Security username token."""
+"""The `soap` connector: an `http` connection that can also send a WS-Security header."""
 
 from collections.abc import Callable
 from dataclasses import replace
+from datetime import UTC, datetime, timedelta
 from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.registry import connector
 from molecule.component.spec import Example, Field
 from molecule.connectors.http.connector import SPEC, Http
+from molecule.connectors.soap.envelope_headers import add_timestamp, add_username_token
 from molecule.model.errors import InvalidConfig
 
 _FIELDS: Final = {
@@ -17,6 +19,10 @@ _FIELDS: Final = {
         "How the token carries the password: as `text`, or as a `digest` with a nonce and a time.",
         ("text", "digest"),
         default="text",
+    ),
+    "wss_timestamp": Field.duration(
+        "Add a WS-Security timestamp that expires after this time, such as `5m`. WCF and Oracle "
+        "Cloud services usually require one."
     ),
 }
 
@@ -38,7 +44,7 @@ def _cautions(settings: Config) -> list[str]:
         summary="A SOAP service whose WSDL was imported with `molecule connector import`.",
         fields={**SPEC.fields, **_FIELDS},
         addresses=(*SPEC.addresses, "wss_password"),
-        libraries=(*SPEC.libraries, "zeep"),
+        libraries=(*SPEC.libraries, "lxml"),
         cautions=_cautions,
         example=Example(
             config=(
@@ -62,13 +68,12 @@ class Soap(Http):
         if reference := self._settings.optional_text("wss_password"):
             self._wss_password = self._credential(reference)
 
-    def add_token(self, envelope: Any) -> None:
-        """Add the username token, if any. Each attempt needs its own, because nonces expire."""
-        from zeep.wsse.username import UsernameToken
-
+    def add_security(self, envelope: Any) -> None:
+        """Add the WS-Security header, if any. Each attempt needs its own, because it expires."""
+        now = datetime.now(UTC)
+        if self._settings.has("wss_timestamp"):
+            lifetime = timedelta(milliseconds=self._settings.duration_ms("wss_timestamp"))
+            add_timestamp(envelope, now, lifetime)
         if user := self._settings.optional_text("wss_user"):
             is_digest = self._settings.text("wss_password_type") == "digest"
-            token: Any = UsernameToken
-            token(user, self._wss_password, use_digest=is_digest, zulu_timestamp=True).apply(
-                envelope, {}
-            )
+            add_username_token(envelope, now, user, self._wss_password, is_digest=is_digest)

@@ -1,11 +1,14 @@
 """Turn a SOAP 1.1 or 1.2 fault into a `StepError` with a class and structured `$error.fault`."""
 
-from collections.abc import Collection
+from collections.abc import Mapping
+from contextlib import suppress
 from http import HTTPStatus
 from typing import Any, Final
 
+from molecule.connectors.soap.xsd.decoding import Decoder, to_xml
+from molecule.connectors.soap.xsd.model import Element
 from molecule.model.effect import ErrorClass
-from molecule.model.errors import StepError
+from molecule.model.errors import InvalidConfig, StepError
 
 _SERVER_CODES: Final = ("Server", "Receiver")
 _CREDENTIAL_CODES: Final = frozenset(
@@ -16,7 +19,9 @@ _REASON_LENGTH_MAX: Final = 400
 _DETAIL_DEPTH_MAX: Final = 20
 
 
-def fault_error(target: str, fault: Any, declared: Collection[str], http: StepError) -> StepError:
+def fault_error(
+    target: str, fault: Any, declared: Mapping[str, Element], decoder: Decoder, http: StepError
+) -> StepError:
     """Return the error for a `Fault` element. `http` is the error for the response's status.
 
     A server fault may have happened after the operation took effect, so its outcome is unknown. If
@@ -29,7 +34,7 @@ def fault_error(target: str, fault: Any, declared: Collection[str], http: StepEr
     reason = fault.findtext("{*}faultstring") or fault.findtext("{*}Reason/{*}Text") or ""
     reason = " ".join(reason.split())[:_REASON_LENGTH_MAX]
     details = [*fault.iterfind("{*}detail"), *fault.iterfind("{*}Detail")]
-    is_declared = any(child.tag in declared for detail in details for child in detail)
+    declared_details = [child for detail in details for child in detail if child.tag in declared]
     error_class, error_code, advice = ErrorClass.PERMANENT, "soap_fault", ""
     is_unauthorized = response["status"] == HTTPStatus.UNAUTHORIZED
     if is_unauthorized or _CREDENTIAL_CODES.intersection((code, *subcodes)):
@@ -39,14 +44,15 @@ def fault_error(target: str, fault: Any, declared: Collection[str], http: StepEr
         )
     elif response["status"] in _OVERLOADED:
         error_class = http.error_class
-    elif code in _SERVER_CODES and not is_declared:
+    elif code in _SERVER_CODES and not declared_details:
         error_class = ErrorClass.TRANSIENT_UNKNOWN
-    fields = {
-        "code": code,
-        "subcodes": subcodes,
-        "reason": reason,
-        "detail": _plain(details[0], 0) if details and not response["truncated"] else None,
-    }
+    fields: dict[str, Any] = {"code": code, "subcodes": subcodes, "reason": reason}
+    fields |= {"detail": None, "value": None, "xml": None}
+    if not response["truncated"]:
+        fields |= {"detail": _plain(details[0], 0) if details else None, "xml": to_xml(fault)}
+        for child in declared_details[:1]:
+            with suppress(InvalidConfig, RecursionError):  # `xml` has the same content.
+                fields["value"] = decoder.root(child, declared[child.tag])
     return StepError(
         f"{target} -> SOAP fault {'.'.join(codes)[:_REASON_LENGTH_MAX]}: {reason}{advice}",
         error_class=error_class,

@@ -1,12 +1,10 @@
 """The `soap` protocol of connector files: translates a WSDL 1.1 document into operations."""
 
 import re
-from collections.abc import Iterator, Mapping
-from typing import Any, Final
+from typing import Final
 from urllib.parse import urlsplit
 
 from molecule.component.config import Config
-from molecule.component.formats.xml_documents import parse_xml
 from molecule.component.imported_api import (
     Api,
     ApiOperation,
@@ -17,10 +15,9 @@ from molecule.component.imported_api import (
 )
 from molecule.component.registry import api_protocol
 from molecule.component.spec import Field, Spec
-from molecule.connectors.soap import wsdl_documents
-from molecule.connectors.soap.call import SoapCall, has_result
-from molecule.connectors.soap.json_values import SchemaBuilder
-from molecule.connectors.soap.wsdl_documents import WSDL
+from molecule.connectors.soap import wsdl, wsdl_documents
+from molecule.connectors.soap.call import SoapCall
+from molecule.connectors.soap.xsd.json_schemas import JsonSchemas
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
 
@@ -49,55 +46,57 @@ class SoapProtocol:
     def read(self, description: Description) -> ImportResult:
         """Translate a WSDL. An operation of a later port is named `PORT.OPERATION` if needed."""
         documents = wsdl_documents.collect(description)
-        wsdl = wsdl_documents.load(documents)
-        summaries, unsupported_by_operation = _inspect(documents)
-        schemas, origin = SchemaBuilder(), ""
+        definitions = wsdl.load(documents)
+        schemas, origin = JsonSchemas(definitions.schemas), ""
         operations: dict[str, ApiOperation] = {}
         unsupported: list[Unsupported] = []
-        for service, port in _ports(wsdl):
-            where = f"service {service.name}, port {port.name}"
-            if not type(port.binding).__name__.startswith("Soap"):
-                unsupported.append(Unsupported(where, "the port does not use SOAP over HTTP"))
+        for port in definitions.ports:
+            where = f"service {port.service}, port {port.name}"
+            try:
+                names = definitions.operation_names(port)
+            except InvalidConfig as error:
+                unsupported.append(Unsupported(where, error.message))
                 continue
-            address = urlsplit((port.binding_options or {}).get("address") or "")
+            address = urlsplit(port.address)
             if address.scheme in ("http", "https") and not origin:
                 origin = f"{address.scheme}://{address.netloc.rpartition('@')[2]}"
-            path = address.path if address.path.startswith("/") else "/"
-            path += f"?{address.query}" if address.query else ""
-            for name, operation in port.binding.all().items():
-                problem = unsupported_by_operation.get((port.binding.name.localname, name))
-                if problem or operation.input is None:
-                    problem = problem or "the operation has no input message"
-                    unsupported.append(Unsupported(f"{where}, operation {name}", problem))
-                    continue
+            for name in names:
                 key = _NOT_IN_NAME.sub("_", name)
                 key = _NOT_IN_NAME.sub("_", f"{port.name}.{name}") if key in operations else key
-                operations[key] = ApiOperation(
-                    summaries.get(name) or f"Call {name}.",
-                    Effect.ONCE,
-                    {"service": service.name, "port": port.name, "operation": name, "path": path},
-                    _inputs(operation.input, schemas),
-                    schemas.schema(operation.output.body.type) if has_result(operation) else {},
-                    (port.name,),
-                )
+                try:
+                    operations[key] = _translate(port, definitions.operation(port, name), schemas)
+                except InvalidConfig as error:
+                    unsupported.append(Unsupported(f"{where}, operation {name}", error.message))
         if not operations:
             reasons = "".join(f"; {one.location}: {one.what}" for one in unsupported[:3])
             raise InvalidConfig(f"the WSDL has no service with a usable SOAP operation{reasons}")
-        api = Api(operations, schemas.schemas, {"documents": documents}, next(iter(wsdl.services)))
+        api = Api(
+            operations, schemas.shared, {"documents": documents}, definitions.ports[0].service
+        )
         return ImportResult(api, tuple(unsupported), {"base_url": origin} if origin else {})
 
     def spec(self, api: Api, operation: ApiOperation) -> Spec:
         """Return the options and documentation that all SOAP steps share."""
         del api
         response = Field.choice(
-            "Result of the step: the content of the SOAP `body`, or `full` for `{headers, body}` "
-            "with the SOAP headers that the WSDL declares.",
+            "Result of the step: the content of the SOAP `body`, or `full` for `{headers, body}`.",
             ("body", "full"),
             default="body",
         )
+        nulls = Field.choice(
+            "What null sends for an optional element that is nillable: `nil`, which usually "
+            "clears the value, or `omit` to leave the element out.",
+            ("nil", "omit"),
+            default="nil",
+        )
+        empty_elements = Field.choice(
+            "Result for an empty element: `as_null`, or `keep` for an empty string or a map.",
+            ("as_null", "keep"),
+            default="as_null",
+        )
         return Spec(
             summary=operation.summary,
-            fields={"response": response},
+            fields={"response": response, "nulls": nulls, "empty_elements": empty_elements},
             reads_outside=operation.effect is Effect.PURE,
             errors=(
                 "`data`: the input does not match the WSDL. `permanent` (`soap_fault`, "
@@ -116,36 +115,31 @@ class SoapProtocol:
         return SoapCall(api, operation, config)
 
 
-def _ports(wsdl: Any) -> Iterator[tuple[Any, Any]]:
-    return ((one, port) for one in wsdl.services.values() for port in one.ports.values())
+def _translate(port: wsdl.Port, operation: wsdl.Operation, schemas: JsonSchemas) -> ApiOperation:
+    address = urlsplit(port.address)
+    path = address.path if address.path.startswith("/") else "/"
+    path += f"?{address.query}" if address.query else ""
+    return ApiOperation(
+        operation.documentation[:_SUMMARY_LENGTH_MAX] or f"Call {operation.name}.",
+        Effect.ONCE,
+        {"service": port.service, "port": port.name, "operation": operation.name, "path": path},
+        _inputs(operation.request, schemas),
+        schemas.of(operation.response.body) if operation.response.body else {},
+        (port.name,),
+    )
 
 
-def _inputs(message: Any, schemas: SchemaBuilder) -> dict[str, Input]:
+def _inputs(message: wsdl.Message, schemas: JsonSchemas) -> dict[str, Input]:
     inputs = {}
     if message.body is not None:
-        schema = schemas.schema(message.body.type)
-        shared = schemas.schemas.get(schema.get("$ref", "").rpartition("/")[2])
+        schema = schemas.of(message.body)
+        reference = schema.get("anyOf", [schema])[0].get("$ref", "")
+        shared = schemas.shared.get(reference.rpartition("/")[2])
         is_required = shared is None or "required" in shared
         inputs["body"] = Input(schema, is_required, "Content of the SOAP body.")
-    headers = {name: schemas.schema(element.type) for name, element in message.header.type.elements}
+    headers = {name: schemas.of(element) for name, element in message.headers.items()}
     inputs["soap_headers"] = Input(
         {"type": "object", "properties": headers},
         description="SOAP headers by part name, or by `{NAMESPACE}NAME` if they are undeclared.",
     )
     return inputs
-
-
-def _inspect(documents: Mapping[str, str]) -> tuple[dict[str, str], dict[tuple[str, str], str]]:
-    """Return what zeep discards: summaries by operation, and problems by binding and operation."""
-    summaries, problems = {}, {}
-    for root in map(parse_xml, documents.values()):
-        for operation in root.iterfind(f"{WSDL}portType/{WSDL}operation"):
-            text = " ".join(operation.findtext(f"{WSDL}documentation", "").split())
-            summaries[operation.get("name")] = text[:_SUMMARY_LENGTH_MAX]
-        for operation in root.iterfind(f"{WSDL}binding/{WSDL}operation"):
-            key = operation.getparent().get("name"), operation.get("name")
-            if operation.find(".//{*}body[@use='encoded']") is not None:
-                problems[key] = 'SOAP encoding (use="encoded") is not supported'
-            elif operation.find(".//{*}multipartRelated") is not None:
-                problems[key] = "MIME attachments are not supported"
-    return summaries, problems

@@ -37,7 +37,7 @@ EXTRAS: Final[Mapping[str, Extra]] = {
     "nats": Extra(("nats",), ("nats",)),
     "redis": Extra(("redis",), ("redis",)),
     "mail": Extra(("aiosmtplib", "imapclient"), ("mail",)),
-    "soap": Extra(("zeep",), ("soap",)),
+    "soap": Extra(("lxml",), ("soap",)),
     "pgp": Extra(("pysequoia", "openpgp"), ("pgp",)),
     "telemetry": Extra(("opentelemetry",)),
 }

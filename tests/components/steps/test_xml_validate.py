@@ -7,6 +7,7 @@ import pytest
 import yaml
 
 from molecule.cli.client import repository_files
+from molecule.component.formats.xml_schema import load_schema
 from molecule.definition import package
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
@@ -79,3 +80,16 @@ def test_schema_errors_are_found_when_building(old, new, reason):
         FILES | {MAIN: FILES[MAIN].replace(old, new)}, "dev", REGISTRY
     ).findings
     assert reason in str(finding)
+
+
+@pytest.mark.parametrize("main", ["schemas/main.xsd", "schemas/part.xsd"])
+def test_a_schema_may_declare_entities(main):
+    start = '<schema xmlns="http://www.w3.org/2001/XMLSchema">'
+    doctype = '<!DOCTYPE schema SYSTEM "XMLSchema.dtd" [<!ENTITY kind "int"><!ENTITY % p "">]>'
+    files = {
+        "schemas/main.xsd": f'{start}<include schemaLocation="part.xsd"/></schema>'.encode(),
+        "schemas/part.xsd": f'{doctype}{start}<element name="n" type="&kind;"/></schema>'.encode(),
+    }
+    schema = load_schema(main, files)
+    assert schema.violations("<n>1</n>") == []
+    assert "xs:int" in schema.violations("<n>one</n>")[0].message

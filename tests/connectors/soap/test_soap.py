@@ -3,9 +3,11 @@
 import json
 import subprocess
 from dataclasses import replace
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
+from lxml import etree
 
 from molecule.component.imported_api import Description
 from molecule.definition.imported.components import components_of
@@ -46,6 +48,7 @@ def url():
 
 async def call(url, operation, value, password=PASSWORD, password_type="text"):
     token = f'wss_user: shop, wss_password: "env:KEY", wss_password_type: {password_type}'
+    token += ", wss_timestamp: 5m" if password_type == "digest" else ""
     client = a_client("soap", f'{{base_url: "{url}", {token}}}', {"env:KEY": password})
     await client.open()
     try:
@@ -82,14 +85,39 @@ def test_effects_default_to_once_and_can_be_overridden():
     ("content", "reason"),
     [
         (WSDL[:-20], "invalid XML"),
-        (WSDL.replace(b"?>", b'?><!DOCTYPE d [<!ENTITY a "b">]>'), "entities"),
-        (WSDL.replace(b'"o:Place"', b'"o:Missing"'), "invalid part"),
+        (
+            WSDL.replace(b"?>", b'?><!DOCTYPE d [<!ENTITY a SYSTEM "orders.xsd">]>').replace(
+                b"Place an order.", b"&a;"
+            ),
+            "Entity 'a' not defined",
+        ),
     ],
-    ids=["truncated", "entity", "unknown element"],
+    ids=["truncated", "external entity"],
 )
 def test_malformed_wsdl_is_refused(content, reason):
     with pytest.raises(InvalidConfig, match=reason):
         imported(content)
+
+
+def test_an_operation_with_an_unknown_element_is_listed_as_unsupported():
+    result = imported(WSDL.replace(b'"o:Place"', b'"o:Missing"'))
+    assert list(result.api.operations) == ["Double"]
+    assert "the element {urn:orders}Missing is not defined" in result.unsupported[0].what
+
+
+def test_a_timestamp_precedes_the_username_token():
+    settings = (
+        'base_url: "https://a.example", wss_user: a, wss_password: "env:K", wss_timestamp: 5m'
+    )
+    envelope = etree.fromstring('<Envelope xmlns="urn:e"><Body/></Envelope>')
+    a_client("soap", f"{{{settings}}}", {"env:K": "b"}).add_security(envelope)
+    timestamp, token = envelope.find("{urn:e}Header/{*}Security")
+    assert timestamp.tag.endswith("wssecurity-utility-1.0.xsd}Timestamp")
+    assert token.findtext("{*}Username") == "a"
+    created, expires = (
+        datetime.fromisoformat(timestamp.findtext(name)) for name in ("{*}Created", "{*}Expires")
+    )
+    assert (expires - created, created.tzinfo) == (timedelta(minutes=5), UTC)
 
 
 def test_an_import_that_may_not_be_fetched_is_reported_with_its_line():
