@@ -1,7 +1,7 @@
 """Convert between document numbers and exact decimals.
 
 A document holds a number either as a JSON number or, if its exact digits matter, as a decimal
-string (such as "12.30" from SQL, or an integer above 2^53).
+string (such as "12.30" from SQL).
 
 Invariant: only `quotient` rounds.
 """
@@ -11,8 +11,9 @@ from collections.abc import Iterable
 from decimal import Context, Decimal, DecimalException, Inexact, InvalidOperation, Overflow
 from typing import Any, Final
 
+from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX, ExactNumber, exact_integer
+
 _DECIMAL_STRING: Final = re.compile(r"-?[0-9]{1,400}(?:\.[0-9]{1,400})?")
-_SAFE_INTEGER_MAX: Final = 2**53 - 1
 _EXACT: Final = Context(prec=2_000, traps=[Inexact, InvalidOperation, Overflow])
 """Precise enough to add the largest and the smallest double-precision number exactly."""
 _ROUNDED: Final = Context(prec=28)
@@ -47,22 +48,25 @@ def exact_sum(numbers: Iterable[Decimal]) -> Decimal:
 
 
 def quotient(number: Decimal, count: int, *, as_text: bool) -> int | float | str:
-    """Return `number / count` as a string of up to 28 digits, or as the nearest JSON number."""
+    """Return `number / count` as a string of up to 28 digits, or as a JSON number.
+
+    The number is the nearest float, unless that would change the digits before the point.
+    """
     result = _ROUNDED.divide(number, Decimal(count))
     if as_text:
         return format(result, "f")
-    return (
-        int(result) if result == int(result) and abs(result) <= _SAFE_INTEGER_MAX else float(result)
-    )
+    if number == int(number) and int(number) % count == 0:
+        return exact_integer(int(number) // count)
+    if abs(result) > SAFE_INTEGER_MAX:
+        return document_value(result, as_text=False)
+    return int(result) if result == int(result) else float(result)
 
 
 def document_value(number: Decimal, *, as_text: bool) -> int | float | str:
-    """Return a JSON number if that is lossless and `as_text` is false; otherwise a string."""
-    if not as_text:
-        if number == number.to_integral_value(context=_EXACT):
-            integer = int(number)
-            return integer if abs(integer) <= _SAFE_INTEGER_MAX else str(integer)
-        nearest_float = float(number)
-        if Decimal(repr(nearest_float)) == number:
-            return nearest_float
-    return format(number, "f")
+    """Return a JSON number with all digits, or a decimal string if `as_text` is true."""
+    if as_text:
+        return format(number, "f")
+    if number == number.to_integral_value(context=_EXACT):
+        return exact_integer(int(number))
+    nearest = float(number)
+    return nearest if Decimal(repr(nearest)) == number else ExactNumber(format(number, "f"))

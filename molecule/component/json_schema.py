@@ -54,7 +54,9 @@ class Schema:
         from jsonschema_rs import RegexOptions, ValidationError, validator_for
 
         try:
-            return validator_for(self._schema, offline=True, pattern_options=RegexOptions())
+            return validator_for(
+                _with_decimals(self._schema), offline=True, pattern_options=RegexOptions()
+            )
         except ValidationError as error:
             reason = " ".join(error.message.split())
             raise InvalidConfig(_truncate(f"is not a valid JSON Schema: {reason}")) from None

@@ -12,6 +12,8 @@ from typing import Any, Final
 import orjson
 import yaml
 
+from molecule.model.encoding import lossless_json
+from molecule.model.encoding.exact_number import exact_integer
 from molecule.model.errors import InvalidConfig
 
 DEPTH_MAX: Final = 128
@@ -22,7 +24,7 @@ _CONSTANTS: Final = {
     **dict.fromkeys(("true", "True", "TRUE"), True),
     **dict.fromkeys(("false", "False", "FALSE"), False),
 }
-_INTEGER: Final = re.compile(r"[-+]?[0-9]{1,18}")
+_INTEGER: Final = re.compile(r"[-+]?[0-9]{1,400}")
 _FLOAT: Final = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]{1,3})?")
 _NUMBER_STARTS: Final = frozenset("0123456789+-.")
 _TOO_DEEP: Final = f"the data is nested deeper than {DEPTH_MAX} levels"
@@ -33,7 +35,7 @@ def load(text: str) -> Any:
     json_error = None
     if text.lstrip()[:1] == "{":
         try:
-            data = orjson.loads(text)
+            data = lossless_json.loads_stored(text)
         except orjson.JSONDecodeError as error:
             # YAML in flow style also starts with a brace.
             json_error = _error(f"invalid JSON: {error.msg}", error.lineno)
@@ -56,7 +58,7 @@ def resolve_scalar(text: str) -> Any:
     if text[0] not in _NUMBER_STARTS:
         return text
     if _INTEGER.fullmatch(text):
-        return int(text)
+        return exact_integer(int(text))
     return float(text) if _FLOAT.fullmatch(text) and math.isfinite(float(text)) else text
 
 

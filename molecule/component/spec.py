@@ -88,6 +88,8 @@ class Field:
     """For a template field: the schema that its literal parts must match."""
     is_xsd: bool = False
     """For a code field: True if it names an XSD, which the component receives as an `XmlSchema`."""
+    is_document: bool = False
+    """For a field of any value: True if it is a document, whose large integers are numbers."""
 
     def formerly(self, name: str = "", *, choices: Mapping[str, str] | None = None) -> "Field":
         """Return a copy that also accepts an earlier field name, or earlier `{old: new}` choices.
@@ -223,9 +225,11 @@ class Field:
         return cls(FieldKind.LAYOUT, doc, required=False)
 
     @classmethod
-    def any(cls, doc: str, *, required: bool = False, default: Any = None) -> "Field":
+    def any(
+        cls, doc: str, *, required: bool = False, default: Any = None, is_document: bool = False
+    ) -> "Field":
         """Declare a field that accepts any JSON value. The component's constructor validates it."""
-        return cls(FieldKind.ANY, doc, required, default)
+        return cls(FieldKind.ANY, doc, required, default, is_document=is_document)
 
 
 def former_names(fields: Mapping[str, Field]) -> dict[str, str]:

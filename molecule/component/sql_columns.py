@@ -13,6 +13,7 @@ from typing import Any, Final
 from molecule.component.exact_numbers import decimal_of
 from molecule.expression.expression import data_error, format_value
 from molecule.model.encoding import lossless_json
+from molecule.model.encoding.exact_number import ExactNumber
 
 TYPES: Final = re.compile(
     r"BOOLEAN|INTEGER|BIGINT|HUGEINT|DOUBLE|VARCHAR|DATE|TIME|TIMESTAMP|TIMESTAMPTZ|UUID|JSON"
@@ -25,6 +26,7 @@ _SHORT_YEAR: Final = re.compile(r"\s*-?[0-9]{1,3}(?![0-9])")
 """DuckDB takes the first number of a date as its year, so `01/03/26` would be in the year 1."""
 _EXACT_MAX: Final = 2**53 - 1
 _BIGINT_MAX: Final = 2**63 - 1
+_HUGEINT_DIGITS_MAX: Final = 38
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,6 +83,8 @@ def _kind(value: Any) -> str:
             if abs(value) <= _EXACT_MAX:
                 return "BIGINT"
             return "BIGINT beyond fractions" if abs(value) <= _BIGINT_MAX else "HUGEINT"
+        case ExactNumber() if value.is_integer:
+            return "HUGEINT" if len(value.lstrip("-")) <= _HUGEINT_DIGITS_MAX else "JSON"
         case float():
             return "DOUBLE"
         case str():
@@ -100,6 +104,8 @@ def _inferred_column(name: str, seen: set[str]) -> Column:
         (kind,) = seen
     else:
         kind = "JSON" if "JSON" in seen else "VARCHAR"
+    if kind == "HUGEINT":
+        return Column(name, kind, "VARCHAR", str)
     if kind in {"JSON", "VARCHAR"}:
         return Column(name, kind, "VARCHAR", _json if kind == "JSON" else _text)
     return Column(name, kind, kind)

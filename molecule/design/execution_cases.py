@@ -12,7 +12,6 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any
 
-import orjson
 import yaml
 
 from molecule.component.triggering import TRIGGER_PROPERTY
@@ -24,7 +23,7 @@ from molecule.design import simulation
 from molecule.design.task_input import TaskInput
 from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import payload
+from molecule.model.encoding import lossless_json, payload
 from molecule.model.errors import InvalidInput, StepError
 from molecule.model.naming.ids import ProcessName
 from molecule.model.runtime.execution_states import ExecutionState
@@ -92,8 +91,7 @@ def _case(
         if has_failed
         else {"state": "COMPLETED"},
     }
-    # Plain `orjson` turns the numbers that YAML would round into strings.
-    plain: dict[str, Any] = orjson.loads(orjson.dumps(readable(case)))
+    plain: dict[str, Any] = lossless_json.loads_stored(lossless_json.dumps(readable(case)))
     return plain
 
 

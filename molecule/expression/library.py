@@ -71,6 +71,11 @@ class Library:
         # Engines report a function that is called before its definition as a free variable.
         own = {name[1:] for name in tokenizer.bound_functions(source_tokens)}
         forward = own.intersection(plain.names) - self.functions.keys() - set(BOUND)
+        if literals := list(tokenizer.large_integer_values(source_tokens)):
+            # The engine would round these literals, but carries those that `$parse` returns.
+            for start, end, digits in reversed(literals):
+                source = f'{source[:start]}$parse("{digits}"){source[end:]}'
+            return self.compile(source)
         self._check(source_tokens, tuple(name for name in plain.names if name not in forward))
         used = self._resolve_functions((*plain.names, *_standard_functions_used(source_tokens)))
         self.called.update(used)
@@ -103,8 +108,8 @@ class Library:
         inexact = tokenizer.first_inexact_integer(source_tokens)
         if inexact is not None:
             message = (
-                f"the integer {inexact.text[:60]} is beyond 2^53 and would lose digits; write it "
-                "as a string"
+                f"the integer {inexact.text[:60]} is beyond 2^53 and would lose digits; to "
+                "calculate with it, pass it to $add, $sub, $mul or $div"
             )
             raise ExpressionError(message, code="digits", position=inexact.position, limit=False)
         for name in names:

@@ -69,8 +69,7 @@ class _StandIns:
 
     def _is_native(self, value: Any) -> bool:
         return self._has_integers and (
-            isinstance(value, int)
-            or (isinstance(value, ExactNumber) and value.lstrip("-").isdigit())
+            isinstance(value, int) or (isinstance(value, ExactNumber) and value.is_integer)
         )
 
     def _choose_float(self, number: ExactNumber) -> float:

@@ -20,6 +20,7 @@ from molecule.expression.expression import (
 )
 from molecule.expression.names import Names
 from molecule.model.document import Document
+from molecule.model.encoding.exact_number import ExactNumber
 
 Escape = Callable[[str], str]
 
@@ -131,7 +132,7 @@ def compile_text(
 
 
 def _compile_literal(literal: Any, engine: Engine, field: str, braces_max: int) -> tuple[Any, bool]:
-    if isinstance(literal, str):
+    if isinstance(literal, str) and not isinstance(literal, ExactNumber):
         text = compile_text(literal, engine, field=field, braces_max=braces_max)
         if any(isinstance(part, Expression) for part in text.parts):
             return text, False

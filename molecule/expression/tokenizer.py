@@ -23,6 +23,8 @@ _TOKEN: Final = re.compile(
 _FUNCTIONS: Final = frozenset({"function", "\u03bb"})
 _OPENING: Final = "([{"
 _CLOSING: Final = ")]}"
+_BEFORE_VALUE: Final = frozenset({"", *"([,:;?=", ":="})
+_AFTER_VALUE: Final = frozenset({"", *")]},:;?=!", "and", "or", "in"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,14 +93,29 @@ def find_calls(tokens: list[Token]) -> list[Call]:
 
 def first_inexact_integer(tokens: list[Token]) -> Token | None:
     """Return the first integer literal that JSONata cannot represent exactly."""
-    for token in tokens:
-        if (
-            token.kind == "number"
-            and token.text.isdigit()
-            and int(token.text[:400]) > SAFE_INTEGER_MAX
-        ):
-            return token
-    return None
+    return next(filter(_is_inexact_integer, tokens), None)
+
+
+def large_integer_values(tokens: list[Token]) -> Iterator[tuple[int, int, str]]:
+    """Yield the start, end and signed digits of each inexact integer that is only a value."""
+    texts = ["", "", *(token.text for token in tokens), ""]
+    for at, token in enumerate(tokens):
+        if _is_inexact_integer(token):
+            sign = "-" if texts[at + 1] == "-" else ""
+            if texts[at + 1 - len(sign)] in _BEFORE_VALUE and texts[at + 3] in _AFTER_VALUE:
+                is_ordering = texts[at + 1 - len(sign)] == "=" and texts[at - len(sign)] in {
+                    "<",
+                    ">",
+                }
+                if not is_ordering:
+                    end = token.position + len(token.text)
+                    yield tokens[at - len(sign)].position, end, sign + token.text
+
+
+def _is_inexact_integer(token: Token) -> bool:
+    return (
+        token.kind == "number" and token.text.isdigit() and int(token.text[:400]) > SAFE_INTEGER_MAX
+    )
 
 
 def bound_variables(tokens: list[Token]) -> frozenset[str]:

@@ -250,18 +250,18 @@ class _CaseParser:
             return (None,)
         if child is None:
             return (trigger.config.anything("input"),) if trigger.type == "schedule" else ()
-        value = child.plain()
+        value = child.document_value()
         return tuple(value) if isinstance(value, list) else (value,)
 
     def _plain(self, node: YamlNode, name: str) -> Any:
         child = node.items.get(name)
-        return child.plain() if child else None
+        return child.document_value() if child else None
 
     def _map(self, node: YamlNode, name: str) -> dict[str, Any]:
         child = node.items.get(name)
         if child is None or not self.reader.is_map(child, f"{self.where}.{name}"):
             return {}
-        return dict(child.plain())
+        return dict(child.document_value())
 
     def _rows(self, node: YamlNode) -> dict[str, dict[str, Any]]:
         tables = self._map(node, "tables")
@@ -323,7 +323,7 @@ class _CaseParser:
             if not self.reader.is_map(item, where):
                 continue
             self.reader.reject_unknown_fields(item, ("name", "value", "correlation"), where)
-            fields = {name: part.plain() for name, part in item.items.items()}
+            fields = {name: part.document_value() for name, part in item.items.items()}
             if "name" not in fields:
                 self.reader.report(
                     item,
@@ -364,7 +364,7 @@ class _CaseParser:
                 self.reader.report(item, where, message, "remove its answers")
             for answer in item.elements or (item,):
                 self._check_error(answer, where)
-            by_path[path] = item.plain()
+            by_path[path] = item.document_value()
         return by_path
 
     def _check_error(self, node: YamlNode, where: str) -> None:
@@ -405,7 +405,7 @@ class _CaseParser:
         for name in ("effects", "dead_letters"):
             if name in child.items and child.items[name].kind != "list":
                 self.reader.report(child.items[name], f"{where}.{name}", "must be a list")
-        expected = child.plain()
+        expected = child.document_value()
         for name in ("effects", "dead_letters"):
             if name in expected:
                 expected[name] = [_with_literal_step(item) for item in child.items[name].elements]
@@ -436,4 +436,4 @@ def _with_literal_step(item: YamlNode) -> Any:
     """
     if item.kind != "map" or "step" not in item.items:
         return item.text
-    return {**item.plain(), "step": item.items["step"].text}
+    return {**item.document_value(), "step": item.items["step"].text}

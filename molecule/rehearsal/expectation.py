@@ -11,7 +11,7 @@ from molecule.component.http_answer import Answer
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.instructions import FailedDocument
 from molecule.model.encoding import lossless_json
-from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
+from molecule.model.encoding.exact_number import ExactNumber
 from molecule.rehearsal.case_files import display_name
 from molecule.rehearsal.mock_targets import RecordedEffect, readable
 from molecule.rehearsal.simulated_execution import RunResult
@@ -178,14 +178,14 @@ def _lines(values: Any) -> list[str]:
 
 def _text(value: Any, *, indent: bool = False) -> str:
     option = orjson.OPT_SORT_KEYS | (orjson.OPT_INDENT_2 if indent else 0)
-    plain = _quote_large_integers(lossless_json.normalize(value))
-    return orjson.dumps(plain, option=option).decode()
+    plain = _quote_long_fractions(lossless_json.normalize(value))
+    return lossless_json.dumps(plain, option=option).decode()
 
 
-def _quote_large_integers(value: Any) -> Any:
-    """Convert integers beyond 2^53 to strings, which is how a YAML test file reads them."""
+def _quote_long_fractions(value: Any) -> Any:
+    """Convert fractions that a float would round to strings, which a test file can state."""
     if isinstance(value, dict):
-        return {name: _quote_large_integers(item) for name, item in value.items()}
+        return {name: _quote_long_fractions(item) for name, item in value.items()}
     if isinstance(value, list):
-        return [_quote_large_integers(item) for item in value]
-    return str(value) if isinstance(value, int) and abs(value) > SAFE_INTEGER_MAX else value
+        return [_quote_long_fractions(item) for item in value]
+    return str(value) if isinstance(value, ExactNumber) and not value.is_integer else value

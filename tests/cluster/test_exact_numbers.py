@@ -11,6 +11,7 @@ NUMBERS = (
     '{"amount":12345678901234567.89,"huge":123456789012345678901234567890,'
     '"id":7615900000000000123,"id_str":"7615900000000000123","wei":1.000000000000000001}'
 )
+ENVIRONMENT = "environment: exact\nvalues: {huge: 123456789012345678901234567890}\n"
 PROCESS = """molecule: 1
 process: exact-numbers
 owner: tests@example.com
@@ -19,7 +20,8 @@ steps:
   - id: check
     type: validate
     schema: {properties: {amount: {type: number}, huge: {type: integer}, id: {type: integer}}}
-  - {id: copy, type: map, to: {amount: amount, huge: huge, id: id, id_str: id_str, wei: wei}}
+  - {id: copy, type: map, to: {amount: amount, huge: $environment.values.huge, id: id,
+     id_str: id_str, wei: wei}}
   - {id: store, type: table.put, table: numbers, key: id}
   - {id: pause, type: wait, for: 10ms}
   - {id: load, type: table.get, table: numbers, key: id}
@@ -29,7 +31,7 @@ steps:
 async def test_numbers_survive_steps_checkpoints_and_tables(cluster: Cluster) -> None:
     files = {
         "processes/exact-numbers.yaml": PROCESS,
-        "environments/exact.yaml": "environment: exact\n",
+        "environments/exact.yaml": ENVIRONMENT,
     }
     await cluster.deployed(files, "exact")
     body = f'{{"process": "exact-numbers", "input": {NUMBERS}}}'.encode()

@@ -201,7 +201,7 @@ def _load_answers(path: Path) -> dict[str, Any]:
     limits = Limits()
     findings = Findings(str(path), limit=limits.findings_max)
     root = safe_yaml.load(input_documents.read_content(path), findings, limits)
-    value = root.plain() if root is not None else None
+    value = root.document_value() if root is not None else None
     if not isinstance(value, dict):
         why = (
             "\n".join(str(each) for each in findings.in_order())

@@ -8,7 +8,6 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import IO, Annotated, Any, Final
 
-import orjson
 from cyclopts import Parameter
 
 from molecule.cli.client import output
@@ -102,8 +101,7 @@ class _RecordSpool:
     def add(self, value: Any) -> None:
         """Add the next record."""
         if self._file is not None:
-            # Plain `orjson` quotes the numbers that the reader of this output would round.
-            line = output.portable_json_line(orjson.Fragment(orjson.dumps(value)))
+            line = output.portable_json_line(value)
             self._file.write(f"{',' if self.count else ''}\n    {line}")
         if self.count < _ROWS_SHOWN:
             self.first.append(value)

@@ -204,7 +204,7 @@ def _print_yaml(value: Any) -> None:
     from molecule.model.encoding.exact_number import ExactNumber
 
     def represent_number(dumper: yaml.SafeDumper, number: ExactNumber) -> yaml.Node:
-        kind = "int" if number.lstrip("-").isdigit() else "float"
+        kind = "int" if number.is_integer else "float"
         return dumper.represent_scalar(f"tag:yaml.org,2002:{kind}", str(number))
 
     yaml.SafeDumper.add_representer(ExactNumber, represent_number)

@@ -7,6 +7,7 @@ Invariant: no digit is lost, and highly compressed files are read in batches wit
 
 import datetime as dt
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, Final, Self
 
 from molecule.component.formats.decompression import join_chunks
@@ -150,14 +151,11 @@ def parquet_bytes(rows: Sequence[Any], layout: ParquetLayout) -> bytes:
         raise data_error(
             "format parquet requires at least one column; declare one in layout.columns"
         )
-    for column in columns:
-        if column.kind == "HUGEINT":
-            # DuckDB would write these integers as floats.
-            text = (
-                f"{column.name} has integers beyond 2^63; declare its type in layout.columns, "
-                "such as DECIMAL(38,0)"
-            )
-            raise data_error(f"format parquet: {text}", field=column.name)
+    # Parquet has no 128-bit integers, and DuckDB would write them as floats.
+    columns = [
+        replace(column, kind="DECIMAL(38,0)") if column.kind == "HUGEINT" else column
+        for column in columns
+    ]
     text = ", ".join(f"{_quoted(column.name)} {column.kind}" for column in columns)
     lists = ", ".join(
         f"unnest(${at}::{column.input_type}[]::{column.kind}[])"

@@ -10,6 +10,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.definition.imported.connector_file import ConnectorFile
+from molecule.model.encoding import lossless_json
 
 _HEADER: Final = """\
 # Written by `molecule connector import`. A re-import keeps only `source` and `overrides`.
@@ -77,4 +78,6 @@ def flow(value: Any) -> str:
 def _scalar(value: Any) -> str:
     if isinstance(value, str) and _PLAIN.fullmatch(value) and value.lower() not in _KEYWORDS:
         return value
-    return _UNPRINTABLE.sub(lambda match: f"\\u{ord(match[0]):04x}", orjson.dumps(value).decode())
+    return _UNPRINTABLE.sub(
+        lambda match: f"\\u{ord(match[0]):04x}", lossless_json.dumps(value).decode()
+    )

@@ -206,7 +206,7 @@ def _read_site_fields(
         changed_numbers.keep_codes(root.items["values"], f"{prefix}values", reader.findings)
     values = _optional_map(root, "values", reader, prefix)
     return {
-        "values": {name: item.plain() for name, item in values.items()},
+        "values": {name: item.document_value() for name, item in values.items()},
         "connections": connections,
         "triggers": _switches(root, "triggers", reader, prefix),
     }

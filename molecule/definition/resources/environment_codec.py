@@ -20,6 +20,7 @@ from molecule.definition.resources.connection_files import (
 )
 from molecule.definition.syntax.findings import Findings
 from molecule.model.alerting.notification_routes import Route, routes_from_settings
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import DamagedData, InvalidProcess, NotFound
 
 
@@ -39,13 +40,13 @@ def encode(environment: Environment, files: Mapping[str, str]) -> bytes:
         stored["sites"] = environment.sites
     if environment.key_tables:
         stored["key_tables"] = sorted(set(environment.key_tables))
-    return orjson.dumps(stored, option=orjson.OPT_SORT_KEYS)
+    return lossless_json.dumps(stored, option=orjson.OPT_SORT_KEYS)
 
 
 def decode(settings: bytes) -> Environment:
     """Decode stored environment settings. Raises `DamagedData`."""
     try:
-        stored = orjson.loads(settings)
+        stored = lossless_json.loads_stored(settings)
         return Environment(
             stored["environment"],
             stored["values"],
@@ -69,7 +70,7 @@ def open_route(
 
     Raises `NotFound` if either is missing, or `InvalidProcess` if the connection is invalid.
     """
-    stored = orjson.loads(settings)
+    stored = lossless_json.loads_stored(settings)
     route = next(
         (
             candidate

@@ -10,6 +10,8 @@ from typing import Any, Final
 
 import yaml
 
+from molecule.model.encoding.exact_number import ExactNumber
+
 _PLAIN: Final = re.compile(r"[A-Za-z][A-Za-z0-9_.-]*")
 
 
@@ -44,4 +46,11 @@ def _represent_string(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
     return dumper.represent_scalar("tag:yaml.org,2002:str", text, style=style)
 
 
+def _represent_number(dumper: yaml.SafeDumper, number: ExactNumber) -> yaml.ScalarNode:
+    if not number.is_integer:  # The parser would round a long fraction.
+        return _represent_string(dumper, str(number))
+    return dumper.represent_scalar("tag:yaml.org,2002:int", str(number))
+
+
 PortableDumper.add_representer(str, _represent_string)
+PortableDumper.add_representer(ExactNumber, _represent_number)

@@ -111,8 +111,8 @@ class _Checker:
 def _own_problems(node: YamlNode, schema: Mapping[str, Any], where: str) -> list[_Problem]:
     position, actual = (node.line, node.column), _type_of(node)
     allowed = [name for name in _TYPE_NAMES if name in (*_list(schema, "type"), schema.get("type"))]
-    # An integer with many digits is read as a string.
-    is_integer = actual == "integer" or (node.text.isdecimal() and len(node.text) > 15)
+    # Release 0.3.0 read a long integer as a string, so deployed processes may have it in quotes.
+    is_integer = actual == "integer" or (node.text.lstrip("-").isdecimal() and len(node.text) > 15)
     if (
         allowed
         and actual not in allowed
@@ -122,8 +122,16 @@ def _own_problems(node: YamlNode, schema: Mapping[str, Any], where: str) -> list
         hint = "put it in quotes" if "string" in allowed and node.kind == "scalar" else ""
         got = node.text if actual == "boolean" else _TYPE_NAMES[actual]
         return [_Problem(position, where, f"must be {wanted}, got {got}", hint)]
+    if node.is_large_integer and "string" in allowed and not {"integer", "number"} & {*allowed}:
+        what = "must be a string, got an integer"
+        return [_Problem(position, where, what, "put it in quotes", is_error=False)]
     choices = _list(schema, "enum")
-    if choices and node.kind == "scalar" and "${" not in node.text and node.value not in choices:
+    if (
+        choices
+        and node.kind == "scalar"
+        and "${" not in node.text
+        and node.document_value() not in choices
+    ):
         listed = ", ".join(map(str, choices[:_CHOICES_SHOWN_MAX]))
         more = ", ..." if len(choices) > _CHOICES_SHOWN_MAX else ""
         hint = did_you_mean(node.text, map(str, choices), or_all=False)

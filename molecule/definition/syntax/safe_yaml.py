@@ -18,7 +18,7 @@ import yaml
 
 from molecule.config import Limits
 from molecule.definition.syntax.findings import Findings
-from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
+from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX, exact_integer
 
 Kind = Literal["map", "list", "scalar"]
 
@@ -28,6 +28,7 @@ _BOOLEAN: Final = {
 }  # fmt: skip
 _INTEGER: Final = re.compile(r"[-+]?[0-9]+")
 _DIGITS_MAX: Final = 18
+_JSON_INTEGER: Final = re.compile(r"-?[1-9][0-9]*")
 _FLOAT: Final = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]{1,3})?")
 _FALSE_SPACE: Final = re.compile(r" *+(?:- +)*(?:-|[\w.-]++:)?([\u00a0\u2000-\u200b\u202f\u3000])")
 """Matches up to a lookalike of a space in the indentation, after a dash or after a key."""
@@ -50,9 +51,19 @@ class YamlNode:
     items: dict[str, "YamlNode"] = field(default_factory=dict)
     keys: dict[str, tuple[int, int]] = field(default_factory=dict)
     elements: list["YamlNode"] = field(default_factory=list)
+    is_large_integer: bool = False
+    """Whether this is an unquoted integer beyond 2^53. Its `value` is the string of its digits."""
+
+    def document_value(self) -> Any:
+        """Return the value for a document, in which an integer of any size is a number."""
+        if self.kind == "map":
+            return {key: item.document_value() for key, item in self.items.items()}
+        if self.kind == "list":
+            return [item.document_value() for item in self.elements]
+        return exact_integer(self.text) if self.is_large_integer else self.value
 
     def plain(self) -> Any:
-        """Return the value as plain Python data, without positions."""
+        """Return the value for a setting, in which an integer beyond 2^53 is a string."""
         if self.kind == "map":
             return {key: item.plain() for key, item in self.items.items()}
         if self.kind == "list":
@@ -197,10 +208,12 @@ class _NodeBuilder:
             quotes = 1 if event.style in {"'", '"'} else 0
             # A value shorter than its source contained escapes, so offsets cannot be mapped.
             offset = quotes if source_length == len(event.value) + 2 * quotes else None
-        value = (
-            _resolve_scalar(event.value) if not event.style and event.implicit[0] else event.value
-        )
-        self._add(YamlNode("scalar", line, column, value, event.value, offset), event)
+        node = YamlNode("scalar", line, column, event.value, event.value, offset)
+        if not event.style and event.implicit[0]:
+            node.value = _resolve_scalar(node.text)
+            is_text = isinstance(node.value, str)
+            node.is_large_integer = is_text and _JSON_INTEGER.fullmatch(node.text) is not None
+        self._add(node, event)
 
     def _add(self, node: YamlNode, event: Any) -> None:
         if not self._stack:
@@ -239,7 +252,7 @@ def _resolve_scalar(text: str) -> Any:
     if text in _BOOLEAN:
         return _BOOLEAN[text]
     if _INTEGER.fullmatch(text):
-        # A larger integer would lose digits in expressions, so it stays a string.
+        # As a setting, a larger integer is an identifier, such as an account number.
         is_exact = len(text) <= _DIGITS_MAX and abs(int(text)) <= SAFE_INTEGER_MAX
         return int(text) if is_exact else text
     # A float that overflows would become null in JSON, so it stays a string.

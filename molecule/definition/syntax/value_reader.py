@@ -251,7 +251,9 @@ class ValueReader:
             FieldKind.LAYOUT: lambda _, node, at, __: (
                 node.plain() if self.is_map(node, at) else None
             ),
-            FieldKind.ANY: lambda _, node, __, ___: node.plain(),
+            FieldKind.ANY: lambda field, node, _, __: (
+                node.document_value() if field.is_document else node.plain()
+            ),
         }
 
     def _choice(self, declared: Field, node: YamlNode, where: str, name: str) -> str | None:
@@ -331,7 +333,7 @@ class ValueReader:
 
     def _schema(self, node: YamlNode, where: str) -> Schema | None:
         try:
-            return Schema(node.plain())
+            return Schema(node.document_value())
         except InvalidConfig as error:
             self.report(node, where, error.message)
             return None
@@ -376,7 +378,10 @@ class ValueReader:
         changed_numbers.warn(node, where, self.findings)
         try:
             return compile_template(
-                node.plain(), self.engine, field=name, braces_max=self.limits.template_braces_max
+                node.document_value(),
+                self.engine,
+                field=name,
+                braces_max=self.limits.template_braces_max,
             )
         except ExpressionError:
             self._report_template_errors(node, where, name)

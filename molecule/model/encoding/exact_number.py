@@ -29,6 +29,11 @@ class ExactNumber(str):
             raise ValueError(f"{digits[:40]!r} is not a JSON number")
         return super().__new__(cls, digits)
 
+    @property
+    def is_integer(self) -> bool:
+        """Whether the number is written without a fraction or exponent."""
+        return self.lstrip("-").isdigit()
+
 
 def exact_integer(value: int | str) -> int | ExactNumber:
     """Return the document value of an integer of any size, given as a number or as JSON digits."""

@@ -4,13 +4,12 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-import orjson
-
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.access_operations import design
 from molecule.model.design_tasks import Task
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput, NotFound, WrongState
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
@@ -51,7 +50,7 @@ class ExecutionCaseQueries:
                 find_version(self.state(), process, execution["version"])
             ),
         }
-        values = orjson.loads(await self.sources.settings(environment))["values"]
+        values = lossless_json.loads_stored(await self.sources.settings(environment))["values"]
         arguments = {"execution": execution, "values": values}
         return await self.tasks.run(Task.BUILD_TEST_CASE, arguments, files)
 

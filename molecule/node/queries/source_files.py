@@ -11,6 +11,7 @@ from molecule.definition.imported import packaging
 from molecule.definition.imported.connector_file import is_connector_file
 from molecule.definition.resources import environment_export
 from molecule.model import operations
+from molecule.model.encoding import lossless_json
 from molecule.model.errors import Conflict, InvalidInput, NotFound, Unavailable
 from molecule.model.naming.ids import ProcessName
 from molecule.model.settings import site_overrides
@@ -111,7 +112,7 @@ class SourceQueries:
         active = state.deployed_in(name)
         if not active:
             raise NotFound(f"no process is active in {name}")
-        settings = orjson.loads(await self.settings(name))
+        settings = lossless_json.loads_stored(await self.settings(name))
         names = {deployment.process for deployment in active}
         settings["triggers"] = {key: on for key, on in settings["triggers"].items() if key in names}
         for overrides in settings.get("sites", {}).values():

@@ -7,7 +7,7 @@ import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.definition.resources import environment_export
-from molecule.model.encoding import unified_diff
+from molecule.model.encoding import lossless_json, unified_diff
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.node.access.change_sets import ProcessChange
 from molecule.node.queries.source_files import SourceQueries
@@ -40,7 +40,7 @@ async def of_settings(before: bytes, after: bytes) -> str:
 def _settings_files(stored: bytes) -> Mapping[str, str]:
     if not stored:
         return {}
-    settings = orjson.loads(stored)
+    settings = lossless_json.loads_stored(stored)
     path = f"environments/{settings['environment']}.yaml"
     return {
         **settings.get("route_files", {}),

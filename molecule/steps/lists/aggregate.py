@@ -14,6 +14,8 @@ from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.model.document import Document
+from molecule.model.encoding import lossless_json
+from molecule.model.encoding.exact_number import ExactNumber
 from molecule.model.errors import InvalidConfig
 
 _FUNCTIONS: Final = ("sum", "min", "max", "average", "first", "last", "list")
@@ -134,7 +136,7 @@ class Aggregate:
         groups: dict[bytes, _Group] = {}
         for index, document in enumerate(documents):
             key = self._key(document, index, context)
-            name = orjson.dumps(key, option=orjson.OPT_SORT_KEYS)
+            name = lossless_json.dumps(key, option=orjson.OPT_SORT_KEYS)
             group = groups.setdefault(name, _Group(key, index))
             group.values.append(document.value)
             for function, expressions in self._functions.items():
@@ -229,7 +231,7 @@ def _sum(values: list[Any], where: str) -> Decimal:
 
 
 def _has_text(values: list[Any]) -> bool:
-    return any(isinstance(value, str) for value in values)
+    return any(isinstance(value, str) and not isinstance(value, ExactNumber) for value in values)
 
 
 def _comparable(values: list[Any], where: str) -> list[Any]:

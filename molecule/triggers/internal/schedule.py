@@ -83,7 +83,7 @@ day. It covers more than a year of a daily schedule.
                 "schedule does not fire.",
                 required=False,
             ),
-            "input": Field.any("Input document of each execution.", default={}),
+            "input": Field.any("Input document of each execution.", default={}, is_document=True),
         },
         runs_always=True,
         errors="None: the trigger uses no external system.",

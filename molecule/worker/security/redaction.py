@@ -170,7 +170,8 @@ class Redactor:
     def _value(self, value: Any) -> Any:
         match value:
             case str():
-                return self._redact(value)
+                redacted = self._redact(value)
+                return value if redacted == value else redacted  # A long number keeps its type.
             case bytes():
                 return self._redact(value.decode(errors=_ANY_BYTES)).encode(errors=_ANY_BYTES)
             case dict():

@@ -26,7 +26,7 @@ def test_sums_are_exact() -> None:
     assert summed(0.1, 0.2) == 0.3
     assert summed(*[0.1] * 10) == 1
     assert summed("0.10", 2, "9999999999999999.90") == "10000000000000002.00"
-    assert summed(2**53 - 1, 2) == "9007199254740993"
+    assert summed(2**53 - 1, 2) == 9007199254740993
     assert summed(1e300, 1e-300) == f"1{'0' * 300}.{'0' * 299}1"
 
 

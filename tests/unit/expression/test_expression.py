@@ -190,7 +190,7 @@ def test_a_number_that_keeps_its_digits_is_one(engine: Engine, text: str) -> Non
 
 def test_a_whole_number_that_cannot_be_held_is_refused_in_the_text(engine: Engine) -> None:
     with pytest.raises(ExpressionError, match=r"9007199254740993 is beyond 2\^53") as raised:
-        engine.compile("id = 9007199254740993")
+        engine.compile("id + 9007199254740993")
     assert raised.value.position == 5
     assert evaluate(engine, "'9007199254740993'", {}) == "9007199254740993"
 

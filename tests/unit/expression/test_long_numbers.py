@@ -64,6 +64,11 @@ def result_json(engine, source, names=None):
         ("$round(printed, 2)", "19.99"),
         ("$serialize([id, id_str, wei])", f'"[{ID},\\"{ID}\\",{WEI}]"'),
         ("$parse(text)", f"[{NEXT_ID},{WEI}]"),
+        (ID, ID),
+        (f'{{"a": [{HUGE}, "{ID}"], "b": {ID}}}', f'{{"a":[{HUGE},"{ID}"],"b":{ID}}}'),
+        (f"items[id = {NEXT_ID}].n", "1"),
+        (f"qty != 3 ? 0 : {NEXT_ID}", NEXT_ID),
+        (f"$add({ID}, 1)", f'"{NEXT_ID}"'),
     ],
 )
 def test_an_expression_keeps_digits_and_types(engine, source, expected):

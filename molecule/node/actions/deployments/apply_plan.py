@@ -8,8 +8,6 @@ import hashlib
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any, Final
 
-import orjson
-
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
@@ -17,6 +15,7 @@ from molecule.cluster.rules import listener_routes
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.cluster.state.listener import Listener
 from molecule.model import operations
+from molecule.model.encoding import lossless_json
 from molecule.model.naming.ids import ProcessName
 from molecule.node.access import attachments, visibility
 from molecule.node.access.apply_checks import ApplyChanges
@@ -258,7 +257,7 @@ def _changed_settings(
 def _flatten_settings(settings: bytes, omitted: Collection[str]) -> dict[str, Any]:
     if not settings:
         return {}
-    parsed = orjson.loads(settings)
+    parsed = lossless_json.loads_stored(settings)
     flat = _flatten_site_fields(parsed, omitted)
     for site, overrides in parsed.get("sites", {}).items():
         own = _flatten_site_fields(overrides, ())

@@ -2,6 +2,7 @@
 
 import asyncio
 import hashlib
+import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -9,6 +10,7 @@ from typing import Any
 import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
+from molecule.model.encoding import lossless_json
 from molecule.model.hybrid.deployment import Active, DeployRequest, EnvironmentStatus
 from molecule.model.settings import site_overrides
 from molecule.node.access.change_sets import CHANGE_SETS
@@ -65,7 +67,8 @@ class Release:
         return DeployRequest.model_construct(
             environment=self.settings["environment"],
             actor=actor,
-            settings=self.target(site).settings,
+            # Pydantic writes a Python integer of any size, but an `ExactNumber` as a string.
+            settings=json.loads(lossless_json.dumps(self.target(site).settings)),
             folders=[dict(versions) for versions in self.folders],
             body=self.files,
         )
@@ -91,7 +94,7 @@ async def load(context: HybridContext, environment: str) -> Release | None:
     triggered = frozenset(each.process for each in versions if each.has_trigger or each.listener)
 
     def assemble() -> Release:
-        settings = orjson.loads(stored)
+        settings = lossless_json.loads_stored(stored)
         folders, files = hub_folders.pack(packages, settings.get("route_files", {}))
         return Release(id_, settings, deployments, triggered, folders, orjson.dumps(files))
 
@@ -118,4 +121,4 @@ def author(context: HybridContext, environment: str) -> str:
 
 
 def _digest(value: object) -> str:
-    return hashlib.sha256(orjson.dumps(value, option=orjson.OPT_SORT_KEYS)).hexdigest()
+    return hashlib.sha256(lossless_json.dumps(value, option=orjson.OPT_SORT_KEYS)).hexdigest()

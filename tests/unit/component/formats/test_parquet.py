@@ -149,7 +149,6 @@ def test_it_reaches_no_other_file() -> None:
         ([{"a": "1/3/26 10:00:00+01"}], {"a": "TIMESTAMPTZ"}, "the form YYYY-MM-DD"),
         ([7], {}, "requires each document to be an object"),
         ([{}], {}, "requires at least one column"),
-        ([{"a": 2**70}], {}, "a has integers beyond 2\\^63; declare its type in layout.columns"),
     ],
 )
 def test_what_does_not_fit_is_a_data_error(rows: Any, columns: Any, told: str) -> None:
