@@ -13,6 +13,7 @@ from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition import package
 from molecule.definition.authoring import (
+    growing_files,
     hardcoded_secrets,
     large_files,
     list_mistakes,
@@ -92,6 +93,7 @@ def lint_parsed(
     suggestions = [
         *_suggest_fast_failover(read.definitions.values(), roots),
         *_suggest_key_tables(read.definitions.values(), roots),
+        *growing_files.suggest(read.definitions.values(), roots),
     ]
     return LintResult(
         _sorted_unique(errors), _sorted_unique(other_warnings), _sorted_unique(suggestions)

@@ -22,7 +22,7 @@ _SAME_IN_EXECUTION: Final = re.compile(
 _SAME_IN_FILE: Final = re.compile(r"\s*\$(?:trigger\.(?:file|name)|environment(?:\.\w+)*)\s*")
 _SINGLE_DOCUMENT_FORMATS: Final = frozenset({"json", "text", "bytes"})
 """Formats in which a file is a single document."""
-_WATCHES: Final = frozenset({"file.watch", "sftp.watch", "ftp.watch", "object.watch"})
+FILE_WATCHES: Final = frozenset({"file.watch", "sftp.watch", "ftp.watch", "object.watch"})
 _READS: Final = frozenset({"file.read", "sftp.read", "ftp.read", "object.get"})
 _HAVE_ROWS: Final = frozenset({"sql.query", "file.list", "sftp.list", "ftp.list", "object.list"})
 _MAY_MAKE_ONE: Final = frozenset({"aggregate", "combine", "sql.transform"})
@@ -33,7 +33,8 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
     """Warn about each step that writes every document of a list to the same file."""
     trigger = definition.trigger
     has_records = (
-        trigger.type in _WATCHES and trigger.config.text("format") not in _SINGLE_DOCUMENT_FORMATS
+        trigger.type in FILE_WATCHES
+        and trigger.config.text("format") not in _SINGLE_DOCUMENT_FORMATS
     )
     is_per_record = has_records and trigger.config.text("per") == "document"
     _OverwriteChecker(definition.file, findings, is_per_record=is_per_record).check_steps(
