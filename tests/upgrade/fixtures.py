@@ -14,13 +14,19 @@ RECORDING: Final = "recording.txt"
 SURFACE: Final = "surface.json"
 DATA_DIRECTORY: Final = "data-directory.txt"
 """Compressed tar archive: a node's `data/`, and `expected.json` with the release's responses."""
+HUB_AND_SITE: Final = "hub-and-site.txt"
+"""Compressed tar archive: the data of a hub and a site, the hub's backups and `expected.json`."""
+
+_LACKING: Final = {
+    "0.1.0": {SURFACE, DATA_DIRECTORY, HUB_AND_SITE},
+    "0.2.0": {HUB_AND_SITE},
+}
+"""The kinds of fixture that are newer than a release."""
 
 
 def releases_with(name: str) -> list[str]:
     """Return the releases that must have this fixture, so that a missing file fails a test."""
-    # 0.1.0 was recorded before these two kinds of fixture existed.
-    exempt = {"0.1.0"} if name in {SURFACE, DATA_DIRECTORY} else set()
-    return [version for version in releases.listed() if version not in exempt]
+    return [version for version in releases.listed() if name not in _LACKING.get(version, ())]
 
 
 def read_text(version: str, name: str) -> str:

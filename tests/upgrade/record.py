@@ -6,13 +6,14 @@ later versions must stay compatible with, so a failing test is never a reason to
 
 import io
 import json
+import shutil
 import sys
 import tarfile
 import tempfile
 import time
 from pathlib import Path
 
-from tests.upgrade import data_directory, fixtures, releases, surface
+from tests.upgrade import data_directory, fixtures, hub_and_site, releases, surface
 from tests.upgrade.single_node import running_node
 
 _RESTART_AFTER_MS = 600_000
@@ -25,6 +26,7 @@ def record(version: str) -> None:
         fixtures.LOG_FIELDS: _record_log_fields,
         fixtures.SURFACE: _record_surface,
         fixtures.DATA_DIRECTORY: _record_data_directory,
+        fixtures.HUB_AND_SITE: _record_hub_and_site,
         fixtures.RECORDING: _record_state,
     }
     for name, recorder in recorders.items():
@@ -70,10 +72,29 @@ def _record_data_directory(version: str, source: Path, scratch: Path) -> None:
             }
         (scratch / "expected.json").write_text(json.dumps(expected, indent=1))
         tar.add(scratch / "expected.json", "expected.json", filter=_without_owner)
-    content = archive.getvalue()
+    _write_archive(version, fixtures.DATA_DIRECTORY, archive.getvalue(), scratch)
+
+
+def _record_hub_and_site(version: str, source: Path, scratch: Path) -> None:
+    first, second = scratch / "first", scratch / "second"
+    expected = hub_and_site.populate(source, first)
+    expected["restart_at_ms"] = time.time_ns() // 1_000_000 + _RESTART_AFTER_MS
+    archive = io.BytesIO()
+    with tarfile.open(fileobj=archive, mode="w") as tar:
+        for name in hub_and_site.STORED:
+            tar.add(first / name, name, filter=_without_owner)
+            shutil.copytree(first / name, second / name)
+        expected["restored"] = hub_and_site.restore_backup(source, second, expected)
+        expected["continued"] = hub_and_site.continue_work(source, second, expected)
+        (scratch / "expected.json").write_text(json.dumps(expected, indent=1))
+        tar.add(scratch / "expected.json", "expected.json", filter=_without_owner)
+    _write_archive(version, fixtures.HUB_AND_SITE, archive.getvalue(), scratch)
+
+
+def _write_archive(version: str, name: str, content: bytes, scratch: Path) -> None:
     for private in (str(scratch), str(releases.ROOT), sys.prefix, "PRIVATE KEY"):
-        assert private.encode() not in content, f"the data directory contains {private!r}"
-    fixtures.write_compressed(version, fixtures.DATA_DIRECTORY, content)
+        assert private.encode() not in content, f"{name} contains {private!r}"
+    fixtures.write_compressed(version, name, content)
 
 
 def _without_owner(member: tarfile.TarInfo) -> tarfile.TarInfo:

@@ -7,17 +7,17 @@ import json
 import os
 import secrets
 import signal
-import socket
 import ssl
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
 import httpx2
 
+from molecule.cli.local import cluster_folder
 from tests.upgrade import releases
 
 _TIMEOUT_S: Final = 120
@@ -43,18 +43,46 @@ class Api:
     def __init__(self, client: httpx2.Client) -> None:
         self._client = client
 
-    def call(self, method: str, path: str, body: object = None, *, key: str = "") -> Any:
-        """Return the JSON response, repeating the request while the node is unavailable."""
+    def send(
+        self, method: str, path: str, body: object = None, *, key: str = "", token: str = ""
+    ) -> httpx2.Response:
+        """Return the response, repeating the request while the node is unavailable."""
         url = path if path.startswith("/") else f"/api/v1/{path}"
         headers = {"idempotency-key": key} if key else {}
+        if token:
+            headers["authorization"] = f"Bearer {token}"
 
         def attempt() -> httpx2.Response | None:
             response = self._client.request(method, url, json=body, headers=headers)
             return None if response.status_code == 503 else response
 
-        response = wait_for(attempt, f"{method} {url}")
-        assert response.is_success, f"{method} {url}: {response.status_code} {response.text}"
+        return wait_for(attempt, f"{method} {url}")
+
+    def call(self, method: str, path: str, body: object = None, **headers: str) -> Any:
+        """Return the JSON response to a request that must succeed."""
+        response = self.send(method, path, body, **headers)
+        assert response.is_success, f"{method} {path}: {response.status_code} {response.text}"
         return response.json()
+
+    def apply(
+        self, environment: str, steps: Mapping[str, object], *, triggers: Mapping[str, object] = {}
+    ) -> None:
+        """Deploy processes without connections, given their steps and triggers by name."""
+        files: dict[str, object] = {
+            f"processes/{name}.yaml": {
+                "molecule": 1,
+                "process": name,
+                "trigger": triggers.get(name, {"type": "manual"}),
+                "steps": body,
+            }
+            for name, body in steps.items()
+        }
+        files[f"environments/{environment}.yaml"] = {
+            "environment": environment,
+            "triggers": dict.fromkeys(triggers, "on"),
+        }
+        texts = {path: json.dumps(content) for path, content in files.items()}
+        self.call("POST", f"apply?environment={environment}", {"files": texts})
 
     def get(self, path: str) -> Any:
         """Return the JSON response to a GET request."""
@@ -72,10 +100,19 @@ class Api:
 
 
 @contextlib.contextmanager
-def running_node(source: Path, folder: Path, *, now_ms: int | None = None) -> Iterator[Api]:
+def running_node(
+    source: Path,
+    folder: Path,
+    *,
+    now_ms: int | None = None,
+    settings: Mapping[str, object] = {},
+    variables: Mapping[str, str] = {},
+    prepare: str = "",
+) -> Iterator[Api]:
     """Run a node on `folder/data` with new certificates, token and ports; stop it gracefully.
 
-    `now_ms` sets the node's wall clock at startup.
+    `now_ms` sets the node's wall clock at startup. `settings` and `variables` are added to its
+    configuration and environment. `prepare` is a `molecule` command to run before it starts.
     """
     folder.mkdir(parents=True, exist_ok=True)
     environ = {
@@ -83,11 +120,19 @@ def running_node(source: Path, folder: Path, *, now_ms: int | None = None) -> It
         for name, value in releases.environ(source).items()
         if not name.startswith("MOLECULE_")
     }
+    environ.update(variables)
     command = [sys.executable, "-m", "molecule"]
+    token = secrets.token_urlsafe(32)
+    address = _write_config(folder, token, settings)
+    # The node would not start with the invalid value in the file, so this also tests overrides.
+    environ["MOLECULE_HEADROOM__RESERVE_BYTES_MIN"] = "65536"
+    if now_ms is not None:
+        environ["MOLECULE_CLOCK_OFF_BY_MS"] = str(now_ms - time.time_ns() // 1_000_000)
     issue = "ca issue --offline --node n1 --address 127.0.0.1 --ca-key ca.key --into n1"
-    for arguments in ("ca init --into .", issue):
+    certificates = [f"{line} --cluster {_CLUSTER}" for line in ("ca init --into .", issue)]
+    for arguments in filter(None, (*certificates, prepare)):
         result = subprocess.run(
-            [*command, *arguments.split(), "--cluster", _CLUSTER],
+            [*command, *arguments.split()],
             cwd=folder,
             env=environ,
             capture_output=True,
@@ -95,13 +140,7 @@ def running_node(source: Path, folder: Path, *, now_ms: int | None = None) -> It
             check=False,
             timeout=_TIMEOUT_S,
         )
-        assert result.returncode == 0, result.stderr
-    token = secrets.token_urlsafe(32)
-    address = _write_config(folder, token)
-    # The node would not start with the invalid value in the file, so this also tests overrides.
-    environ["MOLECULE_HEADROOM__RESERVE_BYTES_MIN"] = "65536"
-    if now_ms is not None:
-        environ["MOLECULE_CLOCK_OFF_BY_MS"] = str(now_ms - time.time_ns() // 1_000_000)
+        assert result.returncode == 0, result.stdout + result.stderr
     log = folder / "node.log"
     with (
         log.open("wb") as output,
@@ -136,12 +175,14 @@ def running_node(source: Path, folder: Path, *, now_ms: int | None = None) -> It
             _stop(process)
 
 
-def _write_config(folder: Path, token: str) -> str:
+def free_address() -> str:
+    """Return a loopback address that no other test uses."""
+    return f"127.0.0.1:{cluster_folder.free_ports(1, first=None, reserve=True)[0]}"
+
+
+def _write_config(folder: Path, token: str, settings: Mapping[str, object]) -> str:
     """Write the node's configuration and return its HTTPS address."""
-    with socket.socket() as first, socket.socket() as second:
-        first.bind(("127.0.0.1", 0))
-        second.bind(("127.0.0.1", 0))
-        http, rpc = (f"127.0.0.1:{held.getsockname()[1]}" for held in (first, second))
+    http, rpc = free_address(), free_address()
     config = {
         "cluster": _CLUSTER,
         "id": "n1",
@@ -161,6 +202,7 @@ def _write_config(folder: Path, token: str) -> str:
             "documents_refused_percent": 99,
             "submissions_refused_percent": 100,
         },
+        **settings,
     }
     for name, text in {
         "config.yaml": json.dumps(config),

@@ -6,10 +6,10 @@ A surface is `{category: {item: [details]}}`, for example
 
 import json
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from tests.upgrade import releases
-from tests.upgrade.single_node import running_node
+from tests.upgrade.single_node import Api, running_node
 
 Surface = dict[str, dict[str, list[str]]]
 
@@ -25,10 +25,24 @@ def extract(source: Path, scratch: Path, *, include_imports: bool) -> Surface:
     """
     with running_node(source, scratch / "node") as api:
         openapi = api.get("/api/openapi.json")
-    request = {"openapi": openapi, "sample": str(SAMPLE), "include_imports": include_imports}
+        tools = _mcp_tools(api) if (source / "molecule/api/mcp").is_dir() else []
+    request = {
+        "openapi": openapi,
+        "mcp_tools": tools,
+        "sample": str(SAMPLE),
+        "include_imports": include_imports,
+    }
     output = releases.run(source, "extract_surface.py", stdin=json.dumps(request))
     surface: Surface = json.loads(output)
     return surface
+
+
+def _mcp_tools(api: Api) -> list[dict[str, Any]]:
+    """Return the built-in tools, and that of a process with an `mcp` trigger."""
+    trigger = {"type": "mcp", "description": "Do nothing.", "schema": {"type": "object"}}
+    api.apply("test", {"tool": [{"id": "end", "type": "stop"}]}, triggers={"tool": trigger})
+    listed = api.call("POST", "/mcp", {"jsonrpc": "2.0", "id": 1, "method": "tools/list"})
+    return listed["result"]["tools"]
 
 
 def missing(released: Surface, current: Surface) -> list[str]:

@@ -3,7 +3,6 @@
 import ast
 import contextlib
 import importlib
-import importlib.util
 import inspect
 import io
 import json
@@ -37,6 +36,9 @@ _ROOT: Final = Path(molecule.__file__).parents[1]
 _CHART: Final = _ROOT / "helm/molecule"
 
 _PUBLIC_MODULES: Final = (
+    "molecule",
+    "molecule.client.errors",
+    "molecule.client.results",
     "molecule.component.config",
     "molecule.component.contract",
     "molecule.component.registry",
@@ -53,10 +55,11 @@ _PUBLIC_MODULES: Final = (
     "molecule.model.errors",
     "molecule.model.instants",
     "molecule.sdk",
+    "molecule.sdk.testing",
     "molecule.triggers.messages",
     "molecule.triggers.streams",
 )
-"""The import paths offered to plug-in authors. A release that lacks one does not record it."""
+"""The import paths offered to programs and plug-ins. A release records those that it has."""
 
 _RUNNABLE_MODULES: Final = (
     "molecule",
@@ -144,6 +147,11 @@ def _routes(openapi: dict[str, Any]) -> Items:
 def _api_schemas(openapi: dict[str, Any]) -> Items:
     for name, schema in openapi["components"]["schemas"].items():
         yield name, schema_details(schema)
+
+
+def _mcp_tools(tools: list[dict[str, Any]]) -> Items:
+    for tool in tools:
+        yield tool["name"], _input_schema(tool["inputSchema"])
 
 
 def _error_codes() -> Items:
@@ -336,7 +344,8 @@ def _protobuf_type(descriptor: Descriptor | EnumDescriptor | Any) -> Items:
 
 def _python_api(*, include_imports: bool) -> Items:
     for name in _PUBLIC_MODULES:
-        if importlib.util.find_spec(name) is not None:
+        path = _ROOT.joinpath(*name.split("."))
+        if path.is_dir() or path.with_suffix(".py").is_file():
             yield from module_api(importlib.import_module(name), include_imports=include_imports)
     # Plug-ins use the objects that `Config` returns without ever importing their classes.
     for name, method in inspect.getmembers(Config, inspect.isfunction):
@@ -428,6 +437,7 @@ def _extract(request: Mapping[str, Any]) -> dict[str, dict[str, list[str]]]:
     categories = {
         "route": _routes(request["openapi"]),
         "API schema": _api_schemas(request["openapi"]),
+        "MCP tool": _mcp_tools(request["mcp_tools"]),
         "API error code": _error_codes(),
         "execution error code": _catalog("transient.definite", "await_timeout"),
         "reason code": _catalog("slow_start", "less_preferred"),
@@ -444,7 +454,8 @@ def _extract(request: Mapping[str, Any]) -> dict[str, dict[str, list[str]]]:
         "protobuf": _protobuf(),
         "Python": _python_api(include_imports=request["include_imports"]),
     }
-    return {name: collect(items) for name, items in categories.items()}
+    collected = {name: collect(items) for name, items in categories.items()}
+    return {name: items for name, items in collected.items() if items}
 
 
 if __name__ == "__main__":

@@ -29,6 +29,10 @@ _STEPS_PER_LOG = 1_000
 _JOURNALS_MAX = 20
 _UNIT_TESTS = "tests/unit/cluster"
 _CAPTURED_BYTES_MAX = 100_000
+_DEPLOYED_FOLDERS = (
+    *("processes", "connections", "connectors", "environments"),
+    *("tables", "functions", "schemas"),
+)
 _REPEATS_MAX = 6
 """How often one journal keeps the same rejection. Most random commands are rejected."""
 
@@ -149,7 +153,7 @@ def read_repository(repository: Path) -> dict[str, str]:
     return {
         path.relative_to(repository).as_posix(): path.read_bytes().decode()
         for folder in sorted(repository.iterdir())
-        if folder.name in {"processes", "connections", "environments", "tables", "functions"}
+        if folder.name in _DEPLOYED_FOLDERS
         for path in sorted(folder.rglob("*"))
         if path.is_file()
     }
@@ -189,9 +193,10 @@ def component_types() -> list[str]:
 
 
 if __name__ == "__main__":
+    processes = [pack(read_repository(Path(folder))) for folder in sys.argv[1:]]
     all_logs = capture_unit_test_logs() + select_logs(_SEEDS, _STEPS_PER_LOG)
     recording = {
-        "processes": [pack(read_repository(Path(folder))) for folder in sys.argv[1:]],
+        "processes": processes,
         "journals": [journal(log) for log in all_logs],
         "components": component_types(),
     }

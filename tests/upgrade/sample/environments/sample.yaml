@@ -13,6 +13,10 @@ connections:
   hmac: {base_url: "https://example.com", credential: sample}
   mail: {smtp: "smtp://mail.example.com"}
   oauth: {base_url: "https://example.com", credential: sample, token_url: "https://example.com/token"}
+  oauth-jwt: {base_url: "https://example.com", credential: sample, token_url: "https://example.com/token"}
+  erp: {base_url: "https://example.com"}
+  orders: {base_url: "https://example.com"}
+  shop: {base_url: "https://example.com"}
   service: {base_url: "https://example.com", credential: sample}
 routes:
   hook:

@@ -1,0 +1,4 @@
+connection: erp
+connector: odata
+options:
+  version: v4

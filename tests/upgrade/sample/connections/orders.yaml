@@ -1,0 +1,2 @@
+connection: orders
+connector: soap
