@@ -154,7 +154,8 @@ oidc:
   existingSecret: ""
   # Group of the first admins, whose members need no grant.
   adminGroup: ""
-  # URL at which browsers reach the cluster. Default: `https://` and `ingress.host`.
+  # URL at which browsers reach the cluster. Default: `https://` and the host of
+  # `httpRoute` or `ingress`.
   publicUrl: ""
   # ConfigMap with the `ca.crt` of the provider's CA, if the image does not trust that CA.
   caConfigMap: ""
@@ -183,10 +184,21 @@ service:
   port: 443
   # Annotations of the Service, such as those for a cloud load balancer.
   annotations: {}
-ingress:
-  # Create an Ingress for the gateways, which accept only HTTPS.
+httpRoute:
+  # Publish the nodes through the Gateway API (v1.4 or newer), with an HTTPRoute and a
+  # BackendTLSPolicy.
   enabled: false
-  # Ingress class name.
+  # The Gateways that the route attaches to, such as `[{name: public, namespace: gateways}]`.
+  parentRefs: []
+  # Host name that clients use.
+  host: ""
+  # ConfigMap whose `ca.crt` verifies the nodes. It may be empty if `certificates.gatewaySecret`
+  # comes from a public CA.
+  caConfigMap: ""
+ingress:
+  # Create an Ingress instead of `httpRoute`. The nodes accept only HTTPS.
+  enabled: false
+  # Ingress class name. The default is that of ingress-nginx, which is retired, so set another.
   className: nginx
   # Host name that clients use.
   host: ""

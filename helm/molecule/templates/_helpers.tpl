@@ -157,8 +157,8 @@ admin_group: {{ quote . }}
 {{- end }}
 {{- if .Values.oidc.publicUrl }}
 public_url: {{ .Values.oidc.publicUrl | quote }}
-{{- else if .Values.ingress.host }}
-public_url: "https://{{ .Values.ingress.host }}"
+{{- else if include "molecule.publicHost" . }}
+public_url: "https://{{ include "molecule.publicHost" . }}"
 {{- end }}
 {{- if .Values.oidc.caConfigMap }}
 ca: /etc/molecule-secrets/oidc-ca/ca.crt
@@ -227,7 +227,7 @@ capabilities: {drop: [ALL]}
     - --days={{ .root.Values.certificates.days }}
     - --address={{ include "molecule.name" .root }}.{{ .root.Release.Namespace }}.svc
     - --address={{ include "molecule.name" .root }}
-    {{- with .root.Values.ingress.host }}
+    {{- range compact (uniq (list .root.Values.ingress.host (.root.Values.httpRoute).host)) }}
     - --address={{ . }}
     {{- end }}
   env: {{- include .env .root | nindent 4 }}
@@ -241,6 +241,10 @@ capabilities: {drop: [ALL]}
     - {name: ca, mountPath: /etc/molecule-secrets/ca, readOnly: true}
     - {name: run, mountPath: /run/molecule}
     - {name: tmp, mountPath: /tmp}
+{{- end }}
+
+{{- define "molecule.publicHost" -}}
+{{ (.Values.httpRoute).host | default .Values.ingress.host }}
 {{- end }}
 
 {{- define "molecule.env" -}}
