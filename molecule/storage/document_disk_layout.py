@@ -25,7 +25,7 @@ _STATEMENTS: Final = (
     "CREATE TABLE meta (name TEXT PRIMARY KEY, value NOT NULL) WITHOUT ROWID",
     """CREATE TABLE documents (
         digest TEXT PRIMARY KEY, size_bytes INTEGER NOT NULL, touched_at_ms INTEGER NOT NULL,
-        body BLOB) WITHOUT ROWID""",
+        body BLOB)""",
     "CREATE INDEX documents_by_touch ON documents (touched_at_ms)",
 )
 _DIGITS_PER_FOLDER: Final = 2
@@ -189,6 +189,14 @@ class DocumentDisk:
                 )
             ]
 
+    def sizes(self, after: str, limit: int) -> list[tuple[str, int]]:
+        """Return the digest and size of up to `limit` documents that sort after `after`."""
+        with schema.storage_errors(self._path):
+            return self._connection.execute(
+                "SELECT digest, size_bytes FROM documents WHERE digest > ? ORDER BY digest LIMIT ?",
+                (after, limit),
+            ).fetchall()
+
     def remove(self, digests: Iterable[str], before_ms: int) -> int:
         """Delete those of `digests` not stored or pinned after `before_ms`; return the count.
 
@@ -326,6 +334,7 @@ class DocumentDisk:
                     path=str(self._path),
                 )
             connection.execute("UPDATE meta SET value = value WHERE name = 'schema'")
+            schema.rebuild_with_rowid(connection, self._path, "documents", _STATEMENTS[1:])
         except BaseException:
             connection.close()
             raise

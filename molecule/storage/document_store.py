@@ -13,7 +13,7 @@ import contextlib
 import hashlib
 import itertools
 import re
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import AsyncIterator, Callable, Collection, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -212,6 +212,14 @@ class DocumentStore:
                 self.damaged_total += 1
                 log.error("document_damaged", digest=name)
         return None
+
+    async def sizes(self) -> AsyncIterator[tuple[str, int]]:
+        """Yield the digest and size of every stored document."""
+        after = ""
+        while page := await self._run_in(self._writer, self._disk.sizes, after, _BATCH_SIZE):
+            after = page[-1][0]
+            for entry in page:
+                yield entry
 
     async def has(self, digests: Collection[str]) -> frozenset[str]:
         """Return those of `digests` that exist now. Use `pin` to ensure that they stay."""

@@ -6,9 +6,10 @@ file is therefore corrupt, and stops the node. All functions block, so run them 
 
 import errno
 import os
+import shutil
 import sqlite3
 from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -61,6 +62,15 @@ TABLES: Final[dict[str, tuple[str, ...]]] = {
 TABLES_WITH_ADDED_CHECKSUM: Final = ("timeline", "history", "dead_letters")
 """The tables that gained a checksum column in `CHECKSUMS_VERSION`. It is NULL in older rows."""
 
+# A table of large rows must not be WITHOUT ROWID. There, a row over 1 kB takes a whole overflow
+# page, and SQLite reads that page for every comparison on the way down the tree.
+_PAYLOADS: Final = """CREATE TABLE payloads (
+        execution TEXT NOT NULL, slot TEXT NOT NULL, inline BLOB, digest TEXT,
+        size_bytes INTEGER NOT NULL, sum INTEGER NOT NULL,
+        PRIMARY KEY (execution, slot))"""
+_REBUILT_BYTES_MAX: Final = 1024**3
+"""The largest database in which a table is rebuilt at startup. A larger one would delay it."""
+
 _STATEMENTS: Final = (
     """CREATE TABLE meta (
         name TEXT PRIMARY KEY, value NOT NULL) WITHOUT ROWID""",
@@ -83,10 +93,7 @@ _STATEMENTS: Final = (
         ended_at_ms INTEGER NOT NULL,
         PRIMARY KEY (execution, place)) WITHOUT ROWID""",
     "CREATE INDEX history_by_track ON history_track (name, value, ended_at_ms, execution)",
-    """CREATE TABLE payloads (
-        execution TEXT NOT NULL, slot TEXT NOT NULL, inline BLOB, digest TEXT,
-        size_bytes INTEGER NOT NULL, sum INTEGER NOT NULL,
-        PRIMARY KEY (execution, slot)) WITHOUT ROWID""",
+    _PAYLOADS,
     """CREATE TABLE dead_letters (
         log_index INTEGER NOT NULL, position INTEGER NOT NULL, at_ms INTEGER NOT NULL,
         process TEXT NOT NULL, environment TEXT NOT NULL, execution TEXT NOT NULL,
@@ -188,6 +195,31 @@ def check(path: Path) -> None:
         for statement in search_index.SCHEMA:
             connection.execute(statement)
         connection.execute("COMMIT")
+        rebuild_with_rowid(connection, path, "payloads", [_PAYLOADS])
+
+
+def rebuild_with_rowid(
+    connection: sqlite3.Connection, path: Path, table: str, statements: Sequence[str]
+) -> None:
+    """Atomically replace a WITHOUT ROWID table by the one that `statements` create.
+
+    Every release reads both layouts, so the table stays as it is if time or space is short.
+    """
+    query = "SELECT sql FROM sqlite_master WHERE name = ?"
+    (sql,) = connection.execute(query, (table,)).fetchone()
+    size = path.stat().st_size + wal_bytes(path)
+    has_room = size <= _REBUILT_BYTES_MAX and shutil.disk_usage(path).free > 4 * size
+    if not sql.endswith("WITHOUT ROWID") or not has_room:
+        return
+    create_table, *create_indexes = statements
+    with suppress(StorageFull), storage_errors(path), connection:
+        connection.execute("BEGIN IMMEDIATE")
+        connection.execute(f"ALTER TABLE {table} RENAME TO replaced")
+        connection.execute(create_table)
+        connection.execute(f"INSERT INTO {table} SELECT * FROM replaced")  # noqa: S608
+        connection.execute("DROP TABLE replaced")
+        for statement in create_indexes:
+            connection.execute(statement)
 
 
 def verify_row(path: Path, table: str, row: Sequence[Any]) -> Sequence[Any]:
