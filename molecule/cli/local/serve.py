@@ -84,9 +84,10 @@ def node_config(
     """Build a node configuration from parsed settings and `MOLECULE_<FIELD>` overrides.
 
     Nested fields use two underscores: `MOLECULE_TIMING__LEASE_MS=5000`. Raises one `InvalidConfig`
-    that lists every invalid field.
+    that lists every invalid field, with the variable or the file that set it.
     """
     merged: dict[str, object] = dict(settings)
+    variables: dict[tuple[str, ...], str] = {}
     for variable, text in sorted(environ.items()):
         if not variable.startswith("MOLECULE_"):
             continue
@@ -94,16 +95,17 @@ def node_config(
         if path[0] not in NodeConfig.model_fields:
             continue
         _set_at(merged, path, text)
+        variables[tuple(path)] = variable
     try:
         return NodeConfig.model_validate(merged)
     except ValidationError as error:
-        problems = "\n".join(
-            "{}: {}: {}".format(
-                source, ".".join(map(str, problem["loc"])) or "settings", problem["msg"]
-            )
-            for problem in error.errors()
-        )
-        raise InvalidConfig(problems, source=source) from None
+        problems = []
+        for problem in error.errors():
+            at = tuple(map(str, problem["loc"]))
+            origins = (name for path, name in variables.items() if at[: len(path)] == path)
+            field = ".".join(at) or "settings"
+            problems.append(f"{next(origins, source)}: {field}: {problem['msg']}")
+        raise InvalidConfig("\n".join(problems), source=source) from None
 
 
 def _set_at(settings: dict[str, object], path: list[str], text: str) -> None:

@@ -3,7 +3,7 @@
 from fnmatch import fnmatchcase
 from typing import Literal
 
-from pydantic import Field, field_validator
+from pydantic import Field
 
 from molecule.model.settings.link_address import LinkAddress
 from molecule.model.settings.storage_settings import Settings
@@ -51,15 +51,15 @@ class SiteSettings(Settings):
         (),
         description=(
             "Names or patterns of the sites to which `site.send` may send documents. `hub` is "
-            "the hub. A string is read as a comma-separated list. Default: none."
+            "the hub. Default: none."
         ),
     )
     listeners: tuple[str, ...] = Field(
         (),
         description=(
             "Patterns of the `ENVIRONMENT/PROCESS` names whose listeners callers may reach through "
-            "the hub, if they have `via_hub: true`. Their responses leave the site. A string is "
-            "read as a comma-separated list. Default: none."
+            "the hub, if they have `via_hub: true`. Their responses leave the site. Default: "
+            "none."
         ),
     )
     keepalive_ms: int = Field(
@@ -71,12 +71,6 @@ class SiteSettings(Settings):
             "timeout. A link that is silent for three times as long is replaced."
         ),
     )
-
-    @field_validator("send_to", "listeners", mode="before")
-    @classmethod
-    def _split_names(cls, value: object) -> object:
-        """Accept a string, which is all that an environment variable can hold."""
-        return value.replace(",", " ").split() if isinstance(value, str) else value
 
 
 def send_refusal(setting: str, environment: str, site: str) -> str:

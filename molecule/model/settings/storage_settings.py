@@ -1,6 +1,9 @@
 """Define the disk headroom and retention settings, which are sections of `NodeConfig`."""
 
-from typing import Any, Final, Self
+import contextlib
+import json
+from collections.abc import Mapping
+from typing import Any, Final, Self, get_origin
 
 from pydantic import BaseModel, ConfigDict, Field, model_validator
 
@@ -9,6 +12,23 @@ class Settings(BaseModel):
     """The base of configuration sections, which are immutable and reject unknown fields."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
+
+    @model_validator(mode="before")
+    @classmethod
+    def _parse_collections(cls, values: Any) -> Any:
+        """Accept a string for a list or a map, because an environment variable holds only text."""
+        if not isinstance(values, Mapping):
+            return values
+        parsed = dict(values)
+        for name, field in cls.model_fields.items():
+            text, kind = values.get(name), get_origin(field.annotation)
+            if not isinstance(text, str) or kind not in (tuple, dict):
+                continue
+            parsed[name] = text.replace(",", " ").split() if kind is tuple else text
+            if text.lstrip().startswith(("[", "{")):
+                with contextlib.suppress(ValueError):  # An IPv6 address also starts with `[`.
+                    parsed[name] = json.loads(text)
+        return parsed
 
 
 _HOUR_MS: Final = 3_600_000

@@ -100,3 +100,29 @@ def test_a_master_key_is_not_repeated_and_its_file_lies_beside_the_configuration
         serve.load_config(tmp_path / "n1.yaml", {"MOLECULE_MASTER_KEY": "env:K"}).master_key
         == "env:K"
     )
+
+
+@pytest.mark.parametrize("text", ["logs,error_messages", '["logs", "error_messages"]'])
+def test_a_variable_holds_a_list(text: str) -> None:
+    config = node_config(_GIVEN, {"MOLECULE_SITE__SHARE": text}, source="node.yaml")
+    assert config.site.share == ("logs", "error_messages")
+
+
+def test_every_list_and_map_can_come_from_a_variable() -> None:
+    variables = {
+        "MOLECULE_SITE__ENVIRONMENTS": "prod",
+        "MOLECULE_HUB__ADDRESS": "hub.test:7444",
+        "MOLECULE_HUB__PUBLIC": "[::1]:7444",
+        "MOLECULE_CREDENTIALS_FROM": "env:A*, file:/run/secrets",
+        "MOLECULE_LABELS": '{"zone": "a"}',
+    }
+    config = node_config(_GIVEN, variables, source="node.yaml")
+    assert config.site.environments == ("prod",)
+    assert config.hub.public == ("[::1]:7444",)
+    assert config.credentials_from == ("env:A*", "file:/run/secrets")
+    assert config.labels == {"zone": "a"}
+
+
+def test_an_invalid_variable_is_named_instead_of_the_file() -> None:
+    with pytest.raises(InvalidConfig, match=r"^MOLECULE_SITE__SHARE: site.share.0: .*'logs'"):
+        node_config(_GIVEN, {"MOLECULE_SITE__SHARE": "log"}, source="node.yaml")
