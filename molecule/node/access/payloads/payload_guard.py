@@ -39,6 +39,7 @@ def reveals_payloads(view: View) -> bool:
         for part in (view, *(items if isinstance(items, list) else ()))
         if isinstance(part, Mapping)
         for field in redaction.CONTENT_FIELDS
+        if not (field == "documents" and isinstance(part.get(field), int))  # Only a count.
     )
 
 

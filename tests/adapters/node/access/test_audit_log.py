@@ -276,6 +276,11 @@ async def test_a_payload_view_is_committed_before_the_payload_is_returned(site):
     assert records == [("payload.read", "test/t", 1), ("payload.read", "test/t", 2)]
 
 
+async def test_a_count_of_documents_is_no_payload_view(site):
+    await site.call(operations.PLAN_DRAIN, "n1", bearer=TOKEN, result={"documents": 3})
+    assert await site.records(action="payload.read") == []
+
+
 async def never_commit(*_, **__):
     await asyncio.Event().wait()
 
