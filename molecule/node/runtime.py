@@ -330,7 +330,9 @@ class Runtime:
                 payloads=self._documents.payloads,
                 replica_locator=self._documents.replica_locator,
                 backups=self._documents.backups,
-                retention=self._retention.build_service(lambda: self._leader.disks),
+                retention=self._retention.build_service(
+                    lambda: self._leader.disks, self._documents.usage
+                ),
                 membership=self._members.membership,
                 change=self._members.calls.change,
                 addresses=self._addresses,

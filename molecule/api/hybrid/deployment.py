@@ -64,6 +64,7 @@ class RolloutProcess(_Shape):
     process: str
     desired: str
     actual: str
+    failures: int = Field(description="This process's part of the site's `failures`.")
 
 
 class RolloutCredential(_Shape):

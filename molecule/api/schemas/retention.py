@@ -45,6 +45,12 @@ class RetentionShape(BaseModel):
     fullest_node: str
     classes: list[RetentionClassShape]
     never_purged: list[RetentionClassShape]
+    document_store: list[RetentionClassShape] = Field(
+        description=(
+            "The content of `documents/`. Referenced documents are also counted in the class of "
+            "what refers to them. Pinned ones are unused, and are deleted after `kept_ms`."
+        )
+    )
     disks: list[DiskShape]
 
 

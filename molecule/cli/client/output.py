@@ -5,6 +5,7 @@ unmodified REST response.
 """
 
 import json
+import re
 import sys
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
@@ -149,8 +150,12 @@ def format_timestamp(at_ms: int) -> str:
 
 
 def pluralize(number: int, noun: str) -> str:
-    """Format a count with its noun, such as `1 fault` or `2 faults`."""
-    return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
+    """Format a count with its regular noun, such as `1 fault`, `2 processes` or `3 retries`."""
+    if number == 1:
+        return f"1 {noun}"
+    if re.search(r"[^aeiou]y$", noun):
+        return f"{number} {noun[:-1]}ies"
+    return f"{number} {noun}{'es' if noun.endswith(('s', 'x', 'ch', 'sh')) else 's'}"
 
 
 def print_status(text: str) -> None:

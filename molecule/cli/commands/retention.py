@@ -34,7 +34,7 @@ _PLAN_COLUMNS: Final = ("class", "before_at_ms", "executions")
 def show(*, shared: CommonOptions = SHARED) -> None:
     """Show the limits and size of each retention class, and each node's disk usage.
 
-    Sizes are those on the node that responds.
+    Sizes are those on the node that responds. The last two rows are its document store.
     """
     with shared.cluster() as cluster:
         answer = cluster.request(ApiRequest("show retention", "GET", _PATH)).value
@@ -44,7 +44,8 @@ def show(*, shared: CommonOptions = SHARED) -> None:
         return
     where = f" ({answer['fullest_node']})" if answer["fullest_node"] else ""
     output.print_status(f"disk pressure level: {answer['level']}{where}")
-    output.print_table([*answer["classes"], *answer["never_purged"]], _CLASS_COLUMNS)
+    rows = [*answer["classes"], *answer["never_purged"], *answer.get("document_store", ())]
+    output.print_table(rows, _CLASS_COLUMNS)
     output.print_table(answer["disks"], _DISK_COLUMNS)
 
 

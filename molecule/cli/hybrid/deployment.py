@@ -145,18 +145,24 @@ def _summary(view: Any) -> str:
     return f"{stage}: {count}" + (f"; offline: {names}" if offline else "")
 
 
+def _process_rows(site: Any) -> list[Any]:
+    """Return a site's processes, and a row for failures that an older release does not assign."""
+    rows = [{"failures": None, **each} for each in site["processes"]]
+    unassigned = site["failures"] - sum(each["failures"] or 0 for each in rows)
+    return [*rows, {"failures": unassigned}] if unassigned > 0 or not rows else rows
+
+
 def _print_rollout(view: Any) -> None:
     print(_summary(view))
     sites, length = view["sites"], output.SHORT_VERSION_LENGTH
     rows = [
         {
             **site,
-            **({"failures": None} if position else {}),  # The count is the whole site's.
             **each,
             **{key: each.get(key, "")[:length] for key in ("desired", "actual")},
         }
         for site in sites
-        for position, each in enumerate(site["processes"] or [{}])
+        for each in _process_rows(site)
     ]
     if rows:
         output.print_table(rows, _COLUMNS)

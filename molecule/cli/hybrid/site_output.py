@@ -159,11 +159,13 @@ def _link(link: View, address_label: str) -> View:
 
 
 def _policy(policy: View) -> View:
+    listeners = policy.get("listeners")
     return {
         "shares": ", ".join(("metadata", *policy["share"])) if policy["share"] else "metadata only",
         "shared environments": policy["environments"] or "none",
         "control from the hub": "allowed" if policy["allow_control"] else "not allowed",
         "sends events to": policy["send_to"] or "none",
+        "listeners via the hub": "not reported" if listeners is None else listeners or "none",
     }
 
 

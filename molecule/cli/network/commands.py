@@ -175,7 +175,11 @@ def _print_details(report: NetworkReport) -> None:
         f"{format_address(item.host, item.port)}; used by {_used_by(item)}"
         for item in report.listeners
     ]
+    hub = [
+        f"{format_address(hop.host, hop.port)} ({egress_rules.hub_role(hop)})" for hop in report.hub
+    ]
     for heading, lines in (
+        ("link to the hub", hub),
         ("known only at run time", run_time),
         ("listeners (inbound)", listeners),
         ("probe details", problems),

@@ -16,7 +16,12 @@ from urllib.parse import urlsplit
 import yaml
 
 from molecule.model.network.dependencies import format_address
-from molecule.model.network.report import NetworkDestination, NetworkReport, RunTimeDestination
+from molecule.model.network.report import (
+    HubHop,
+    NetworkDestination,
+    NetworkReport,
+    RunTimeDestination,
+)
 from molecule.model.settings.outbound_list import Address
 
 _UNSAFE: Final = re.compile(r"[^A-Za-z0-9 .,:;/()\[\]_-]")
@@ -48,6 +53,9 @@ def rules(report: NetworkReport) -> list[Rule]:
             names.setdefault((address, port), set()).add(
                 f"{name} ({item.environment}/{item.connection})"
             )
+    for hop in report.hub:
+        for address in map(_parse_address, hop.addresses):
+            names.setdefault((address, hop.port), set()).add(f"{hop.host} ({hub_role(hop)})")
     return [
         Rule(*key, _plain(", ".join(sorted(names[key])))[:_COMMENT_LENGTH_MAX])
         for key in sorted(names, key=lambda key: (key[0].version, *key))
@@ -66,8 +74,18 @@ def omissions(report: NetworkReport) -> list[str]:
         f"{item.description} ({item.environment}/{item.connection}): known only at run time"
         for item in report.run_time
     )
-    lines = (f"no rule for {line}" for line in (*unresolved, *run_time))
+    hub = (
+        f"{format_address(hop.host, hop.port)} ({hub_role(hop)}): the name does not resolve"
+        for hop in report.hub
+        if not hop.addresses
+    )
+    lines = (f"no rule for {line}" for line in (*unresolved, *run_time, *hub))
     return [_plain(line.replace("'", "")) for line in (*lines, *report.warnings)]
+
+
+def hub_role(hop: HubHop) -> str:
+    """Return what a site's first hop to its hub is."""
+    return "proxy to the hub" if hop.is_proxy else "hub"
 
 
 def as_nftables(report: NetworkReport) -> str:
@@ -142,6 +160,9 @@ def as_csv(report: NetworkReport) -> str:
         writer.writerow(row)
     for unknown in report.run_time:
         writer.writerow(_csv_row(unknown, note=f"known only at run time: {unknown.description}"))
+    for hop in report.hub:
+        cells = {"host": hop.host, "port": str(hop.port), "addresses": " ".join(hop.addresses)}
+        writer.writerow(_as_text({**cells, "note": hub_role(hop)}))
     return text.getvalue()
 
 
@@ -153,6 +174,10 @@ def _csv_row(item: NetworkDestination | RunTimeDestination, **cells: str) -> dic
         "owners": "; ".join(sorted({each.owner for each in item.processes if each.owner})),
         "routes": " ".join(item.routes),
     }
+    return _as_text(cells)
+
+
+def _as_text(cells: Mapping[str, str]) -> dict[str, str]:
     return {
         name: f"'{cell}" if cell.startswith(_FORMULA_STARTS) else cell
         for name, cell in cells.items()
@@ -177,10 +202,15 @@ def _first_hops(item: NetworkDestination) -> Iterator[tuple[str, Address, int]]:
         hops = [(host, host, port)]  # A host that is written as an address needs no probe.
     for host, address, port in hops:
         try:
-            parsed = ipaddress.ip_address(address.partition("%")[0])
+            parsed = _parse_address(address)
         except ValueError:
             continue
-        yield host, getattr(parsed, "ipv4_mapped", None) or parsed, port
+        yield host, parsed, port
+
+
+def _parse_address(text: str) -> Address:
+    parsed = ipaddress.ip_address(text.partition("%")[0])
+    return getattr(parsed, "ipv4_mapped", None) or parsed
 
 
 def _is_refused(item: NetworkDestination) -> bool:

@@ -133,6 +133,7 @@ class EnvironmentStatus(LinkMessage):
         {}, max_length=_ENTRIES_MAX
     )
     failures: int = Field(0, ge=0, le=FAILURES_MAX + 1)
+    failures_by_process: dict[_Text, int] = Field({}, max_length=_ENTRIES_MAX)
     policy: _Text = ""
     """Changes whenever the site changes a rule that could have refused a deployment."""
     warnings: tuple[Annotated[str, Field(max_length=PROBLEM_LENGTH_MAX)], ...] = Field(

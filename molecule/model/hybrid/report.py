@@ -60,6 +60,8 @@ class SitePolicy(ReportPart):
     environments: tuple[Glob, ...] = Field((), max_length=PATTERNS_MAX)
     allow_control: bool = True
     send_to: tuple[Glob, ...] = Field((), max_length=PATTERNS_MAX)
+    listeners: tuple[Glob, ...] | None = Field(None, max_length=PATTERNS_MAX)
+    """None if the site's release does not report this setting."""
 
 
 class SiteCounts(ReportPart):

@@ -72,6 +72,15 @@ class NetworkListener(_ConnectionUse):
     port: int
 
 
+class HubHop(NetworkModel):
+    """The hub, or the proxy through which a site dials it, as the responding node resolves it."""
+
+    host: str
+    port: int
+    is_proxy: bool
+    addresses: tuple[str, ...]
+
+
 class NetworkReport(NetworkModel):
     """The network dependencies of deployed processes and notification routes.
 
@@ -81,4 +90,5 @@ class NetworkReport(NetworkModel):
     items: tuple[NetworkDestination, ...]
     run_time: tuple[RunTimeDestination, ...]
     listeners: tuple[NetworkListener, ...] = ()
+    hub: tuple[HubHop, ...] = ()
     warnings: tuple[str, ...]

@@ -1,12 +1,13 @@
 """Handle the API operations that list and probe network dependencies."""
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.access_operations import network
 from molecule.model.errors import MoleculeError, NotFound
+from molecule.model.network.report import HubHop
 from molecule.node.access import visibility
 from molecule.node.network import report_builder
 from molecule.node.network.inventory import Inventory, InventoryReader
@@ -24,6 +25,7 @@ class NetworkHandlers:
         self, *, state: Callable[[], ClusterState], reader: InventoryReader, probes: ProbeClient
     ) -> None:
         self._state, self._reader, self._probes = state, reader, probes
+        self.hub_hops: Callable[[], Awaitable[Sequence[HubHop]]] | None = None
 
     @handles_read(network.LIST_NETWORK)
     async def _handle_list(self, _name: str, query: Mapping[str, str]) -> View:
@@ -33,7 +35,14 @@ class NetworkHandlers:
             results = await self._probes.request("latest", inventory.endpoints, within_s=_WITHIN_S)
         except MoleculeError as error:
             inventory.warnings.append(f"probe results are unavailable: {error.message}")
-        return await _view(inventory, results)
+        hub: Sequence[HubHop] = ()
+        try:
+            if self.hub_hops is not None and not visibility.is_limited():
+                hub = await self.hub_hops()
+        except MoleculeError as error:
+            inventory.warnings.append(f"the route to the hub is unknown: {error.message}")
+        view = await _view(inventory, results)
+        return {**view, "hub": [hop.model_dump(mode="json") for hop in hub]}
 
     @handles_action(network.PROBE_NETWORK)
     async def _handle_probe(self, call: ActionCall[network.ProbeArguments]) -> View:

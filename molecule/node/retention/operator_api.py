@@ -1,6 +1,6 @@
 """Serve the retention status and the purges that operators request."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 
 from molecule.access.policy import Actor
 from molecule.cluster.rules.data import retention
@@ -32,7 +32,9 @@ class RetentionApi:
         disk_monitor: DiskMonitor,
         disks: Callable[[], Mapping[NodeId, DiskReport]],
         settings: Retention,
+        document_usage: Callable[[], Awaitable[list[View]]],
     ) -> None:
+        self._document_usage = document_usage
         self._state = state
         self._store = store
         self._purger = purger
@@ -84,6 +86,7 @@ class RetentionApi:
             "fullest_node": node,
             "classes": classes,
             "never_purged": never_purged,
+            "document_store": await self._document_usage(),
             "disks": [_disk_view(name, disk) for name, disk in sorted(self.disks().items())],
         }
 

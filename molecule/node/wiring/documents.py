@@ -13,9 +13,11 @@ from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.documents.peer_client import PeerDocumentClient
 from molecule.node.documents.referenced_documents import ReferencedDocuments
 from molecule.node.documents.replica_locator import ReplicaLocator
+from molecule.node.operation_handlers import View
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.replication.replica import Replica
+from molecule.node.retention.document_usage import document_usage
 from molecule.node.wiring.retention import RetentionComponents
 from molecule.raft.runtime.driver import RaftDriver
 from molecule.rpc.document_service import DocumentsService
@@ -121,6 +123,11 @@ class DocumentComponents:
             raise Forbidden(
                 f"{caller.name} was removed from the cluster and can no longer access its documents"
             )
+
+    async def usage(self) -> list[View]:
+        """Return the size of this node's referenced and pinned documents."""
+        pin_ms = self._limits.document_pin_ms
+        return await document_usage(self._store, self._live.is_referenced, pin_ms)
 
     async def run(self, retention: RetentionComponents) -> None:
         """Repair missing documents, delete unreferenced ones and run backups, until cancelled."""

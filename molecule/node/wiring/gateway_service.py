@@ -47,6 +47,7 @@ from molecule.node.documents.replica_locator import ReplicaLocator
 from molecule.node.hybrid.deployment.actions import attached_sites
 from molecule.node.hybrid.deployment.site_placement import SitePlacement
 from molecule.node.hybrid.feature import HybridContext
+from molecule.node.hybrid.link.first_hops import hub_hops
 from molecule.node.hybrid.link.key_store import KeyStore
 from molecule.node.hybrid.local_api import LocalApi
 from molecule.node.hybrid.residency import Residency
@@ -167,6 +168,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
     identity.authenticator.validators.insert(0, local_api.authenticate)
     hybrid_context = _build_hybrid_context(deps, sources, local_api)
     hybrid = HybridComponents(hybrid_context)
+    deps.network.handlers.hub_hops = lambda: hub_hops(hybrid_context)
     site_placement = SitePlacement(hybrid_context, deps.network.reader, deps.network.advisor)
     site_placement.register()
     access_handlers = (

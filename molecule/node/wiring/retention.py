@@ -4,7 +4,7 @@ All of them run on every voter, but only the leader decides what to purge.
 """
 
 import asyncio
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 
 from molecule.cluster.state.cluster_state import ClusterState
@@ -14,6 +14,7 @@ from molecule.model.naming.ids import NodeId
 from molecule.model.runtime.disk_usage import DiskReport
 from molecule.node.clocks import aligned_timers
 from molecule.node.clocks.cluster_clock import boottime_us
+from molecule.node.operation_handlers import View
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.replica import Replica
 from molecule.node.retention.disk_monitor import DiskMonitor, LeaderReport
@@ -81,7 +82,11 @@ class RetentionComponents:
         within_s = self._config.limits.report_ms_max / 1000
         return (await self._forwarder.propose_with_retry(commands, within_s=within_s)).outcomes
 
-    def build_service(self, disks: Callable[[], Mapping[NodeId, DiskReport]]) -> RetentionApi:
+    def build_service(
+        self,
+        disks: Callable[[], Mapping[NodeId, DiskReport]],
+        document_usage: Callable[[], Awaitable[list[View]]],
+    ) -> RetentionApi:
         """Construct the handler for retention status and purge requests."""
         return RetentionApi(
             state=self._state,
@@ -89,6 +94,7 @@ class RetentionComponents:
             purger=self.purges,
             disk_monitor=self.disk_monitor,
             disks=disks,
+            document_usage=document_usage,
             settings=self._config.retention,
         )
 

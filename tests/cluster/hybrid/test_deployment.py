@@ -120,6 +120,9 @@ async def test_failed_executions_halt_a_staged_rollout(hybrid):
     await run(east, "staged", "job")
     sites = await rollout(hybrid, "staged", "halted", west="waiting")
     assert sites["east"]["failures"] == 1
+    assert [(each["process"], each["failures"]) for each in sites["east"]["processes"]] == [
+        ("job", 1)
+    ]
     assert await output(west, "staged", "job") == 1
 
     # A change to another process does not carry the broken one past the first stage.

@@ -6,6 +6,7 @@ import io
 import yaml
 
 from molecule.cli.network import egress_rules
+from molecule.model.network.report import HubHop
 from tests.fakes.network_report import REPORT
 
 
@@ -52,3 +53,19 @@ def test_csv_has_every_destination_and_no_formula():
     rows = list(csv.DictReader(io.StringIO(egress_rules.as_csv(REPORT))))
     assert len(rows) == 7
     assert (rows[0]["owners"], rows[2]["proxy"]) == ("'=1+1", "proxy.test:3128")
+
+
+def test_a_site_may_still_reach_its_hub_and_its_proxy():
+    hub = (
+        HubHop(host="hub.test", port=7444, is_proxy=False, addresses=("192.0.2.40",)),
+        HubHop(host="proxy.test", port=8080, is_proxy=True, addresses=("192.0.2.41",)),
+        HubHop(host="gone.test", port=7444, is_proxy=False, addresses=()),
+    )
+    report = REPORT.model_copy(update={"hub": hub})
+    egress = yaml.safe_load(egress_rules.as_network_policy(report, {"app": "a"}))["spec"]["egress"]
+    for address, port in (("192.0.2.40", 7444), ("192.0.2.41", 8080)):
+        ports = [{"protocol": "TCP", "port": port}]
+        assert {"to": [{"ipBlock": {"cidr": f"{address}/32"}}], "ports": ports} in egress
+        assert f"daddr {address} tcp dport {port} " in egress_rules.as_nftables(report)
+        assert address in egress_rules.as_csv(report)
+    assert "gone.test:7444 (hub)" in egress_rules.omissions(report)[-1]

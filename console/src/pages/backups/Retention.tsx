@@ -10,6 +10,8 @@ const CLASSES: Record<string, string> = {
   history: "Execution history",
   live_documents: "Documents in use",
   dead_letters: "Dead letters",
+  referenced_documents: "Document store: in use",
+  pinned_documents: "Document store: unused, awaiting deletion",
 };
 const PRESSURE: Record<string, string> = {
   purge_early: "Data is purged before its retention period ends.",
@@ -20,7 +22,7 @@ const PRESSURE: Record<string, string> = {
 export function Retention() {
   return (
     <Loaded query={useRead("/retention")}>
-      {({ level, fullest_node, classes, never_purged, disks }) => (
+      {({ level, fullest_node, classes, never_purged, document_store, disks }) => (
         <>
           {level !== "roomy" && (
             <Notice tone="danger" title={`The disk of ${fullest_node} is nearly full`}>
@@ -30,14 +32,14 @@ export function Retention() {
           <Card title="Retention" flush>
             <DataTable
               label="Retention by kind of data"
-              rows={[...classes, ...never_purged]}
+              rows={[...classes, ...never_purged, ...document_store]}
               rowKey={(row) => row.class}
               empty={null}
               columns={[
                 { header: "Data", cell: (row) => CLASSES[row.class] ?? row.class },
                 {
                   header: "Kept for",
-                  cell: (row) => (row.kept_ms ? formatDuration(row.kept_ms) : "Never purged"),
+                  cell: (row) => (row.kept_ms ? formatDuration(row.kept_ms) : "As long as needed"),
                 },
                 { header: "Rows", kind: "number", cell: (row) => formatCount(row.rows) },
                 { header: "Size", kind: "number", cell: (row) => formatBytes(row.bytes) },

@@ -146,7 +146,7 @@ export function Tiles({
 export function Legend({ hasFailover }: { hasFailover: boolean }) {
   return (
     <div className={styles.legend}>
-      <small>Each tile is a worker slot.</small>
+      <small>Each tile is a worker slot. A node shows up to {TILES_MAX} of its slots.</small>
       {Object.entries(TILE_KINDS)
         .slice(0, hasFailover ? undefined : 2)
         .map(([kind, label]) => (

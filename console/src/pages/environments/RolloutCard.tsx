@@ -275,6 +275,12 @@ function Versions({ target, onClose }: { target: Target; onClose: () => void }) 
               header: "Actual version",
               cell: (row) => <ActualVersion {...row} isKnown={target.age_ms !== null} />,
             },
+            {
+              header: "Failed",
+              kind: "number",
+              isHidden: !target.processes.some((row) => row.failures),
+              cell: (row) => <Count value={row.failures} tone="danger" />,
+            },
           ]}
         />
       </Card>

@@ -54,6 +54,9 @@ export function PolicyCard({ policy }: { policy: Policy }) {
             ? "Allowed from the hub"
             : "Only at the site",
           "Event destinations": patterns(policy.send_to, "Any"),
+          "Listeners via the hub": policy.listeners
+            ? patterns(policy.listeners, "All")
+            : "Not reported",
         }}
       />
     </Card>

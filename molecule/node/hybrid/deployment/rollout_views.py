@@ -123,13 +123,15 @@ class RolloutViews:
         actual = seen.status.processes if seen.status else {}
         index = self._reconciler.credentials
         is_current = seen.release in ("", environment.release_id)
+        failures = environment.progress(site).failures
+        failed = seen.status.failures_by_process if seen.status and failures else {}
         return {
             "site": site,
             "stage": environment.stages[site] + 1,
             "state": self._site_state(environment, site),
             "connected": site in self._context.calls.links,
             "age_ms": max(wall_ms() - seen.observed_at_ms, 0) if seen.status else None,
-            "failures": environment.progress(site).failures,
+            "failures": failures,
             **_error_fields(seen.problem if is_current else None),
             "warnings": list(seen.status.warnings) if seen.status else [],
             "processes": [
@@ -137,6 +139,7 @@ class RolloutViews:
                     "process": process,
                     "desired": desired.get(process, _ABSENT).version,
                     "actual": actual.get(process, _ABSENT).version,
+                    "failures": failed.get(process, 0),
                 }
                 for process in sorted(desired.keys() | actual.keys())
             ],

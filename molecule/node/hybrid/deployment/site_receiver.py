@@ -126,23 +126,24 @@ class SiteReceiver:
                 name: self._credential_state(CredentialName(environment, name), current.stamp)
                 for name, current in wanted.credentials.items()
             },
-            failures=failures,
+            failures=sum(failures.values()),
+            failures_by_process=failures,
             warnings=warnings,
             policy=site_policy.policy_version(state, environment),
         )
 
-    async def _count_failures(self, environment: str, wanted: Wanted) -> int:
-        """Count the failed executions of the processes whose version or settings just changed."""
+    async def _count_failures(self, environment: str, wanted: Wanted) -> dict[str, int]:
+        """Count the failed executions of each process whose version or settings just changed."""
         state = self._context.state()
         if not wanted.changed_within_ms or environment not in state.environments:
-            return 0
+            return {}
         settings_at_ms = state.environments[environment].put_at_ms
         now_ms = max(wall_ms(), state.time_ms)
         limit = min(deployment.FAILURES_MAX + 1, self._context.config.limits.page_size_max)
-        count = 0
+        counts: dict[str, int] = {}
         for each in state.deployed_in(environment):
             changed_at_ms = max(each.activated_at_ms, settings_at_ms)
-            if changed_at_ms < now_ms - wanted.changed_within_ms or count >= limit:
+            if changed_at_ms < now_ms - wanted.changed_within_ms or limit <= 0:
                 continue
             query = HistoryQuery(
                 process=each.process,
@@ -151,8 +152,10 @@ class SiteReceiver:
                 ended_from_ms=max(changed_at_ms, now_ms - wanted.failed_within_ms),
                 fields=(("version", each.version),),
             )
-            count += len((await self._context.store.history(query, limit=limit - count)).rows)
-        return count
+            if failed := (await self._context.store.history(query, limit=limit)).rows:
+                counts[each.process] = len(failed)
+                limit -= len(failed)
+        return counts
 
     def _credential_state(
         self, name: CredentialName, stamp: str

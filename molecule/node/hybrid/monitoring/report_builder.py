@@ -82,6 +82,7 @@ def policy_of(settings: SiteSettings) -> r.SitePolicy:
         environments=patterns(settings.environments),
         allow_control=settings.allow_control,
         send_to=patterns(settings.send_to),
+        listeners=patterns(settings.listeners),
     )
 
 

@@ -17,6 +17,7 @@ from molecule.model.hybrid.site_token import SiteToken
 from molecule.model.settings.link_address import host_and_port
 from molecule.node.hybrid.link import connections, dialler, hub_directory, site_key, tls
 from molecule.node.hybrid.link.commits import commit
+from molecule.node.hybrid.link.first_hops import hub_hops
 from molecule.node.hybrid.link.key_store import KeyStore
 from molecule.node.hybrid.link.records import ACCEPTED_HELLOS, ONLY, UPLINK_DETAILS
 from molecule.node.hybrid.records import SITES
@@ -309,3 +310,10 @@ async def test_a_link_passes_through_tinyproxy_with_a_login(start, hub):
         assert (await hub.ask("east")).answered_by == "site"
         assert "sesame" not in repr(site.state().access.kinds)
     await until(lambda: not site.link_states.get(HUB).connected)
+
+
+async def test_a_site_lists_its_hub_for_firewall_rules(site, hub):
+    (hop,) = await hub_hops(site)
+    assert (*hop.addresses, hop.port) == host_and_port(hub.config.hub.address)
+    assert not hop.is_proxy
+    assert await hub_hops(hub) == []

@@ -1,5 +1,6 @@
 """Retention on a real store: purges, status reports and rejections when the disk is full."""
 
+import asyncio
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -71,6 +72,7 @@ class RetentionFixture:
             purger=self.purges,
             disk_monitor=self.disk_monitor,
             disks=lambda: self.disks,
+            document_usage=lambda: asyncio.sleep(0, []),
             settings=self.settings,
         )
         self.reads = QueryRouter(
