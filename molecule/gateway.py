@@ -4,6 +4,7 @@ The supervisor starts it, passes its settings in environment variables, and outl
 is stateless, so it can be killed at any time. It imports no Raft, storage or gRPC code.
 """
 
+from molecule.shared_cluster_time import CLUSTER_TIME
 from molecule.telemetry import startup_tuning
 
 # isort: split
@@ -89,6 +90,7 @@ async def run(settings: GatewaySettings) -> None:
             limits=config.limits,
         )
     )
+    CLUSTER_TIME.open(settings.socket_path)
     loop = asyncio.get_running_loop()
     spans = otlp.start_recorder(config, os.environ, role="gateway")
     application = prebuilt.application_for(config, spans)

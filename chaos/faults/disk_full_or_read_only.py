@@ -35,6 +35,7 @@ class DiskFull:
     is_greedy: bool
     """Also take the space that the node releases from its reserve."""
     unseats: bool = False
+    """A leader with a full disk hands over leadership, but only if another voter is healthy."""
     kind: str = "disk_full"
     seen_within_s: float = _CONFIRM_WITHIN_S
 
@@ -67,6 +68,7 @@ class DiskFull:
         for node in self.nodes:
             await cluster.ensure_running(node)
         await _wait_for_level(cluster, self.nodes, is_full=False, within_s=READY_WITHIN_S)
+        await cluster.wait_until_ready(*self.nodes)
 
 
 @dataclass(slots=True)

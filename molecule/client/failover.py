@@ -43,6 +43,8 @@ class ApiRequest:
     wait_s: float = 0.0
     """Seconds added to the default response timeout."""
     is_repeatable: bool = True
+    is_key_generated: bool = False
+    """Whether the key was generated for this request, so that no earlier one can have used it."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,8 +5,6 @@ in. The generator of an iterating call also yields the items for the caller.
 """
 
 import math
-import secrets
-import time
 from collections.abc import Generator, Iterable, Mapping
 from dataclasses import replace
 from datetime import datetime
@@ -15,9 +13,9 @@ from urllib.parse import quote
 
 from molecule.client.errors import ClientError, Rejected
 from molecule.client.failover import ApiRequest, ApiResponse
+from molecule.client.generated_keys import KEYS
 from molecule.client.results import BatchResult, Execution, Result, TimelineEvent
 from molecule.client.values import to_document
-from molecule.model.naming.idempotency_keys import make_key
 
 T = TypeVar("T")
 Call: TypeAlias = Generator[ApiRequest, ApiResponse, T]
@@ -64,11 +62,12 @@ def submit(
     process: str, documents: Iterable[Any], wait_s: float, options: SubmitOptions
 ) -> Call[Result]:
     """Submit one execution, and wait up to `wait_s` for it."""
-    key, first_s = _key(options.get("key")), min(wait_s, _WAIT_S_MAX)
+    first_s = min(wait_s, _WAIT_S_MAX)
     body = {"process": process, "documents": list(documents), **_without(options, "key")}
-    response = yield ApiRequest(
-        f"submit to {process}", "POST", _PATH, _wait_query(first_s), to_document(body), key, first_s
+    call = ApiRequest(
+        f"submit to {process}", "POST", _PATH, _wait_query(first_s), to_document(body), "", first_s
     )
+    key, response = yield from _send_with_key(call, options.get("key"))
     accepted = Result.from_json(response.value)
     if not accepted.is_active or wait_s <= first_s:
         return accepted
@@ -84,14 +83,14 @@ def submit(
 
 def submit_batch(process: str, inputs: Iterable[Any], options: SubmitOptions) -> Call[BatchResult]:
     """Submit one execution for each input. The node derives their keys from the batch's key."""
-    key = _key(options.get("key"))
     items = [{"input": value, "expires": options.get("expires", "")} for value in inputs]
-    batch = BatchResult({}, {}, key)
     if not items:
-        return batch
+        return BatchResult({}, {}, _key(options.get("key")))
     body = {"process": process, "submissions": items, **_without(options, "key", "expires")}
     action = f"submit to {process}"
-    response = yield ApiRequest(action, "POST", f"{_PATH}:batch", body=to_document(body), key=key)
+    call = ApiRequest(action, "POST", f"{_PATH}:batch", body=to_document(body))
+    key, response = yield from _send_with_key(call, options.get("key"))
+    batch = BatchResult({}, {}, key)
     for position, item in enumerate(response.value["results"]):
         if "problem" not in item:
             batch.accepted[position] = Result.from_json(item)
@@ -179,9 +178,24 @@ def _without(options: Mapping[str, Any], *names: str) -> dict[str, Any]:
     return {name: value for name, value in options.items() if name not in names}
 
 
+def _send_with_key(call: ApiRequest, key: str | None) -> Call[tuple[str, ApiResponse]]:
+    """Send a submission, and return its key and the response."""
+    call = replace(call, key=_key(key), is_key_generated=key is None)
+    outcome: ApiResponse | Rejected
+    try:
+        outcome = yield call
+    except Rejected as error:
+        outcome = error
+    if (corrected := KEYS.corrected(call, outcome)) is not None:
+        return corrected.key, (yield corrected)
+    if isinstance(outcome, Rejected):
+        raise outcome
+    return call.key, outcome
+
+
 def _key(key: str | None) -> str:
     if key is None:
-        return make_key(time.time_ns() // 1_000_000, secrets.token_bytes(10))
+        return KEYS.generate()
     if not key or not all("!" <= character <= "~" for character in key):
         raise ClientError(f"the key {key!r} must be printable ASCII characters without spaces")
     return key

@@ -54,6 +54,7 @@ from molecule.cluster.handlers.executions import (
 from molecule.cluster.lifecycle import deadline_breaches
 from molecule.cluster.node_handlers import (
     drain_commands,
+    health_commands,
     membership_commands,
     node_lifecycle_commands,
     reachability_commands,
@@ -194,6 +195,13 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         Sender.LEADER,
         since=7,
         history=change_history_wording.node_reachable,
+    ),
+    "set_node_health": define(
+        wire.SetNodeHealth,
+        health_commands.set_node_health,
+        Sender.LEADER,
+        since=8,
+        history=change_history_wording.node_health,
     ),
     "report_worker_death": define(
         wire.ReportWorkerDeath, node_lifecycle_commands.report_worker_death, Sender.SUBJECT

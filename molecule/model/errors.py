@@ -411,7 +411,7 @@ class LinkDown(Unavailable):
 
 
 class Draining(Unavailable):
-    """The node is draining. Send the request to another node."""
+    """The node is draining or out of service. Send the request to another node."""
 
     code = "draining"
 

@@ -71,6 +71,7 @@ from molecule.node.workers.streams import WorkerStreams
 from molecule.raft.model.outbox import Role, SnapshotMark
 from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.server import PeerServer
+from molecule.shared_cluster_time import CLUSTER_TIME
 from molecule.telemetry import otlp
 from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.vault.vault import Vault
@@ -183,6 +184,7 @@ class Runtime:
             forwarder=self._forwarder,
             now_ms=self._clock.now_ms,
             leader_report=lambda: self._agent.core.cluster_disk_level,
+            is_out_of_service=lambda: bool(self._agent.core.draining.unhealthy),
         )
         self._leader = LeaderService(
             node=config.id,
@@ -234,6 +236,7 @@ class Runtime:
         self._packages = PackageCache.for_voter(
             self._stored_packages, config.limits, self._fetch_remote_package
         )
+        CLUSTER_TIME.open(launch.socket_path)
         self._agent = Agent(
             rounds=build_agent_core(config, launch),
             registration=registration_command(config, launch),
@@ -249,6 +252,7 @@ class Runtime:
             disk=self._retention.disk_monitor.heartbeat_report,
             wall=launch.wall,
             catch_up=self._catch_up,
+            on_cluster_time=CLUSTER_TIME.publish,
             on_worker_death=self.metrics.worker_died,
             on_fatal=self._on_fatal,
             on_removed=self._on_refused,
@@ -514,7 +518,8 @@ class Runtime:
             leader=self._leader_id() if self._driver.has_live_leader() else None,
             is_formed=self._driver.is_formed,
             is_registered=self._agent.core.incarnation > 0,
-            is_draining=self._agent.core.draining.is_on,
+            is_draining=self._agent.core.draining.is_requested,
+            unhealthy=self._agent.core.draining.unhealthy,
             role=self._members.role(),
             waits_because=self._members.joining.reason or self._driver.join_wait_reason or "",
             is_empty=self._agent.core.is_empty,

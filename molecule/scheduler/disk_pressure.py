@@ -1,12 +1,12 @@
 """Derive one cluster-wide disk pressure level from the voters' disk reports.
 
-Every voter stores all data, so their disks fill at the same rate and a majority offers no
-protection. The fullest voter therefore sets the level.
+Every voter stores all data, so their disks usually fill together, and the fullest voter sets the
+level. A voter whose disk alone is full does not count: `node_health` takes it out of service.
 
 Invariant: a live voter with an implausible disk report is treated as nearly full.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
 from molecule.cluster.state.cluster_state import ClusterState
@@ -38,7 +38,10 @@ def pressure_level(disk: DiskReport, settings: Headroom) -> DiskPressure:
 
 
 def admission(
-    state: ClusterState, disks: Mapping[NodeId, DiskReport], settings: Headroom
+    state: ClusterState,
+    disks: Mapping[NodeId, DiskReport],
+    settings: Headroom,
+    disregarded: Collection[NodeId] = (),
 ) -> Admission:
     """Return the level of the fullest live voter. A voter that is down counts once it returns.
 
@@ -48,7 +51,7 @@ def admission(
     worst = Admission(DiskPressure.ROOMY, NodeId(""))
     for node in state.nodes.values():
         disk = disks.get(node.id)
-        if not node.voter or not node.is_up or disk is None:
+        if not node.voter or not node.is_up or disk is None or node.id in disregarded:
             continue
         node_level = pressure_level(disk, settings)
         if node_level > worst.level:

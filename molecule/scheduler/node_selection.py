@@ -113,6 +113,8 @@ class NodeSelector:
             return "unreachable"
         if node.is_draining or node.id == self._leaving:
             return "draining"
+        if node.health_cause:
+            return "unhealthy"
         if self._quiet[node.id]:
             return "silent"
         if only and node.id != only:

@@ -31,10 +31,10 @@ def choose_successor(state: ClusterState, lags: Mapping[str, int]) -> str | None
     """Return the full voter that can best take over now, or None.
 
     `lags` has the number of log entries that each responsive follower lacks. A voter that is
-    shutting down is never chosen, and one that an operator drained is chosen last.
+    shutting down is never chosen, and one that is unhealthy or drained is chosen last.
     """
     candidates = [
-        (node.is_draining, lag, name)
+        (bool(node.health_cause), node.is_draining, lag, name)
         for name, lag in lags.items()
         if (node := state.nodes.get(NodeId(name))) is not None
         and node.is_up

@@ -208,7 +208,9 @@ class Supervisor:
         except OSError as error:
             # Out of processes or memory. The node process requests another worker later.
             _log("worker_not_started", worker=worker, reason=str(error))
-            await self._notify_node({"worker_died": worker, "pid": 0, "exit": 1})
+            await self._notify_node(
+                {"worker_died": worker, "pid": 0, "exit": 1, "start_error": str(error)}
+            )
             return
         group = MemoryCgroup.create(worker, bytes_max=memory_max) if memory_max else None
         if group is not None:

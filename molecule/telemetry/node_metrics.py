@@ -5,7 +5,7 @@ Names follow Prometheus conventions: base units, `_total` for counters and no id
 `other`. If only the leader reports a metric, its help text ends by saying so.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, Info
@@ -131,6 +131,13 @@ class NodeMetrics:
             ("peer",),
             registry=registry,
         )
+        self._unhealthy = SnapshotGauge(
+            "molecule_node_unhealthy",
+            "1 for each cause (`workers`, `disk` or `clock`) that makes a node unhealthy; "
+            "reported by the leader.",
+            ("peer", "cause"),
+            registry=registry,
+        )
         self.slots = Gauge(
             "molecule_node_slots",
             "Worker slots on this node, by state.",
@@ -176,6 +183,10 @@ class NodeMetrics:
     def clock_offsets(self, offsets_ms: Mapping[str, int]) -> None:
         """Set each voter's clock offset from the median, and drop voters that are not listed."""
         self._clock_offset.replace({(peer,): ms / 1000 for peer, ms in offsets_ms.items()})
+
+    def unhealthy_nodes(self, causes: Iterable[tuple[str, str]]) -> None:
+        """Replace the (node, cause) pairs of the unhealthy nodes."""
+        self._unhealthy.replace(dict.fromkeys(causes, 1))
 
     # ---- execution events
 

@@ -7,6 +7,7 @@ import pytest
 from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import MOVED_WITHIN_S, NODES, Cluster
 from tests.cluster.polling import retry_until_success
+from tests.cluster.readiness import out_of_service
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -53,8 +54,8 @@ async def test_a_node_whose_clock_is_an_hour_ahead_alarms_and_does_not_lead(
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv(OFF_BY, str(HOUR_MS))
         cluster.local.start(cluster.place(off))
-    await cluster.start(off)
     await alarmed(cluster, "clock_offset")
+    assert "its clock is 3,600 s ahead" in await out_of_service(cluster, off)
 
     async def is_told() -> bool | None:
         # Told while the node was heard a moment ago; the alarm may be of another test's clock.

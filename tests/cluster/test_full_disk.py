@@ -16,6 +16,7 @@ from molecule.cli.client.polling import poll_until
 from tests.cluster import processes
 from tests.cluster.cluster import NODES, Cluster
 from tests.cluster.polling import retry_until_success
+from tests.cluster.readiness import out_of_service
 from tests.fakes.volumes import small_volume
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
@@ -89,12 +90,10 @@ async def _becomes(cluster: Cluster, level: str) -> None:
     await poll_until(look, what=f"the level {level}", within_s=120)
 
 
-@pytest.mark.parametrize("full", [NODES[:1], NODES], ids=["one voter", "all voters"])
-async def test_once_steps_end_on_full_disks_and_nothing_new_enters(
-    small: OnSmallVolumes, full: tuple[str, ...]
-) -> None:
+async def _end_a_once_step_while_disks_fill(
+    small: OnSmallVolumes, name: str, full: tuple[str, ...]
+) -> list[Path]:
     await small.start_all()
-    name = small.name("full")
     # Most of it before, so that the last bytes go while the request is under way.
     fillers = [small.fill(node, "filler", leave=12 * MB) for node in full]
     with small.recorder.hold(name, after_effect=True) as hold:
@@ -103,7 +102,34 @@ async def test_once_steps_end_on_full_disks_and_nothing_new_enters(
         fillers += [small.fill(node, "filler of the rest") for node in full]
     await small.all_completed([execution])
     assert small.recorder.count(name) == 1
+    return fillers
+
+
+async def test_one_full_disk_only_takes_its_voter_out_of_service(small: OnSmallVolumes) -> None:
+    name, full = small.name("one"), await small.leader()
+    fillers = await _end_a_once_step_while_disks_fill(small, name, (full,))
+    assert "its disk is full" in await out_of_service(small, full)
+    healthy = await small.leader(other_than=full)
+    refused = await small.submit("blind", f"{name}.refused", at=full)
+    assert (refused.status_code, refused.json()["code"]) == (503, "draining"), refused.text
+    # The other program also takes the reserve, so the voter cannot store the log or documents.
+    for number in range(12):
+        fillers.append(small.fill(full, f"filler {number}"))
+        answer = await small.submit("once", f"{name}.{number}", at=healthy, text="x" * MB)
+        assert answer.status_code == 202, answer.text
+        await small.ended(answer.json()["execution"], at=healthy)
+        assert small.recorder.count(f"{name}.{number}") == 1
+    for filler in fillers:
+        filler.unlink()
+    await small.start_all()
+    await small.all_completed([await small.accepted("once", f"{name}.after", at=full)])
+
+
+async def test_once_steps_end_on_full_disks_and_nothing_new_enters(small: OnSmallVolumes) -> None:
+    name = small.name("full")
+    fillers = await _end_a_once_step_while_disks_fill(small, name, NODES)
     await _becomes(small, "no_submissions")
+    await small.start_all()  # With no healthy node to take over, all stay ready.
     refused = await small.submit("blind", f"{name}.refused")
     assert refused.status_code == 507, refused.text
     assert refused.json()["limit"] == "submissions_refused_percent"

@@ -150,6 +150,12 @@ CASES: Final = (
         labels={"kind": "node", "node": "n2"},
     ),
     Case(
+        "NodeUnhealthy",
+        fires=(Line("node_unhealthy", "1x99", {"peer": "n2", "cause": "disk"}),),
+        quiet=(Line("node_unhealthy", "1x9", {"peer": "n2", "cause": "disk"}),),
+        labels={"peer": "n2", "cause": "disk"},
+    ),
+    Case(
         "ClockOffset",
         fires=(Line("raft_clock_offset_seconds", "-3x99", {"peer": "n2"}),),
         quiet=(Line("raft_clock_offset_seconds", "-1x99", {"peer": "n2"}),),

@@ -7,8 +7,8 @@ Invariant: a submission is only ever sent under the key that is returned to its 
 """
 
 import os
-import time
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
 import orjson
@@ -40,9 +40,12 @@ from molecule.model.naming.idempotency_keys import make_key
 from molecule.model.naming.ids import DocumentId
 from molecule.model.runtime import overload
 from molecule.model.runtime.execution_states import ACTIVE
+from molecule.shared_cluster_time import CLUSTER_TIME
 from molecule.wire.v1.door_pb2 import Submission, SubmitRequest, SubmitResult, UnverifiedRequest
 
 _RETRIED_CODES: Final = retried_codes()
+_CLOCK_SETTLES_S: Final = 3.0
+"""How long cluster time may still jump forward after a restart of all nodes."""
 _OUTCOME_UNKNOWN_MESSAGE: Final = (
     "the request timed out with an unknown outcome; retry with the same idempotency key"
 )
@@ -119,7 +122,7 @@ def is_result_retained(result: SubmitResult) -> bool:
 def parse_or_generate_key(text: str | None, *, limits: Limits) -> str:
     """Validate and unquote the caller's idempotency key, or generate one if `text` is None."""
     if text is None:
-        return make_key(time.time_ns() // 1_000_000, os.urandom(10))
+        return make_key(CLUSTER_TIME.now_ms(), os.urandom(10))
     key = text[1:-1] if len(text) >= 2 and text[0] == text[-1] == '"' else text
     if len(key) > limits.idempotency_key_length_max:
         raise LimitExceeded(
@@ -196,6 +199,7 @@ async def submit(
     was_unknown = False
     started_s = retry_timing.now_s()
     is_admitted = admission.admit(started_s)
+    first_rejected_s: dict[str, float] = {}
 
     async def attempt(left_s: float) -> bool:
         """Send the submissions that have no final outcome yet. Return True if all now have one."""
@@ -229,6 +233,8 @@ async def submit(
         if _record_results(answers, unresolved, reply.results):
             return True
         was_unknown = was_unknown or any(map(_is_unknown, answers.values()))
+        if not was_unknown:
+            _report_wrong_key_times(answers, first_rejected_s, retry_timing.now_s())
         return not any(_should_retry(answer) for answer in answers.values())
 
     try:
@@ -281,6 +287,26 @@ def _record_results(
         else:
             answers[key] = SubmissionOutcome(key, result)
     return are_accepted
+
+
+def _report_wrong_key_times(
+    answers: dict[str, SubmissionOutcome], first_rejected_s: dict[str, float], now_s: float
+) -> None:
+    """Add cluster time to the rejections of keys' timestamps, so that clients can correct them.
+
+    A key that stays ahead of cluster time is no longer retried.
+    """
+    for key, answer in answers.items():
+        problem = answer.problem
+        if problem is None or "made_at_ms" not in problem.facts:
+            continue
+        if _should_retry(answer):
+            if now_s - first_rejected_s.setdefault(key, now_s) < _CLOCK_SETTLES_S:
+                continue
+            message = f"{problem.detail}: correct the caller's clock, and submit with a new key"
+            problem = replace(problem_from_error(InvalidInput(message)), facts=problem.facts)
+        facts = {**problem.facts, "cluster_time_ms": CLUSTER_TIME.now_ms()}
+        answers[key] = answer._replace(problem=replace(problem, facts=facts))
 
 
 def _should_retry(answer: SubmissionOutcome) -> bool:

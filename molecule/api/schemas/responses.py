@@ -338,6 +338,8 @@ class NodeShape(Restarting, _Answer):
     drain_at_ms: int
     drain_until_ms: int
     drain_actor: str
+    unhealthy: str = ""
+    """Why the node is out of service as unhealthy, or empty."""
     leader: bool
     voter: bool
     witness: bool = False

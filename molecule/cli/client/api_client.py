@@ -14,6 +14,7 @@ from molecule.cli.client.failures import ExitCode, Failure, from_context_error, 
 from molecule.client import errors
 from molecule.client.context_file import DEFAULT_CONTEXT_PATH, Context
 from molecule.client.failover import ApiRequest, ApiResponse
+from molecule.client.generated_keys import KEYS
 from molecule.client.transport import CONNECT_TIMEOUT_S, default_headers, send
 from molecule.model.hybrid import site_header
 
@@ -93,6 +94,8 @@ class ClusterClient:
                 )
             raise
         except errors.Rejected as error:
+            if (corrected := KEYS.corrected(call, error)) is not None:
+                return self.request(corrected)
             raise self._rejection_failure(call, error) from None
         except errors.Unreachable as error:
             raise self._unreachable_failure(call, error) from None

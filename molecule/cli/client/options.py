@@ -1,7 +1,6 @@
 """Options shared by many commands, and helpers that validate option values."""
 
 import contextlib
-import secrets
 import sys
 import time
 from collections.abc import Sequence
@@ -18,8 +17,8 @@ from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.output import OutputFormat
 from molecule.client import context_file
 from molecule.client.context_file import Context
+from molecule.client.generated_keys import KEYS
 from molecule.definition.syntax import durations
-from molecule.model.naming.idempotency_keys import make_key
 
 
 @Parameter(name="*")
@@ -162,7 +161,7 @@ def idempotency_key(key: str | None) -> str:
     An empty key is rejected, because it is probably an unset shell variable.
     """
     if key is None:
-        return make_key(time.time_ns() // 1_000_000, secrets.token_bytes(10))
+        return KEYS.generate()
     if not key:
         raise Failure(
             "--key is empty",

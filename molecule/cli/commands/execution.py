@@ -20,6 +20,7 @@ from molecule.cli.client.options import (
     parse_duration_ms,
     resolve_relative_time,
 )
+from molecule.client.generated_keys import KEYS
 from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
 
 app = App(name="execution", help="Submit, inspect, signal, cancel and retry executions.")
@@ -123,7 +124,7 @@ def submit(
     target: dict[str, Any] = non_empty(process=process, environment=environment, version=version)
     if priority:
         target["priority"] = priority
-    key = idempotency_key(key)
+    key, is_generated = idempotency_key(key), key is None
     wait_ms = parse_duration_ms(wait, "--wait") if wait else 0
     with shared.cluster() as cluster:
         if each:
@@ -132,7 +133,9 @@ def submit(
                     "--wait is ignored with --each, because it applies to a single execution"
                 )
             items = [{"input": item, **non_empty(expires=expires)} for item in documents]
-            return _submit_each(cluster, target, items, key=key, form=shared.output)
+            return _submit_each(
+                cluster, target, items, key=key, is_generated=is_generated, form=shared.output
+            )
         answer = cluster.request(
             ApiRequest(
                 f"submit to {process}",
@@ -141,6 +144,7 @@ def submit(
                 query=_wait_query(wait_ms),
                 body={**target, "documents": documents, **non_empty(expires=expires)},
                 key=key,
+                is_key_generated=is_generated,
                 wait_s=min(wait_ms, _WAIT_MS_MAX) / 1000,
             )
         )
@@ -329,6 +333,7 @@ def _submit_each(
     items: list[dict[str, Any]],
     *,
     key: str,
+    is_generated: bool = False,
     form: output.OutputFormat,
 ) -> int:
     """Submit one execution per document, in batches.
@@ -356,6 +361,8 @@ def _submit_each(
                 f"{start} of {len(items)} were sent; retry the whole command with --key {key}"
             )
             raise
+        if is_generated and not results and KEYS.learn(answer):
+            return _submit_each(cluster, target, items, key=KEYS.generate(), form=form)
         results += answer.value["results"]
     rejected = [result for result in results if "problem" in result]
     duplicates = sum(result.get("repeated_key", False) for result in results)

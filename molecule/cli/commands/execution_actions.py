@@ -161,6 +161,7 @@ def retry(
         f"{PATH}/{execution}/retry",
         body=non_empty(version=version),
         key=idempotency_key(key),
+        is_key_generated=key is None,
     )
     replace(shared, reason=reason).request_and_print(call)
     return ExitCode.DONE

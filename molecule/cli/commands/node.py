@@ -24,6 +24,7 @@ COLUMNS: Final = (
     "voter",
     "witness",
     "draining",
+    "unhealthy",
     "slots",
     "held",
     "labels",

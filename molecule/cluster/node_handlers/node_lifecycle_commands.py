@@ -266,6 +266,7 @@ def declare_lost(state: ClusterState, node: Node, changes: Changes, evidence: Lo
     changes.nodes[node.id] = None
     node.is_up = False
     node.is_unreachable = False
+    node.health_cause = node.health_detail = ""
     node.lost_at_ms = state.time_ms
     node.lost_reason = evidence.reason
     loss = failover_tracking.open_report(state, node, changes, evidence)

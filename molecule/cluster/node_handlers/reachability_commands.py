@@ -61,7 +61,8 @@ def mark_reachable(state: ClusterState, command: wire.MarkReachable, changes: Ch
 
 
 def current_node(
-    state: ClusterState, command: wire.MarkUnreachable | wire.MarkReachable | wire.ExpireNode
+    state: ClusterState,
+    command: wire.MarkUnreachable | wire.MarkReachable | wire.ExpireNode | wire.SetNodeHealth,
 ) -> Node | Rejected:
     """Return the node that a leader's verdict names, or a rejection if the verdict is stale."""
     if command.epoch != state.epoch:

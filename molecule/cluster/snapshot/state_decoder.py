@@ -131,6 +131,8 @@ def _load_node(state: ClusterState, key: str, value: bytes) -> None:
         is_up=row.is_up,
         is_draining=row.is_draining,
         is_unreachable=row.is_unreachable,
+        health_cause=row.health_cause,
+        health_detail=row.health_detail,
         lost_at_ms=row.lost_at_ms,
         lost_reason=row.lost_reason,
         past_lives=tuple(row.past_lives),

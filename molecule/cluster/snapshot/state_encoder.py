@@ -141,6 +141,8 @@ def _encode_node(state: ClusterState, key: str) -> bytes | None:
         is_up=node.is_up,
         is_draining=node.is_draining,
         is_unreachable=node.is_unreachable,
+        health_cause=node.health_cause,
+        health_detail=node.health_detail,
         lost_at_ms=node.lost_at_ms,
         lost_reason=node.lost_reason,
         past_lives=node.past_lives,

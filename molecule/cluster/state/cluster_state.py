@@ -104,6 +104,9 @@ class Node:
     is_draining: bool = False
     is_unreachable: bool = False
     """True while the node's links are lost but it has not been declared lost."""
+    health_cause: str = ""
+    """While the node is out of service as unhealthy: `workers`, `disk` or `clock`."""
+    health_detail: str = ""
     lost_at_ms: int = 0
     lost_reason: str = ""
     past_lives: tuple[str, ...] = ()
@@ -129,7 +132,9 @@ class Node:
     @property
     def is_schedulable(self) -> bool:
         """True if the node may be assigned work."""
-        return self.is_up and not (self.is_draining or self.witness or self.is_unreachable)
+        return self.is_up and not (
+            self.is_draining or self.witness or self.is_unreachable or self.health_cause
+        )
 
     @property
     def slots_free(self) -> int:

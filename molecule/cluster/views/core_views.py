@@ -42,6 +42,7 @@ def node_view(state: ClusterState, node: Node) -> dict[str, Any]:
         "up": node.is_up,
         "draining": node.is_draining,
         "drained": is_drained(state, node),
+        "unhealthy": node.health_detail,
         "drain_at_ms": node.drain_at_ms,
         "drain_until_ms": node.drain_until_ms,
         "drain_actor": node.drain_actor,

@@ -74,6 +74,15 @@ _PAGES: Final = (
         "Bring the voter back. Do not restart any other voter until then.",
     ),
     Alert(
+        "NodeUnhealthy",
+        "page",
+        "platform",
+        _MINUTE,
+        Threshold("molecule_node_unhealthy", 0),
+        "Node {peer} is unhealthy because of its {cause}.",
+        "Run `molecule node show {peer}` and fix the cause. The node then returns by itself.",
+    ),
+    Alert(
         "ConservationGap",
         "page",
         "platform",

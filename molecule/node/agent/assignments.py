@@ -2,6 +2,7 @@
 
 from collections import OrderedDict
 from dataclasses import dataclass, field
+from enum import Enum, auto
 
 from molecule.config import Limits
 from molecule.model.runtime.execution_states import BETWEEN_STEPS
@@ -84,16 +85,29 @@ class AgentOutbox:
     to_workers: list[tuple[str, w.ToWorker]] = field(default_factory=list)
     groups: list[list[c.Command]] = field(default_factory=list)
     """Groups of commands to propose, each retried until it has an outcome."""
+    cluster_time: tuple[int, int] | None = None
+    """The cluster time in a heartbeat reply, and when that heartbeat was sent."""
     register: bool = False
     fatal: str | None = None
 
 
+class Blame(Enum):
+    """Whether a worker's loss is attributed to the executions that were running a step in it."""
+
+    NONE = auto()
+    IF_REPEATED = auto()
+    """The death has another explanation. An execution that lost its previous worker too is still
+    moved out of the shared worker, which does not count against its crash budget.
+    """
+    CRASH = auto()
+
+
 def death_report(
-    slot: WorkerSlot, lost: list[AssignedExecution], *, counts_as_crash: bool
+    slot: WorkerSlot, lost: list[AssignedExecution], blame: Blame
 ) -> c.ReportWorkerDeath:
     """Return the report of the executions that a worker lost, by dying or otherwise.
 
-    The running steps are included only if the loss counts against the crash budget.
+    The running steps are included only for the executions that are blamed.
     """
     report = c.ReportWorkerDeath(
         worker=slot.worker, cause=slot.cause, memory_bytes=slot.memory_bytes
@@ -101,10 +115,11 @@ def death_report(
     for held in lost:
         # In a dedicated worker the execution is the only suspect, even between two steps.
         step = held.running_step or ("" if slot.is_shared else BETWEEN_STEPS)
+        is_repeated = blame is Blame.IF_REPEATED and slot.is_shared and held.run.careful
         report.held.add(
             execution=held.run.execution,
             token=held.run.token,
-            running_step=step if counts_as_crash else "",
+            running_step=step if blame is Blame.CRASH or is_repeated else "",
             alone=not slot.is_shared,
         )
     return report

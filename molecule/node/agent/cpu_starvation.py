@@ -15,6 +15,8 @@ _WAITED_PART: Final = 2
 """A starved worker waited for a CPU for at least half of the sampled period."""
 _RAN_PART: Final = 5
 """A starved worker ran for at most a fifth of the sampled period."""
+_BUSY_PART: Final = 20
+"""A busy worker ran for at least a twentieth of a lease, far longer than a renewal takes."""
 _SAMPLES_PER_LEASE: Final = 20
 """The number of samples per lease period."""
 _IDLE_SAMPLES_PER_LEASE: Final = 5
@@ -50,8 +52,7 @@ def read_cpu_times(pid: int) -> CpuTimes | None:
 class StarvationDetector:
     """Keeps each worker's CPU time samples from the last lease period."""
 
-    # Known limit: a busy-looping step that gets under a fifth of a core counts as starved, not
-    # stuck. Without /proc/PID/schedstat, a starved worker counts as stuck.
+    # Known limit: without /proc/PID/schedstat, a starved worker counts as stuck.
 
     def __init__(self, *, lease_us: int) -> None:
         self._lease_us = lease_us
@@ -71,6 +72,16 @@ class StarvationDetector:
         samples.append((now_us, times))
         while now_us - samples[0][0] > self._lease_us:
             samples.popleft()
+
+    def was_busy(self, worker: str) -> bool:
+        """Return whether the worker got enough CPU time to answer its node, had it tried to.
+
+        A step that never ends looks starved on a busy machine, but uses all the time that it gets.
+        """
+        samples = self._samples.get(worker)
+        if not samples:
+            return False
+        return (samples[-1][1].ran_us - samples[0][1].ran_us) * _BUSY_PART >= self._lease_us
 
     def pop_was_starved(self, worker: str, *, now_us: int) -> bool:
         """Forget a dead worker and return whether it was starved.

@@ -12,7 +12,7 @@ from collections import OrderedDict
 from molecule.config import Limits
 from molecule.node.agent import assignments
 from molecule.node.agent import drain as draining
-from molecule.node.agent.assignments import AgentOutbox, AssignedExecution, death_report
+from molecule.node.agent.assignments import AgentOutbox, AssignedExecution, Blame, death_report
 from molecule.node.agent.drain import DrainTracker
 from molecule.node.agent.trigger_assignments import TriggerAssignments
 from molecule.node.agent.worker_pool import Assignment, WorkerPool, WorkerSlot
@@ -82,6 +82,7 @@ class AgentCore:
             ],
             triggers=self.triggers.heartbeat_entries(),
             wall_clock_ms=wall_clock_ms,
+            worker_start_error=self.pool.start_error,
         )
 
     def handle_leader_message(self, message: p.ToAgent, *, now_us: int) -> AgentOutbox:
@@ -117,6 +118,7 @@ class AgentCore:
             return False
         self.epoch = reply.epoch
         self.cluster_disk_level = (reply.headroom_level, reply.fullest_node)
+        out.cluster_time = (reply.cluster_time_ms, sent_us)
         if reply.superseded:
             out.fatal = (
                 f"another process is running as node {self._node}: a newer incarnation is "
@@ -295,7 +297,7 @@ class AgentCore:
         for held in gone:
             self._release(held)
         if gone:
-            self._report_lost(slot, gone, _NOT_RUN, out, counts_as_crash=False)
+            self._report_lost(slot, gone, _NOT_RUN, out, Blame.NONE)
 
     def _release(self, held: AssignedExecution) -> None:
         """Drop an assignment and block its fencing token from running here again."""
@@ -310,15 +312,16 @@ class AgentCore:
         `counts_as_crash` is False if the executions are not at fault, as when the lease expired.
         """
         out = AgentOutbox()
-        slot = self.pool.mark_dead(worker, now_us=now_us)
+        slot = self.pool.mark_dead(worker, now_us=now_us, evidence=evidence)
         slot.cause = slot.cause or cause
         lost = [held for held in self.held.values() if held.worker == worker]
         for held in lost:
             self._release(held)
         self.triggers.worker_died(worker)
-        counts_as_crash = counts_as_crash and not self.draining.is_overdue(now_us=now_us)
         if lost:
-            self._report_lost(slot, lost, evidence, out, counts_as_crash=counts_as_crash)
+            blame = Blame.CRASH if counts_as_crash else Blame.IF_REPEATED
+            is_planned = self.draining.is_overdue(now_us=now_us)
+            self._report_lost(slot, lost, evidence, out, Blame.NONE if is_planned else blame)
         self._place_waiting(out, now_us=now_us)
         return out
 
@@ -343,10 +346,9 @@ class AgentCore:
         lost: list[AssignedExecution],
         evidence: str,
         out: AgentOutbox,
-        *,
-        counts_as_crash: bool,
+        blame: Blame,
     ) -> None:
-        report = death_report(slot, lost, counts_as_crash=counts_as_crash)
+        report = death_report(slot, lost, blame)
         report.node, report.incarnation, report.evidence = self._node, self.incarnation, evidence
         out.groups.append([c.Command(version=1, report_worker_death=report)])
 
@@ -375,17 +377,24 @@ class AgentCore:
         is_over = self.pool.record_memory(worker, memory_bytes, now_us=now_us)
         return AgentOutbox(kill_workers=[worker] if is_over else [])
 
-    def is_at_fault(self, worker: str, *, by_lease: bool, now_us: int, is_starved: bool) -> bool:
+    def is_at_fault(
+        self, worker: str, *, by_lease: bool, now_us: int, is_starved: bool, was_busy: bool = False
+    ) -> bool:
         """Return whether the executions in a worker are at fault for its death.
 
         `by_lease` means that the worker's lease timer killed it. If that happens while the node
         still has its lease, the worker was not reading renewals. Like a silent worker, it was
-        stuck, unless it was starved of CPU.
+        stuck, unless it was starved of CPU. Starvation does not excuse a dedicated worker that
+        spent the CPU time that it got (`was_busy`) in one step, while its node kept the lease.
         """
         slot = self.pool.get(worker)
-        if slot is None or slot.is_leaving or (is_starved and (by_lease or slot.cause == "silent")):
+        if slot is None or slot.is_leaving:
             return False
-        return not by_lease or now_us < self.lease_until_us
+        has_lease = now_us < self.lease_until_us
+        if is_starved and (by_lease or slot.cause == "silent"):
+            is_in_step = any(self.held[name].running_step for name in slot.executions)
+            return not slot.is_shared and is_in_step and was_busy and has_lease
+        return not by_lease or has_lease
 
     def undelivered(self, order: w.ToWorker, *, now_us: int) -> AgentOutbox:
         """Drop an assignment that never reached a worker, so that the leader delivers it again."""

@@ -13,7 +13,7 @@ from typing import Protocol
 
 import structlog
 
-from molecule.model.errors import Forbidden, MoleculeError, WitnessNode
+from molecule.model.errors import Draining, Forbidden, MoleculeError, WitnessNode
 from molecule.node.agent import cpu_starvation, memory_usage
 from molecule.node.agent.assignments import AgentOutbox
 from molecule.node.agent.death_causes import describe_death
@@ -98,8 +98,10 @@ class Agent:
         disk: Callable[[], p.Heartbeat.Disk | None] = lambda: None,
         wall: Callable[[], int] = wall_ms,
         catch_up: Callable[[], Awaitable[None]] | None = None,
+        on_cluster_time: Callable[[int, int], None] = lambda _time_ms, _sent_us: None,
     ) -> None:
         self._catch_up = catch_up
+        self._on_cluster_time = on_cluster_time
         self._clock: ClusterClock | None = None
         self.readings: Callable[[], Iterable[p.Heartbeat.Reading]] = tuple
         """Returns the metric values to attach to the next heartbeat, from which the leader
@@ -178,12 +180,17 @@ class Agent:
     def request_worker(self) -> None:
         """Make sure that a worker is started, because a request is waiting for one.
 
-        Raises `WitnessNode` on a witness.
+        Raises `WitnessNode` on a witness, and `Draining` if only other nodes can start workers.
         """
         if self._registration.witness:
             raise WitnessNode(
                 f"this request needs a worker process, and node {self._registration.node} is a "
                 "witness, which runs none: send the request to another voter"
+            )
+        if self.core.pool.start_error and self.core.draining.unhealthy:
+            raise Draining(
+                f"node {self._registration.node} is out of service because "
+                f"{self.core.draining.unhealthy}: send the request to another voter"
             )
         self.perform(self.core.request_worker(now_us=boottime_us()))
 
@@ -223,6 +230,8 @@ class Agent:
             self._send_worker(worker, message)
         for group in out.groups:
             self._groups.put_nowait(group)
+        if out.cluster_time is not None:
+            self._on_cluster_time(*out.cluster_time)
         if out.register:
             self._register_now.set()
         if out.fatal is not None:
@@ -369,11 +378,13 @@ class Agent:
     async def _handle_worker_deaths(self) -> None:
         async for died in self._supervisor.deaths():
             now_us = boottime_us()
+            was_busy = self._starvation.was_busy(died.worker)
             is_starved = self._starvation.pop_was_starved(died.worker, now_us=now_us)
             is_at_fault = died.exit_code not in _CLEAN_EXITS and self.core.is_at_fault(
                 died.worker,
                 by_lease=died.exit_code == -signal.SIGALRM,
                 is_starved=is_starved,
+                was_busy=was_busy,
                 now_us=now_us,
             )
             cause = self._death_cause(died, is_at_fault=is_at_fault, is_starved=is_starved)
@@ -381,7 +392,8 @@ class Agent:
             self._on_worker_death(_describe_exit(died.exit_code))
             out = self.core.worker_died(
                 died.worker,
-                evidence=f"pid {died.pid} ended with {_describe_exit(died.exit_code)}",
+                evidence=died.start_error
+                or f"pid {died.pid} ended with {_describe_exit(died.exit_code)}",
                 counts_as_crash=is_at_fault,
                 now_us=now_us,
                 cause=cause,

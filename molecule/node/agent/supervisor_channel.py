@@ -20,6 +20,8 @@ class WorkerDied:
     exit_code: int
     out_of_memory: bool = False
     """Whether the kernel killed the worker at the memory limit set by the supervisor."""
+    start_error: str = ""
+    """Why no process could be created for the worker."""
 
 
 class SupervisorChannel:
@@ -62,5 +64,10 @@ class SupervisorChannel:
                     self.pids[worker] = int(event["pid"])
                 if worker := event.get("worker_died"):
                     self.pids.pop(worker, None)
-                    out_of_memory = bool(event.get("out_of_memory"))
-                    yield WorkerDied(worker, int(event["pid"]), int(event["exit"]), out_of_memory)
+                    yield WorkerDied(
+                        worker,
+                        int(event["pid"]),
+                        int(event["exit"]),
+                        bool(event.get("out_of_memory")),
+                        event.get("start_error", ""),
+                    )

@@ -18,11 +18,16 @@ _KILL_REQUESTS_MIN = 5
 """The minimum number of ignored kill requests before the supervisor counts as stuck."""
 _DIED_MAX = 64
 """The number of dead workers to remember, because their messages may arrive after their death."""
+_FAILED_STARTS_MAX = 3
+"""The number of failed starts in a row after which the node counts as unable to start workers."""
 _START_BACKOFF_US = 200_000
 _START_BACKOFF_MAX_US = 5_000_000
 
 Assignment = tuple[str, int]
 """An execution ID and its fencing token."""
+
+_PROBE: Assignment = ("", 0)
+"""The assignment of a worker that only shows whether workers can be started again."""
 
 
 @dataclass(slots=True)
@@ -75,6 +80,9 @@ class WorkerPool:
         self._start_us = limits.worker_start_ms_max * 1000
         self._started = 0
         self._deaths_in_a_row = 0
+        self._failed_starts = 0
+        self.start_error = ""
+        """Why the node cannot start workers, or empty if it can."""
         self._start_not_before_us = 0
         self._by_name: dict[str, WorkerSlot] = {}
         self._died: deque[str] = deque(maxlen=_DIED_MAX)
@@ -101,6 +109,9 @@ class WorkerPool:
             return None
         slot = self._by_name.setdefault(worker, WorkerSlot(worker))
         slot.ready = True
+        self._failed_starts, self.start_error = 0, ""
+        if slot.dedicated_to == _PROBE:
+            slot.mark_leaving(now_us=now_us)
         slot.last_seen_us = now_us
         return slot
 
@@ -112,12 +123,18 @@ class WorkerPool:
             self._deaths_in_a_row = 0
         return slot
 
-    def mark_dead(self, worker: str, *, now_us: int) -> WorkerSlot:
+    def mark_dead(self, worker: str, *, now_us: int, evidence: str = "") -> WorkerSlot:
         """Remove a reaped worker. Repeated unexpected deaths delay the next start."""
         slot = self._by_name.pop(worker, None) or WorkerSlot(worker)
         self._died.append(worker)
         if slot.is_leaving:
             return slot
+        if not slot.ready:
+            self._failed_starts += 1
+            if slot.cause == "silent":
+                self.start_error = "the last one did not start within worker_start_ms_max"
+            elif self._failed_starts >= _FAILED_STARTS_MAX:
+                self.start_error = f"the last one: {evidence}"
         self._deaths_in_a_row += 1
         delay = min(_START_BACKOFF_US * 2 ** min(self._deaths_in_a_row, 8), _START_BACKOFF_MAX_US)
         self._start_not_before_us = now_us + (0 if self._deaths_in_a_row == 1 else delay)
@@ -158,6 +175,8 @@ class WorkerPool:
             if assignment not in dedicated:
                 started.append(self._add(assignment, now_us=now_us))
                 capacity -= 1
+        if self.start_error and not (starting or started):
+            started.append(self._add(_PROBE, now_us=now_us))
         return started
 
     def _add(self, dedicated_to: Assignment | None, *, now_us: int) -> str:

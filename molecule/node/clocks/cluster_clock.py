@@ -157,15 +157,22 @@ class ClusterClock:
         is only known to lie within a range. Offsets are measured from the nearest point of that
         range, so they are never overstated.
         """
-        least_us, most_us = self._median_us(), self._median_us(at_most=True)
-        if least_us is None or most_us is None:
-            return {}
         since_us = self._now_us() - _FRESH_US
         return {
-            node: (ahead_us - max(least_us, min(ahead_us, most_us))) // 1000
+            node: offset_ms
             for node, (ahead_us, at_us) in self._ahead_us.items()
-            if at_us >= since_us
+            if at_us >= since_us and (offset_ms := self._offset_ms(ahead_us)) is not None
         }
+
+    def offset_ms(self, *, wall_clock_ms: int, at_us: int) -> int | None:
+        """Return the offset, as in `offsets_ms`, of any node's clock that was read at `at_us`."""
+        return self._offset_ms(wall_clock_ms * 1000 - at_us)
+
+    def _offset_ms(self, ahead_us: int) -> int | None:
+        least_us, most_us = self._median_us(), self._median_us(at_most=True)
+        if least_us is None or most_us is None:
+            return None
+        return (ahead_us - max(least_us, min(ahead_us, most_us))) // 1000
 
     def now_ms(self) -> int:
         """Return the timestamp for a new log entry. It never decreases within one leadership."""

@@ -7,7 +7,7 @@ Invariant: no message is essential. If one is lost, the comparison with the node
 repairs the difference.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -26,7 +26,7 @@ from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.storage_cipher import RECORD_KIND
 from molecule.model.settings.storage_settings import Headroom
 from molecule.node.leader import assignment_messages
-from molecule.scheduler import disk_pressure
+from molecule.scheduler import disk_pressure, node_health
 from molecule.scheduler.liveness import Liveness
 from molecule.scheduler.planner import PlannedCommand
 from molecule.scheduler.reachability import Reachability
@@ -79,7 +79,13 @@ class LeaderCore:
     """
 
     def __init__(
-        self, epoch: Epoch, timing: Timing, headroom_settings: Headroom | None = None
+        self,
+        epoch: Epoch,
+        timing: Timing,
+        headroom_settings: Headroom | None = None,
+        *,
+        limits: Limits | None = None,
+        voters: Callable[[], Collection[str]] = tuple,
     ) -> None:
         self.epoch = epoch
         self._headroom = headroom_settings or Headroom()
@@ -89,6 +95,10 @@ class LeaderCore:
         """
         self.triggers: dict[NodeId, Sequence[p.Heartbeat.HeldTrigger]] = {}
         """The triggers that each node listed in its latest heartbeat."""
+        self._voters = voters
+        self.health = node_health.NodeHealth(
+            self._headroom, clock_offset_ms_max=(limits or Limits()).clock_offset_ms_max
+        )
         self.liveness = Liveness()
         self.reachability = Reachability(timing)
         self._lease_ms = timing.lease_ms
@@ -143,6 +153,7 @@ class LeaderCore:
         at_us: int,
         cluster_time_ms: int,
         set_forward_ms: int = 0,
+        clock_offset_ms: int | None = None,
     ) -> HeartbeatResponse:
         """Answer a heartbeat that arrived at `at_us`, after a quorum has confirmed this leader.
 
@@ -156,7 +167,11 @@ class LeaderCore:
         receives_replies = is_current and self._receives_replies(node, heartbeat, at_us=at_us)
         is_renewed = receives_replies and self._declared_lost.get(node) != incarnation
         self.disks[node] = disk_report(heartbeat)
-        admission = disk_pressure.admission(state, self.disks, self._headroom)
+        if record is not None and is_current:
+            disk = self.disks[node] if record.voter else None
+            report = node_health.Report(heartbeat.worker_start_error, disk, clock_offset_ms)
+            self.health.record(record, report, now_ms=at_us // 1000)
+        admission = self.admission(state)
         reply = p.HeartbeatReply(
             headroom_level=admission.level,
             fullest_node=admission.node,
@@ -174,6 +189,7 @@ class LeaderCore:
             ],
             outbound=outbound_views.for_running_executions(state, record),
             is_encrypted_at_rest=bool(state.access.kinds.get(RECORD_KIND)),
+            unhealthy=record.health_detail if record is not None and is_current else "",
             log_levels=[
                 w.LogLevel(process=entry.process, level=entry.level)
                 for entry in log_level_commands.active_levels(state, time_ms=cluster_time_ms)
@@ -195,6 +211,11 @@ class LeaderCore:
             if not self._is_in_flight(execution, at_us=at_us):
                 answer.deliver.append(Delivery(execution.id, execution.token))
         return answer
+
+    def admission(self, state: ClusterState) -> disk_pressure.Admission:
+        """Return the disk pressure level of the fullest voter that the cluster depends on."""
+        disregarded = self.health.disregarded_disks(state, self._voters())
+        return disk_pressure.admission(state, self.disks, self._headroom, disregarded)
 
     def _receives_replies(self, node: NodeId, heartbeat: p.Heartbeat, *, at_us: int) -> bool:
         """Return False if the node keeps sending heartbeats but receives no replies.
@@ -230,6 +251,7 @@ class LeaderCore:
                 self.triggers.pop(node, None)
                 self._declared_lost.pop(node, None)
                 self.reachability.forget(node)
+                self.health.forget(node)
         for name in changes.frozen:
             effects.stops.extend(_release_frozen(state, name))
         for transition in changes.transitions:

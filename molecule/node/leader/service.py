@@ -44,7 +44,8 @@ from molecule.node.replication.proposer import Proposer
 from molecule.node.replication.replica import Replica
 from molecule.node.retention.purger import Purger
 from molecule.rpc.message_queue import MessageQueue
-from molecule.scheduler import disk_pressure, planner, succession
+from molecule.scheduler import planner, succession
+from molecule.scheduler.node_health import NodeHealth
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
@@ -207,7 +208,9 @@ class LeaderService:
         epoch = await self._claim(term)
         if epoch is None:
             return
-        core = self._core = LeaderCore(epoch, self._timing, self._headroom)
+        core = self._core = LeaderCore(
+            epoch, self._timing, self._headroom, limits=self._limits, voters=self._voters
+        )
         for received in self._unanswered.values():
             if self._sessions.get(received.session.node) is received.session:
                 self._record_links(received)
@@ -224,7 +227,12 @@ class LeaderService:
                 )
 
     def _disk_level(self, core: LeaderCore) -> DiskPressure:
-        return disk_pressure.admission(self._replica.state, core.disks, self._headroom).level
+        return core.admission(self._replica.state).level
+
+    @property
+    def health(self) -> NodeHealth | None:
+        """The health of all nodes. None unless this node is the leader."""
+        return self._core.health if self._core is not None else None
 
     @property
     def disks(self) -> Mapping[NodeId, DiskReport]:
@@ -400,6 +408,9 @@ class LeaderService:
             at_us=arrived.at_us,
             cluster_time_ms=self._clock.now_ms(),
             set_forward_ms=self._clock.set_forward_ms(),
+            clock_offset_ms=self._clock.offset_ms(
+                wall_clock_ms=beat.wall_clock_ms, at_us=arrived.at_us
+            ),
         )
         session.exchange.replied = beat.number
         for message in answer.messages:
@@ -427,10 +438,11 @@ class LeaderService:
             state = self._replica.state
             moment = planner.Moment(now_ms=boottime_us() // 1000, time_ms=self._clock.now_ms())
             core.liveness.track_nodes(state, now_ms=moment.now_ms)
-            # Reachability goes first and alone, because it changes where work may be placed.
-            planned = core.reachability.plan(
-                state, core.liveness, self._voters(), now_ms=moment.now_ms
-            ) or planner.plan(
+            # Verdicts on nodes go first and alone, because they change where work may be placed.
+            voters = self._voters()
+            verdicts = core.reachability.plan(state, core.liveness, voters, now_ms=moment.now_ms)
+            verdicts += core.health.plan(state, voters)
+            planned = verdicts or planner.plan(
                 state,
                 core.liveness,
                 moment,

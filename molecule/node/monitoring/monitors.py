@@ -13,16 +13,15 @@ from molecule.node.clocks.cluster_clock import ClusterClock
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.leader.service import LeaderService
 from molecule.node.monitoring.alert_evaluator import AlertEvaluator
-from molecule.node.monitoring.clock_skew import ClockSkewMonitor
 from molecule.node.monitoring.cluster_metrics import ClusterMetricsCollector, DeadLetterStore
 from molecule.node.monitoring.conservation_check import ConservationCheck
 from molecule.node.monitoring.gray_failure import GrayFailureMonitor
+from molecule.node.monitoring.health_monitor import HealthMonitor
 from molecule.node.monitoring.loop_watchdog import LoopWatchdog
 from molecule.node.monitoring.node_metrics import NodeMetricsCollector, NodeSample
 from molecule.node.replication.proposer import Proposer
 from molecule.node.replication.replica import Replica
 from molecule.raft.runtime.driver import RaftDriver
-from molecule.scheduler import succession
 from molecule.telemetry.node_metrics import NodeMetrics
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
@@ -71,14 +70,13 @@ class Monitors:
             dead_letters=dead_letters,
             triggers=leader.triggers,
         )
-        self._clock_skew = ClockSkewMonitor(
+        self._health = HealthMonitor(
             me=config.id,
+            state=lambda: replica.state,
+            health=lambda: leader.health,
             clock=clock,
-            leads=lambda: leader.epoch is not None,
-            transfer=driver.transfer_leadership,
-            is_witness=lambda node: succession.is_witness(replica.state, node),
+            group=driver,
             metrics=metrics,
-            limits=config.limits,
         )
         self._gray_failure = _build_gray_failure_monitor(
             config, replica, (leader, driver), metrics, propose
@@ -92,7 +90,7 @@ class Monitors:
         async with asyncio.TaskGroup() as group:
             group.create_task(self._node_metrics.run())
             group.create_task(self._cluster_metrics.run())
-            group.create_task(self._clock_skew.run())
+            group.create_task(self._health.run())
             group.create_task(self._gray_failure.run())
             group.create_task(self._loop_watchdog.run())
             group.create_task(self._conservation.run())

@@ -16,6 +16,7 @@ def readiness_report(
     is_empty: bool,
     closed: str = "",
     certificates: str = "",
+    unhealthy: str = "",
 ) -> Mapping[str, Any]:
     """Return the `/readyz` response.
 
@@ -42,6 +43,8 @@ def readiness_report(
     if certificates and reasons:
         reasons.insert(0, certificates)
     is_only_draining = is_draining and not reasons
+    if unhealthy:
+        reasons.append(f"this node is out of service until it is healthy: {unhealthy}")
     if is_draining:
         reasons.append("this node is draining: it accepts no work until it is undrained")
     return {

@@ -1,7 +1,7 @@
-"""Measure free disk space and reject submissions when any voter is nearly full.
+"""Measure free disk space and reject submissions when a voter is nearly full.
 
 Each node reports its disk in its heartbeat, and the leader replies with the disk pressure level of
-the fullest voter. The higher of that level and the local one applies.
+the fullest voter that the cluster depends on. The higher of that level and the local one applies.
 
 Invariant: only submissions are rejected. Worker commands, operator resolutions, purges and
 membership changes always pass.
@@ -13,7 +13,7 @@ from collections.abc import Callable
 
 import structlog
 
-from molecule.model.errors import StorageFull
+from molecule.model.errors import Draining, StorageFull
 from molecule.model.naming.ids import NodeId
 from molecule.model.runtime.disk_usage import DiskPressure, DiskReport
 from molecule.model.settings.storage_settings import Headroom
@@ -41,6 +41,7 @@ class DiskMonitor:
         leader_report: LeaderReport,
         on_rejected: Callable[[str, str], None],
         on_alarm: Callable[[], None],
+        is_out_of_service: Callable[[], bool] = lambda: False,
         sync_totals: Callable[[], tuple[int, float]] = lambda: (0, 0.0),
     ) -> None:
         """Create the monitor.
@@ -53,6 +54,7 @@ class DiskMonitor:
         self._leader_report = leader_report
         self._on_rejected = on_rejected
         self._on_alarm = on_alarm
+        self._is_out_of_service = is_out_of_service
         self._is_full = asyncio.Event()
         self._sync_totals = sync_totals
         self._sync_latency = SyncLatency()
@@ -125,13 +127,22 @@ class DiskMonitor:
         return self.admission().level >= DiskPressure.PURGE_EARLY
 
     def check_submission(self, *, has_documents: bool, entry_point: str) -> None:
-        """Raise `StorageFull` if the disk pressure level forbids this submission."""
+        """Raise `StorageFull` if the disk pressure level forbids this submission.
+
+        If only this node's disk forbids it, raise `Draining`, so that clients try another node.
+        """
         level, node = self.admission()
         reject_level = DiskPressure.NO_DOCUMENTS if has_documents else DiskPressure.NO_SUBMISSIONS
         if level < reject_level:
             return
         limit = disk_pressure.SETTING_BY_LEVEL[level]
         self._on_rejected(limit, entry_point)
+        if self._is_out_of_service() and self._leader_report()[0] < reject_level:
+            raise Draining(
+                f"node {node} is out of service because its disk is full: send the request to "
+                "another voter",
+                node=node,
+            )
         documents_only = level < DiskPressure.NO_SUBMISSIONS
         subject = "submissions with documents are" if documents_only else "new submissions are"
         raise StorageFull(

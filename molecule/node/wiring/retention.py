@@ -40,6 +40,7 @@ class RetentionComponents:
         forwarder: Forwarder,
         now_ms: Callable[[], int],
         leader_report: LeaderReport,
+        is_out_of_service: Callable[[], bool],
     ) -> None:
         self._config = config
         self._replica = replica
@@ -51,6 +52,7 @@ class RetentionComponents:
             reserve=DiskReserve(Path(config.data), config.headroom),
             settings=config.headroom,
             leader_report=leader_report,
+            is_out_of_service=is_out_of_service,
             on_rejected=metrics.storage.refused,
             on_alarm=metrics.alarms.labels("disk_level").inc,
             sync_totals=lambda: metrics.raft.synced,

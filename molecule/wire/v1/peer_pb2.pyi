@@ -646,6 +646,7 @@ class Heartbeat(_message.Message):
     READINGS_FIELD_NUMBER: _builtins.int
     MEASURED_FIELD_NUMBER: _builtins.int
     LINKS_LOST_MS_FIELD_NUMBER: _builtins.int
+    WORKER_START_ERROR_FIELD_NUMBER: _builtins.int
     number: _builtins.int
     life: _builtins.str
     incarnation: _builtins.int
@@ -654,6 +655,8 @@ class Heartbeat(_message.Message):
     wall_clock_ms: _builtins.int
     heard: _builtins.int
     """Highest number of a reply that the node received."""
+    worker_start_error: _builtins.str
+    """Why the node cannot start workers; empty if it can."""
     @_builtins.property
     def held(self) -> _containers.RepeatedCompositeFieldContainer[Global___Heartbeat.Held]: ...
     @_builtins.property
@@ -689,10 +692,11 @@ class Heartbeat(_message.Message):
         readings: _abc.Iterable[Global___Heartbeat.Reading] | None = ...,
         measured: _worker_pb2.Measured | None = ...,
         links_lost_ms: _abc.Mapping[_builtins.str, _builtins.int] | None = ...,
+        worker_start_error: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["_heard", b"_heard", "disk", b"disk", "heard", b"heard", "measured", b"measured"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["_heard", b"_heard", "disk", b"disk", "heard", b"heard", "held", b"held", "incarnation", b"incarnation", "life", b"life", "links_lost_ms", b"links_lost_ms", "measured", b"measured", "number", b"number", "readings", b"readings", "slots_free", b"slots_free", "triggers", b"triggers", "wall_clock_ms", b"wall_clock_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_heard", b"_heard", "disk", b"disk", "heard", b"heard", "held", b"held", "incarnation", b"incarnation", "life", b"life", "links_lost_ms", b"links_lost_ms", "measured", b"measured", "number", b"number", "readings", b"readings", "slots_free", b"slots_free", "triggers", b"triggers", "wall_clock_ms", b"wall_clock_ms", "worker_start_error", b"worker_start_error"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType__heard: _TypeAlias = _typing.Literal["heard"]  # noqa: Y015
     _WhichOneofArgType__heard: _TypeAlias = _typing.Literal["_heard", b"_heard"]  # noqa: Y015
@@ -787,6 +791,7 @@ class HeartbeatReply(_message.Message):
     LOG_LEVELS_FIELD_NUMBER: _builtins.int
     OUTBOUND_FIELD_NUMBER: _builtins.int
     IS_ENCRYPTED_AT_REST_FIELD_NUMBER: _builtins.int
+    UNHEALTHY_FIELD_NUMBER: _builtins.int
     number: _builtins.int
     epoch: _builtins.int
     incarnation: _builtins.int
@@ -806,6 +811,8 @@ class HeartbeatReply(_message.Message):
     drain_left_ms: _builtins.int
     """Time left for executions to reach a safe stopping point."""
     is_encrypted_at_rest: _builtins.bool
+    unhealthy: _builtins.str
+    """If set, why the node is out of service. It must return its work."""
     @_builtins.property
     def steered(self) -> _containers.RepeatedCompositeFieldContainer[_worker_pb2.Steered]: ...
     @_builtins.property
@@ -830,10 +837,11 @@ class HeartbeatReply(_message.Message):
         log_levels: _abc.Iterable[_worker_pb2.LogLevel] | None = ...,
         outbound: _abc.Iterable[_worker_pb2.OutboundUpdate] | None = ...,
         is_encrypted_at_rest: _builtins.bool = ...,
+        unhealthy: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "drain_left_ms", b"drain_left_ms", "draining", b"draining", "epoch", b"epoch", "fullest_node", b"fullest_node", "headroom_level", b"headroom_level", "incarnation", b"incarnation", "is_encrypted_at_rest", b"is_encrypted_at_rest", "lease_ms", b"lease_ms", "log_levels", b"log_levels", "number", b"number", "outbound", b"outbound", "set_forward_ms", b"set_forward_ms", "steered", b"steered", "superseded", b"superseded"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "drain_left_ms", b"drain_left_ms", "draining", b"draining", "epoch", b"epoch", "fullest_node", b"fullest_node", "headroom_level", b"headroom_level", "incarnation", b"incarnation", "is_encrypted_at_rest", b"is_encrypted_at_rest", "lease_ms", b"lease_ms", "log_levels", b"log_levels", "number", b"number", "outbound", b"outbound", "set_forward_ms", b"set_forward_ms", "steered", b"steered", "superseded", b"superseded", "unhealthy", b"unhealthy"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

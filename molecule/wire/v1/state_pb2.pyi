@@ -428,6 +428,8 @@ class NodeRow(_message.Message):
     DUPLICATE_LOCATION_FIELD_NUMBER: _builtins.int
     WITNESS_FIELD_NUMBER: _builtins.int
     IS_UNREACHABLE_FIELD_NUMBER: _builtins.int
+    HEALTH_CAUSE_FIELD_NUMBER: _builtins.int
+    HEALTH_DETAIL_FIELD_NUMBER: _builtins.int
     id: _builtins.str
     life: _builtins.str
     incarnation: _builtins.int
@@ -453,6 +455,8 @@ class NodeRow(_message.Message):
     duplicate_location: _builtins.str
     witness: _builtins.bool
     is_unreachable: _builtins.bool
+    health_cause: _builtins.str
+    health_detail: _builtins.str
     @_builtins.property
     def labels(self) -> _containers.RepeatedCompositeFieldContainer[Global___Pair]: ...
     @_builtins.property
@@ -489,10 +493,12 @@ class NodeRow(_message.Message):
         duplicate_location: _builtins.str = ...,
         witness: _builtins.bool = ...,
         is_unreachable: _builtins.bool = ...,
+        health_cause: _builtins.str = ...,
+        health_detail: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["drain_actor", b"drain_actor", "drain_at_ms", b"drain_at_ms", "drain_index", b"drain_index", "drain_life", b"drain_life", "drain_until_ms", b"drain_until_ms", "duplicate_at_ms", b"duplicate_at_ms", "duplicate_location", b"duplicate_location", "http_address", b"http_address", "id", b"id", "incarnation", b"incarnation", "installed", b"installed", "is_draining", b"is_draining", "is_unreachable", b"is_unreachable", "is_up", b"is_up", "labels", b"labels", "life", b"life", "lost_at_ms", b"lost_at_ms", "lost_reason", b"lost_reason", "past_lives", b"past_lives", "registered_at_ms", b"registered_at_ms", "rpc_address", b"rpc_address", "signs", b"signs", "slots", b"slots", "software", b"software", "voter", b"voter", "witness", b"witness", "zone", b"zone"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["drain_actor", b"drain_actor", "drain_at_ms", b"drain_at_ms", "drain_index", b"drain_index", "drain_life", b"drain_life", "drain_until_ms", b"drain_until_ms", "duplicate_at_ms", b"duplicate_at_ms", "duplicate_location", b"duplicate_location", "health_cause", b"health_cause", "health_detail", b"health_detail", "http_address", b"http_address", "id", b"id", "incarnation", b"incarnation", "installed", b"installed", "is_draining", b"is_draining", "is_unreachable", b"is_unreachable", "is_up", b"is_up", "labels", b"labels", "life", b"life", "lost_at_ms", b"lost_at_ms", "lost_reason", b"lost_reason", "past_lives", b"past_lives", "registered_at_ms", b"registered_at_ms", "rpc_address", b"rpc_address", "signs", b"signs", "slots", b"slots", "software", b"software", "voter", b"voter", "witness", b"witness", "zone", b"zone"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

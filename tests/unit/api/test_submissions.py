@@ -1,11 +1,13 @@
 """Submitting one execution and many, and what is refused before the node process hears of it."""
 
 from collections import deque
+from pathlib import Path
 
 import httpx2
 import orjson
 import pytest
 
+from molecule.api.http import submissions
 from molecule.config import Limits
 from molecule.model.encoding import payload
 from molecule.model.errors import (
@@ -17,6 +19,8 @@ from molecule.model.errors import (
     StorageFull,
 )
 from molecule.model.naming.idempotency_keys import created_at_ms
+from molecule.node.clocks.cluster_clock import boottime_us
+from molecule.shared_cluster_time import SharedClusterTime
 from tests.fakes.gateway_service import FakeGatewayService
 from tests.fakes.virtual_time import VirtualTime
 
@@ -391,3 +395,17 @@ async def test_a_row_with_half_a_condition_is_refused(
     answer = await http.put("/api/v1/tables/dev/orders/1", json=body)
 
     assert (answer.status_code, answer.json()["code"]) == (400, "invalid_input")
+
+
+async def test_a_generated_key_holds_cluster_time_if_the_clock_is_wrong(
+    http: httpx2.AsyncClient, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    node, gateway, cluster_ms = SharedClusterTime(), SharedClusterTime(), 1_600_000_000_000
+    for process in (node, gateway):
+        process.open(tmp_path / "node.sock")
+    monkeypatch.setattr(submissions, "CLUSTER_TIME", gateway)
+    node.publish(cluster_ms, boottime_us())
+
+    answer = await http.post(EXECUTIONS, json={"process": "echo"})
+
+    assert cluster_ms <= (created_at_ms(answer.headers["idempotency-key"]) or 0) < cluster_ms + 1e6

@@ -204,5 +204,10 @@ def node_reachable(_state: ClusterState, command: wire.MarkReachable) -> Descrip
     return "node", command.node, "is reachable again"
 
 
+def node_health(_state: ClusterState, command: wire.SetNodeHealth) -> Description:
+    change = "is out of service" if command.cause else "is back in service"
+    return "node", command.node, f"{change}: {command.detail or 'it is healthy'}"
+
+
 def leader_change(state: ClusterState, command: wire.ClaimLeadership) -> Description:
     return "leader", command.node, f"leads instead of {state.leader}" if state.leader else "leads"

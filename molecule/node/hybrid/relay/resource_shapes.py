@@ -120,6 +120,7 @@ NODE: Final = record(
     rpc_address=blank,
     http_address=blank,
     duplicate_location=blank,
+    unhealthy=blank,
 )
 CLUSTER: Final = record(
     "cluster leader may_lose_because",
