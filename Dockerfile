@@ -21,6 +21,7 @@ RUN python dev requirements --build > tools.txt \
     && tools/bin/pip install --require-hashes --no-deps -r tools.txt \
     && tools/bin/pip wheel --require-hashes --no-deps --no-build-isolation -w wheels -r wanted.txt
 COPY hatch_build.py ./
+COPY docs ./docs
 COPY molecule ./molecule
 COPY --from=console /build/molecule/api/console/dist ./molecule/api/console/dist
 RUN tools/bin/pip wheel --no-deps --no-build-isolation -w wheels . \

@@ -1,4 +1,4 @@
-"""Build the console before a wheel or source distribution is packed."""
+"""Add the console and the manual to a wheel or source distribution."""
 
 import inspect
 import os
@@ -29,6 +29,9 @@ class ConsoleBuildHook(BuildHookInterface):
         if version == "editable":
             return
         build_data["artifacts"].append("/molecule/api/console/dist")
+        package = "molecule/" if self.target_name == "wheel" else ""
+        for page in Path(self.root).glob("docs/**/*.md"):
+            build_data["force_include"][str(page)] = f"{package}{page.relative_to(self.root)}"
         if not _needs_build():
             return
         try:

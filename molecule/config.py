@@ -347,6 +347,14 @@ class NodeConfig(Settings):
     http_listen: str = Field(
         "", description="Address to bind instead of `http`, such as 0.0.0.0:7443."
     )
+    public_url: str = Field(
+        "",
+        pattern=r"^(https?://[^\s?#]+)?$",
+        description=(
+            "URL at which people reach the cluster, such as that of a load balancer. Alerts link "
+            "to the runbooks there. Default: `https://` and this node's `http`."
+        ),
+    )
     peers: tuple[Peer, ...] = Field(
         (),
         description=(

@@ -82,6 +82,7 @@ from molecule.api.routes import (
     executions,
     health_and_metrics,
     in_doubt_requests,
+    manual,
     membership,
     monitoring,
     node_diagnostics,
@@ -203,6 +204,7 @@ def build(
         api, metrics, expired, metrics_require_token=metrics_require_token
     )
     include(probes, prefix="")
+    include(manual.router(), prefix="")
     app.add_exception_handler(MoleculeError, handle_molecule_error)
     app.add_exception_handler(HTTPException, handle_http_error)
     app.add_exception_handler(RequestValidationError, _handle_validation_error)

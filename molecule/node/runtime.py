@@ -18,6 +18,7 @@ from molecule.cluster.state.command_outcome import Outcome
 from molecule.config import NodeConfig
 from molecule.model.errors import NoLeader
 from molecule.node.access.encryption import follow_master_key
+from molecule.node.access.identity.records import TOKENS
 from molecule.node.access.peer_access import PeerAccess
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.rights_directory import RightsDirectory
@@ -38,6 +39,7 @@ from molecule.node.membership.witness import WitnessPolicy
 from molecule.node.monitoring.diagnostics import NodeDiagnostics
 from molecule.node.monitoring.monitors import Monitors
 from molecule.node.monitoring.readiness import readiness_report
+from molecule.node.monitoring.token_expiry import TokenExpiryMonitor
 from molecule.node.network.messages import with_probe_switch
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
@@ -306,6 +308,9 @@ class Runtime:
     def _build_servers(self) -> None:
         config, opened, limits = self._config, self._opened, self._config.limits
         records = RecordStore(lambda: self._replica.state, self._forwarder, wall_ms)
+        self._token_expiry = TokenExpiryMonitor(
+            lambda: records.all(TOKENS), self.metrics.token_expiries
+        )
         voter_keys = VoterKeys(
             me=config.id,
             vault=self._vault,
@@ -323,6 +328,7 @@ class Runtime:
         self._gateway_service = build_gateway_service(
             GatewayDependencies(
                 calls=calls,
+                on_token_used=self._token_expiry.record_use,
                 records=records,
                 voter_keys=voter_keys,
                 rights=RightsDirectory(records),
@@ -453,6 +459,7 @@ class Runtime:
                     group.create_task(part)
                 group.create_task(self._local.run())
                 group.create_task(self._witness.run())
+                group.create_task(self._token_expiry.run())
                 group.create_task(self._network.monitor.run())
                 group.create_task(self._opened.failed())
                 group.create_task(follow_master_key(self._vault, self._opened.storage_key))

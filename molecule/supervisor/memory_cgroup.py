@@ -13,6 +13,27 @@ from pathlib import Path
 from typing import Final
 
 _MOUNT: Final = Path("/sys/fs/cgroup")
+_OWN_GROUPS: Final = Path("/proc/self/cgroup")
+_NODE_GROUP: Final = "molecule-node"
+"""In cgroups v2, the group for all processes of a node except its workers."""
+
+
+def enable_worker_limits(*, mount: Path = _MOUNT) -> None:
+    """Prepare this process's cgroup v2 for workers' limits. Call this before starting any child.
+
+    A v2 group can only limit the memory of its children while it has no processes itself. If this
+    process is alone in its group, as in a systemd service, it therefore moves into a child group.
+    """
+    pid = str(os.getpid())
+    for parent, limit, _ in _candidate_parents(mount):
+        with contextlib.suppress(OSError):
+            if limit != "memory.max" or _words(parent / "cgroup.procs") != [pid]:
+                continue
+            if "memory" not in _words(parent / "cgroup.controllers"):
+                continue
+            (parent / _NODE_GROUP).mkdir(exist_ok=True)
+            if _write(parent / _NODE_GROUP / "cgroup.procs", pid):
+                _write(parent / "cgroup.subtree_control", "+memory")
 
 
 class MemoryCgroup:
@@ -25,9 +46,6 @@ class MemoryCgroup:
     @classmethod
     def create(cls, name: str, *, bytes_max: int, mount: Path = _MOUNT) -> "MemoryCgroup | None":
         """Create a cgroup under this process's own, limited to `bytes_max`; None if impossible."""
-        # Known limit: cgroups v2 does not delegate the memory controller from a group that contains
-        # processes, so workers get no kernel limit there. The supervisor would first have to move
-        # itself into a child group.
         for parent, limit, events in _candidate_parents(mount):
             group = cls(parent / f"molecule-{os.getpid()}-{name}", events=events)
             with contextlib.suppress(OSError):
@@ -57,20 +75,28 @@ class MemoryCgroup:
             self._folder.rmdir()
 
     def _set(self, file: str, value: str) -> bool:
-        try:
-            # Never create the file: outside a real cgroup, that would succeed without enforcing
-            # anything.
-            with (self._folder / file).open("r+", encoding="ascii") as opened:
-                opened.write(value)
-        except OSError:
-            return False
-        return True
+        return _write(self._folder / file, value)
+
+
+def _write(file: Path, value: str) -> bool:
+    try:
+        # Never create the file: outside a real cgroup, that would succeed without enforcing
+        # anything.
+        with file.open("r+", encoding="ascii") as opened:
+            opened.write(value)
+    except OSError:
+        return False
+    return True
+
+
+def _words(file: Path) -> list[str]:
+    return file.read_text(encoding="ascii").split()
 
 
 def _candidate_parents(mount: Path) -> Iterator[tuple[Path, str, str]]:
     """Yield each candidate parent cgroup with the names of its limit and OOM event files."""
     try:
-        lines = Path("/proc/self/cgroup").read_text(encoding="ascii").splitlines()
+        lines = _OWN_GROUPS.read_text(encoding="ascii").splitlines()
     except OSError:
         return
     for line in lines:
@@ -78,6 +104,6 @@ def _candidate_parents(mount: Path) -> Iterator[tuple[Path, str, str]]:
         controllers, _, path = rest.partition(":")
         below = path.lstrip("/")
         if not controllers:
-            yield mount / below, "memory.max", "memory.events"
+            yield mount / below.removesuffix(_NODE_GROUP), "memory.max", "memory.events"
         elif "memory" in controllers.split(","):
             yield mount / "memory" / below, "memory.limit_in_bytes", "memory.oom_control"

@@ -31,7 +31,7 @@ from molecule.supervisor.child_programs import (
     use_pidfd_child_watcher,
 )
 from molecule.supervisor.child_starter import Child, ChildStarter, OrphanReaper
-from molecule.supervisor.memory_cgroup import MemoryCgroup
+from molecule.supervisor.memory_cgroup import MemoryCgroup, enable_worker_limits
 
 EXIT_CONFIG: Final = 78
 """Exit code (EX_CONFIG) of a child that reported a configuration error. It is not restarted."""
@@ -375,6 +375,7 @@ async def main() -> int:
 
 
 async def _supervise(settings: Mapping[str, Any], folder: Path) -> int:
+    enable_worker_limits()
     # A worker node has no replica to serve requests from, so it has no gateway.
     supervisor = Supervisor(
         folder,

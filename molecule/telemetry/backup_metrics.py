@@ -23,6 +23,12 @@ class BackupMetrics:
             "is not archived.",
             registry=registry,
         )
+        self.log_due = Gauge(
+            "molecule_backup_log_due_timestamp_seconds",
+            "Time up to which the log should be archived by now; 0 if it is not archived, and on "
+            "voters other than the leader.",
+            registry=registry,
+        )
         self.log_failed = Counter(
             "molecule_backup_log_failures",
             "Log archive files that this node failed to write to the backup destination.",

@@ -138,6 +138,19 @@ class NodeMetrics:
             ("peer", "cause"),
             registry=registry,
         )
+        self._token_expiry = SnapshotGauge(
+            "molecule_api_token_expiry_timestamp_seconds",
+            "Expiry time of an API token that this node's callers use, in the second half of its "
+            "lifetime.",
+            ("api_token",),
+            registry=registry,
+        )
+        self.public_url = SnapshotGauge(
+            "molecule_public_url_info",
+            "Always 1. The label holds the URL with which links to runbooks start.",
+            ("url",),
+            registry=registry,
+        )
         self.slots = Gauge(
             "molecule_node_slots",
             "Worker slots on this node, by state.",
@@ -187,6 +200,10 @@ class NodeMetrics:
     def unhealthy_nodes(self, causes: Iterable[tuple[str, str]]) -> None:
         """Replace the (node, cause) pairs of the unhealthy nodes."""
         self._unhealthy.replace(dict.fromkeys(causes, 1))
+
+    def token_expiries(self, expires_at_ms: Mapping[str, int]) -> None:
+        """Replace the expiry times of the API tokens that are in use."""
+        self._token_expiry.replace({(name,): ms / 1000 for name, ms in expires_at_ms.items()})
 
     # ---- execution events
 

@@ -13,7 +13,7 @@ import pytest
 
 from molecule.cli.client.polling import poll_until
 from molecule.cli.commands import prometheus_rules
-from tests.cluster.cluster import Cluster
+from tests.cluster.cluster import NODES, Cluster
 from tests.cluster.polling import retry_until_success, wait_for
 from tests.connectors.programs import running
 
@@ -142,7 +142,10 @@ async def test_the_loss_of_a_node_reaches_who_is_on_call_and_so_does_its_return(
         await on_call.is_over("QuorumAtRisk")
         node = await cluster.follower()
         await cluster.kill(node)
-        assert await on_call.hears("QuorumAtRisk", "firing") == "docs/runbooks/QuorumAtRisk.md"
+        runbook = await on_call.hears("QuorumAtRisk", "firing")
+        path = "/docs/runbooks/QuorumAtRisk.md"
+        assert runbook in {cluster.place(name).url + path for name in NODES}
+        assert "QuorumAtRisk</h1>" in (await cluster.get(path)).text
         await cluster.start(node)
         await on_call.hears("QuorumAtRisk", "resolved")
         await on_call.is_over("NoLeader")

@@ -162,6 +162,27 @@ CASES: Final = (
         labels={"peer": "n2"},
     ),
     Case(
+        "LogArchiveBehind",
+        fires=(
+            Line("backup_log_due_timestamp_seconds", "0+60x99"),
+            Line("backup_log_archived_timestamp_seconds", "900+60x60 4500x39"),
+        ),
+        quiet=(
+            Line("backup_log_due_timestamp_seconds", "0+60x99"),
+            Line("backup_log_archived_timestamp_seconds", "840+60x99"),
+            # A cluster without an archive.
+            Line("backup_log_due_timestamp_seconds", "0x99", node="n2"),
+            Line("backup_log_archived_timestamp_seconds", "0x99", node="n2"),
+        ),
+        labels={"node": "n1"},
+    ),
+    Case(
+        "ApiTokenExpires",
+        fires=(Line("api_token_expiry_timestamp_seconds", f"{13 * DAY}x99", {"api_token": "ci"}),),
+        quiet=(Line("api_token_expiry_timestamp_seconds", f"{15 * DAY}x99", {"api_token": "ci"}),),
+        labels={"api_token": "ci"},
+    ),
+    Case(
         "BackupTooOld",
         # The metric is 0 until the first backup. Both values here are later.
         fires=(Line("backup_last_success_timestamp_seconds", "60x1800"),),

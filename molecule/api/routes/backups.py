@@ -46,6 +46,7 @@ class BackupShape(BaseModel):
     size_bytes: int
     made_at_ms: int
     verified_at_ms: int
+    key_id: str = Field("", description="ID of the key that encrypts the backup, if known.")
     log_archived_until_ms: int = Field(
         description=(
             "Latest time that a restore can reach by replaying the archived log "

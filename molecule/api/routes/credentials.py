@@ -48,6 +48,13 @@ class WrappedShape(BaseModel):
 
     master_key: str
     wrapped: int
+    backup_index: int | None = Field(
+        None,
+        description=(
+            "Set if a backup was started. The old key is needed until the `index` of the last "
+            "backup has reached this value."
+        ),
+    )
 
 
 class CredentialBody(BaseModel):

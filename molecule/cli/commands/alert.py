@@ -45,7 +45,11 @@ def list_(
 @app.command
 def show(alert: Name, *, shared: CommonOptions = SHARED) -> None:
     """Show an alert: what it means, what to do first, and its runbook."""
-    shared.request_and_print(ApiRequest(f"show {alert}", "GET", f"{_PATH}/{alert}"))
+    with shared.cluster() as cluster:
+        view = cluster.request(ApiRequest(f"show {alert}", "GET", f"{_PATH}/{alert}")).value
+        if view.get("runbook", "").startswith("/"):
+            view["runbook"] = cluster.context.urls[0] + view["runbook"]
+    output.show(view, form=shared.output)
 
 
 @app.command

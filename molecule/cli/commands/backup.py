@@ -1,6 +1,7 @@
 """The `molecule cluster backup` command, and `held` and `release` for use after a restore."""
 
 import asyncio
+from collections.abc import Callable
 from typing import Annotated, Any, Final, Literal
 
 import httpx2
@@ -55,14 +56,22 @@ def _take_backup(
     started = cluster.request(
         ApiRequest("back up", "POST", _BACKUP, body={}, is_repeatable=False)
     ).value
+    if started["name"] != before["name"]:
+        return dict(started)
+    return wait_for_backup(cluster, lambda last: last["name"] != before["name"], within_s=within_s)
 
+
+def wait_for_backup(
+    cluster: ClusterClient, is_wanted: Callable[[dict[str, Any]], bool], *, within_s: float = 3_600
+) -> dict[str, Any]:
+    """Wait until a backup that has been started is the latest one, and return it."""
     idle = 0
 
     async def check() -> dict[str, Any] | None:
         nonlocal idle
         with polling_accepted_work("molecule cluster backup --last"):
             view = (await asyncio.to_thread(cluster.request, _SHOW)).value
-        if view["name"] != before["name"]:
+        if is_wanted(view):
             return dict(view)
         # A finished backup may become visible slightly after it stops being reported as running.
         idle = 0 if await asyncio.to_thread(_is_backup_running, cluster) else idle + 1
@@ -74,8 +83,6 @@ def _take_backup(
             )
         return None
 
-    if started["name"] != before["name"]:
-        return dict(started)
     try:
         return asyncio.run(
             poll_until(check, what="the backup", within_s=within_s, pause_s=_PAUSE_S)

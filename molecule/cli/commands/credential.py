@@ -12,10 +12,11 @@ from urllib.parse import quote
 
 from cyclopts import App, Parameter
 
-from molecule.cli.client import input_documents, options
+from molecule.cli.client import input_documents, options, output
 from molecule.cli.client.api_client import ApiRequest
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty
+from molecule.cli.commands import backup
 
 app = App(name="credential", help="Manage the credentials that connections use.")
 
@@ -80,11 +81,24 @@ def rotate(
             code=ExitCode.WRONG_USAGE,
         )
     if master_key:
-        shared.request_and_print(
-            ApiRequest("rotate the master key", "POST", f"{_PATH}/wrap", body={})
-        )
+        _rotate_master_key(shared)
         return
     _put(name, file, environment, shared, condition="present")
+
+
+def _rotate_master_key(shared: CommonOptions) -> None:
+    with shared.cluster() as cluster:
+        call = ApiRequest("rotate the master key", "POST", f"{_PATH}/wrap", body={})
+        view = cluster.request(call).value
+        if index := view.pop("backup_index", None):
+            output.print_status("taking a backup with the new key; keep the old key until it ends")
+            view["backup"] = backup.wait_for_backup(cluster, lambda last: last["index"] >= index)[
+                "name"
+            ]
+    output.show(view, form=shared.output)
+    output.print_status(
+        "earlier backups still need the old key: store a copy until they have expired"
+    )
 
 
 @app.command

@@ -25,6 +25,11 @@ PRODUCT: Final = "molecule"
 _SPARE: Final = "molecule:raft_voters:spare"
 _KEEP_FIRING_S: Final = 60
 """How long an alert keeps firing while its metric is absent, e.g. during a leader election."""
+PUBLIC_URL: Final = (
+    '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])" }}'
+    '{{ . | first | label "url" }}{{ end }}'
+)
+"""The template for a node's `public_url`. It prefers a node that is up."""
 _NODE: Final = ("instance", "pod")
 _CLUSTER: Final = "on (job, namespace)"
 _UNLESS_MAINTENANCE: Final = (
@@ -81,7 +86,7 @@ def _rule(alert: Alert, faster: int) -> dict[str, Any]:
         "annotations": {
             "summary": _to_label_template(alert.summary),
             "first": _to_label_template(alert.first_action),
-            "runbook": alert.runbook,
+            "runbook": alert.runbook_url(PUBLIC_URL),
         },
     }
 

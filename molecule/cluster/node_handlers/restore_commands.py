@@ -243,6 +243,7 @@ def record_backup(state: ClusterState, command: wire.RecordBackup, changes: Chan
         size_bytes=command.size_bytes,
         made_at_ms=state.time_ms,
         verified_at_ms=command.verified_at_ms or state.backup.verified_at_ms,
+        key_id=command.key_id,
     )
     return Applied()
 

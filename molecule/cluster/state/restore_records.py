@@ -51,6 +51,8 @@ class Backup:
     size_bytes: int = 0
     made_at_ms: int = 0
     verified_at_ms: int = 0
+    key_id: str = ""
+    """The key that encrypts the backup; empty if an earlier release recorded it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,6 +104,7 @@ def backup_from_row(row: state_pb2.HeaderRow) -> Backup:
         backup.size_bytes,
         backup.made_at_ms,
         backup.verified_at_ms,
+        backup.key_id,
     )
 
 

@@ -49,7 +49,7 @@ def alert_view(state: ClusterState, fired: AlertInstance) -> View:
         "first": render_text(definition.first_action, fired.labels)
         if definition is not None
         else "",
-        "runbook": definition.runbook if definition is not None else "",
+        "runbook": definition.runbook_url() if definition is not None else "",
         "owner": definition.owner if definition is not None else "",
         "began_at_ms": fired.since_ms,
         "resolved_at_ms": fired.resolved_at_ms,

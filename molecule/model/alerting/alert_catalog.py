@@ -53,6 +53,10 @@ class Alert:
         """The path of the alert's runbook, relative to the repository root."""
         return f"docs/runbooks/{self.name}.md"
 
+    def runbook_url(self, public_url: str = "") -> str:
+        """Return the URL at which nodes serve the runbook. By default, it has no host."""
+        return f"{public_url}/{self.runbook}"
+
 
 _PAGES: Final = (
     Alert(
@@ -203,6 +207,19 @@ _PAGES: Final = (
         "Create a backup manually, then find out why the last one failed.",
     ),
     Alert(
+        "LogArchiveBehind",
+        "page",
+        "platform",
+        _MINUTE,
+        GaugeDifference(
+            "molecule_backup_log_due_timestamp_seconds",
+            "molecule_backup_log_archived_timestamp_seconds",
+            0,
+        ),
+        "The log archive is more than 15 minutes behind, so a restore would lose recent work.",
+        "Search the voters' logs for `log_not_archived`, and fix the backup location.",
+    ),
+    Alert(
         "NotificationsFailing",
         "page",
         "platform",
@@ -315,6 +332,21 @@ _TICKETS: Final = (
         "Credential {credential} in {environment} expires within a week.",
         "Get a new secret, then run `molecule credential rotate {credential} "
         "--environment {environment}`.",
+    ),
+    Alert(
+        "ApiTokenExpires",
+        "ticket",
+        "platform",
+        _MINUTE,
+        Threshold(
+            "molecule_api_token_expiry_timestamp_seconds",
+            14 * _DAY,
+            below=True,
+            measure=ValueTransform.LEFT,
+            fold=Aggregation.LEAST,
+        ),
+        "The API token {api_token} is in use and expires within two weeks.",
+        "Give its callers a new token, then run `molecule token revoke {api_token}`.",
     ),
     Alert(
         "RetentionBehind",

@@ -39,6 +39,8 @@ _SEGMENT_BYTES: Final = 8 * 1024 * 1024
 _TAKEOVER_DELAY_S: Final = 15.0
 """The delay before the next voter steps in for one that did not archive."""
 _RETRY_DELAY_S: Final = 15.0
+_LAG_MS_MAX: Final = 900_000
+"""The archive counts as behind after this long, or after two intervals if they are longer."""
 _GAP_BACKUP_INTERVAL_MS: Final = 600_000
 """The minimum interval between backups caused by a gap, however slow the destination is."""
 
@@ -152,7 +154,12 @@ class LogArchive:
     def _refresh(self) -> None:
         archived = self._replica.state.archived
         self._group.archive_buffer.retain_after(archived.index or None)
-        self._metrics.log_archived.set(self.through_ms() / 1000)
+        through_ms = self.through_ms()
+        self._metrics.log_archived.set(through_ms / 1000)
+        # Only the leader judges, because another voter's replica or clock may be behind.
+        leads = self._replica.state.leader == self._config.id and self._group.has_live_leader()
+        due_s = (wall_ms() - _LAG_MS_MAX) / 1000 if through_ms and leads else 0
+        self._metrics.log_due.set(min(due_s, wall_ms() / 1000 - 2 * self._every_s()))
         if self._is_idle() or archived.index != self._waiting_after:
             self._waiting_after = archived.index
             self._waiting_since_s = time.monotonic()

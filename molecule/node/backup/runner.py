@@ -119,7 +119,9 @@ class BackupRunner:
             # the request.
             request, self._pending_request = self._pending_request, None
             self._requested.clear()
-            if settings is None or (request is None and not self._is_due(settings)):
+            if settings is None:
+                continue
+            if request is None and not self._is_due(settings) and not await self._has_new_key():
                 continue
             self.is_running = True
             error = await self._try_backup(settings)
@@ -144,6 +146,21 @@ class BackupRunner:
         candidates, me = writer_and_key_selection.candidate_voters(state), self._config.id
         turn_s = max(settings.every_ms / 1000, _TAKEOVER_DELAY_S)
         return me in candidates and now_s - self._due_since_s >= candidates.index(me) * turn_s
+
+    async def _has_new_key(self) -> bool:
+        """Return whether this voter writes backups, and its key differs from the latest one's.
+
+        The operator may remove the previous key at any time after changing it.
+        """
+        state = self._state()
+        writer = writer_and_key_selection.candidate_voters(state)[:1]
+        if not state.backup.key_id or writer != [self._config.id]:
+            return False
+        try:
+            keys = await writer_and_key_selection.encryption_keys(self._config)
+        except MoleculeError:
+            return False  # The next scheduled backup reports this.
+        return keys[0].id != state.backup.key_id
 
     async def _try_backup(self, settings: BackupSettings) -> MoleculeError | None:
         try:
@@ -191,7 +208,9 @@ class BackupRunner:
             await self._wait_for_flush(at_least)
             name, mark, size = await self._write(destination, key, started_ms, held)
         try:
-            await self._verify_and_record(settings, destination, name, mark=mark, size_bytes=size)
+            await self._verify_and_record(
+                settings, destination, name, mark=mark, size_bytes=size, key_id=key.id
+            )
         except OutcomeUnknown:
             raise
         except Exception:
@@ -213,6 +232,7 @@ class BackupRunner:
         *,
         mark: Mark,
         size_bytes: int,
+        key_id: str,
     ) -> None:
         """Verify the backup if configured, and record it in the cluster state.
 
@@ -230,6 +250,7 @@ class BackupRunner:
             index=mark.index,
             size_bytes=size_bytes,
             verified_at_ms=verified_at_ms,
+            key_id=key_id,
         )
         within_s = self._config.limits.report_ms_max / 1000
         await self._forwarder.propose_with_retry(

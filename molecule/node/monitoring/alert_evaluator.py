@@ -77,7 +77,9 @@ class AlertEvaluator:
         notify: Notify = log_notice,
         now_us: Callable[[], int] = boottime_us,
         gateway_restarts: Callable[[], Mapping[str, int]] = dict,
+        public_url: str = "",
     ) -> None:
+        self._public_url = public_url
         self.notify = notify
         self._node = node
         self._registry = registry
@@ -176,7 +178,7 @@ class AlertEvaluator:
         for fired in list(alert_state.fired.values()):
             if fired.needs_notification and not alert_state.is_suppressed(fired, time_ms=time_ms):
                 try:
-                    await self.notify(notice_for_alert(fired))
+                    await self.notify(notice_for_alert(fired, self._public_url))
                 except MoleculeError as error:
                     _log.warning("notice_not_taken", alert=fired.name, reason=error.message)
                     continue
@@ -222,7 +224,7 @@ def is_silenced(state: ClusterState, notice: Notification, *, time_ms: int) -> b
     return state.alerts.is_suppressed(fired, time_ms=time_ms)
 
 
-def notice_for_alert(fired: AlertInstance) -> Notification:
+def notice_for_alert(fired: AlertInstance, public_url: str = "") -> Notification:
     """Build the notification for an alert. Each firing gets its own notification id."""
     alert = ALERTS.get(fired.name)
     return Notification(
@@ -235,6 +237,6 @@ def notice_for_alert(fired: AlertInstance) -> Notification:
         text=render_text(alert.first_action, fired.labels) if alert is not None else "",
         labels=fired.labels,
         environment=fired.labels.get("environment", ""),
-        runbook=alert.runbook if alert is not None else "",
+        runbook=alert.runbook_url(public_url) if alert is not None else "",
         at_ms=fired.since_ms if fired.is_firing else fired.resolved_at_ms,
     )

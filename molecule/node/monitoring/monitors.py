@@ -83,7 +83,7 @@ class Monitors:
         )
         self._loop_watchdog = LoopWatchdog(limit_ms=config.limits.watchdog_loop_ms)
         self._conservation = ConservationCheck(replica=replica, metrics=metrics)
-        self.alerts = _build_alert_evaluator(config.id, replica, metrics, clock, parts)
+        self.alerts = _build_alert_evaluator(config, replica, metrics, clock, parts)
 
     async def run(self) -> None:
         """Run all monitors until cancelled."""
@@ -98,15 +98,18 @@ class Monitors:
 
 
 def _build_alert_evaluator(
-    node: str,
+    config: NodeConfig,
     replica: Replica,
     metrics: NodeMetrics,
     clock: ClusterClock,
     components: tuple[LeaderService, Agent, PayloadStore, Proposer],
 ) -> AlertEvaluator:
     leader, agent, _, proposer = components
+    public_url = config.public_url.rstrip("/") or f"https://{config.http}"
+    metrics.public_url.replace({(public_url,): 1})
     evaluator = AlertEvaluator(
-        node=node,
+        node=config.id,
+        public_url=public_url,
         registry=metrics.registry,
         state=lambda: replica.state,
         now_ms=clock.now_ms,

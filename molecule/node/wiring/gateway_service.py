@@ -15,6 +15,7 @@ from molecule.node.access.record_store import RecordStore
 from molecule.node.access.request_guard import RequestGuard
 from molecule.node.access.rights_directory import RightsDirectory
 from molecule.node.access.voter_keys import VoterKeys
+from molecule.node.access.work_credentials import WorkCredentials
 from molecule.node.actions.administration.alerts import AlertActions
 from molecule.node.actions.administration.backup_restore import BackupRestoreActions
 from molecule.node.actions.administration.drain import DrainActions
@@ -126,6 +127,7 @@ class GatewayDependencies:
     rights: RightsDirectory
     voter_keys: VoterKeys
     calls: CallRouter
+    on_token_used: Callable[[str], None]
 
     def state(self) -> ClusterState:
         """Return this node's replica of the cluster state."""
@@ -141,6 +143,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         records=deps.records,
         rights=deps.rights,
         barrier=barrier,
+        on_token_used=deps.on_token_used,
         majority=deps.majority,
         age_s=deps.age_s,
         oidc=deps.config.oidc,
@@ -400,7 +403,12 @@ def _build_sources(deps: GatewayDependencies) -> SourceQueries:
 
 def _build_credential_actions(deps: GatewayDependencies) -> CredentialActions:
     config = deps.config
+    packages = StoredPackages(state=deps.state, store=deps.store, payloads=deps.payloads)
     return CredentialActions(
+        backups=deps.backups if config.backup is not None else None,
+        work_credentials=WorkCredentials(
+            state=deps.state, read=packages.read, limits=config.limits
+        ),
         vault=Vault.of_node(config),
         forwarder=deps.forwarder,
         state=deps.state,

@@ -44,6 +44,7 @@ def build_identity(
     majority: MajorityCheck,
     age_s: Callable[[], float | None],
     oidc: OidcSettings | None = None,
+    on_token_used: Callable[[str], None] = lambda _name: None,
 ) -> IdentityComponents:
     """Construct this node's identity components."""
 
@@ -60,6 +61,7 @@ def build_identity(
         age_s=age_s,
         now_ms=wall_ms,
         has_single_sign_on=oidc is not None,
+        on_token_used=on_token_used,
     )
     sessions = SessionStore(records, wall_ms)
     hasher = PasswordHasher()

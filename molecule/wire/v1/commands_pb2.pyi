@@ -4646,6 +4646,7 @@ class SetCredential(_message.Message):
     VERSION_FIELD_NUMBER: _builtins.int
     SEALED_FIELD_NUMBER: _builtins.int
     ACTOR_FIELD_NUMBER: _builtins.int
+    UNAFFECTED_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     name: _builtins.str
     version: _builtins.int
@@ -4654,6 +4655,8 @@ class SetCredential(_message.Message):
     def sealed(self) -> Global___SealedValue: ...
     @_builtins.property
     def actor(self) -> Global___Actor: ...
+    @_builtins.property
+    def unaffected(self) -> Global___UnaffectedTriggers: ...
     def __init__(
         self,
         *,
@@ -4662,14 +4665,61 @@ class SetCredential(_message.Message):
         version: _builtins.int = ...,
         sealed: Global___SealedValue | None = ...,
         actor: Global___Actor | None = ...,
+        unaffected: Global___UnaffectedTriggers | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "sealed", b"sealed"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "sealed", b"sealed", "unaffected", b"unaffected"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "environment", b"environment", "name", b"name", "sealed", b"sealed", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "environment", b"environment", "name", b"name", "sealed", b"sealed", "unaffected", b"unaffected", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___SetCredential: _TypeAlias = SetCredential  # noqa: Y015
+
+@_typing.final
+class UnaffectedTriggers(_message.Message):
+    """The triggers that do not use a changed credential, and so keep running."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    @_typing.final
+    class Trigger(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        PROCESS_FIELD_NUMBER: _builtins.int
+        VERSION_FIELD_NUMBER: _builtins.int
+        process: _builtins.str
+        version: _builtins.str
+        def __init__(
+            self,
+            *,
+            process: _builtins.str = ...,
+            version: _builtins.str = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["process", b"process", "version", b"version"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+    ENVIRONMENT_DIGEST_FIELD_NUMBER: _builtins.int
+    TRIGGERS_FIELD_NUMBER: _builtins.int
+    environment_digest: _builtins.str
+    """The settings under which the sender checked them."""
+    @_builtins.property
+    def triggers(self) -> _containers.RepeatedCompositeFieldContainer[Global___UnaffectedTriggers.Trigger]: ...
+    def __init__(
+        self,
+        *,
+        environment_digest: _builtins.str = ...,
+        triggers: _abc.Iterable[Global___UnaffectedTriggers.Trigger] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment_digest", b"environment_digest", "triggers", b"triggers"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___UnaffectedTriggers: _TypeAlias = UnaffectedTriggers  # noqa: Y015
 
 @_typing.final
 class WrapCredential(_message.Message):
@@ -4716,20 +4766,24 @@ class DeleteCredential(_message.Message):
     ENVIRONMENT_FIELD_NUMBER: _builtins.int
     NAME_FIELD_NUMBER: _builtins.int
     ACTOR_FIELD_NUMBER: _builtins.int
+    UNAFFECTED_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     name: _builtins.str
     @_builtins.property
     def actor(self) -> Global___Actor: ...
+    @_builtins.property
+    def unaffected(self) -> Global___UnaffectedTriggers: ...
     def __init__(
         self,
         *,
         environment: _builtins.str = ...,
         name: _builtins.str = ...,
         actor: Global___Actor | None = ...,
+        unaffected: Global___UnaffectedTriggers | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "unaffected", b"unaffected"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "environment", b"environment", "name", b"name"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["actor", b"actor", "environment", b"environment", "name", b"name", "unaffected", b"unaffected"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -5464,6 +5518,7 @@ class RecordBackup(_message.Message):
     INDEX_FIELD_NUMBER: _builtins.int
     SIZE_BYTES_FIELD_NUMBER: _builtins.int
     VERIFIED_AT_MS_FIELD_NUMBER: _builtins.int
+    KEY_ID_FIELD_NUMBER: _builtins.int
     node: _builtins.str
     name: _builtins.str
     index: _builtins.int
@@ -5471,6 +5526,8 @@ class RecordBackup(_message.Message):
     size_bytes: _builtins.int
     verified_at_ms: _builtins.int
     """When it was read back and verified; 0: not verified."""
+    key_id: _builtins.str
+    """The key that encrypts the backup."""
     def __init__(
         self,
         *,
@@ -5479,10 +5536,11 @@ class RecordBackup(_message.Message):
         index: _builtins.int = ...,
         size_bytes: _builtins.int = ...,
         verified_at_ms: _builtins.int = ...,
+        key_id: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["index", b"index", "name", b"name", "node", b"node", "size_bytes", b"size_bytes", "verified_at_ms", b"verified_at_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["index", b"index", "key_id", b"key_id", "name", b"name", "node", b"node", "size_bytes", b"size_bytes", "verified_at_ms", b"verified_at_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -234,12 +234,14 @@ class BackupRow(_message.Message):
     SIZE_BYTES_FIELD_NUMBER: _builtins.int
     MADE_AT_MS_FIELD_NUMBER: _builtins.int
     VERIFIED_AT_MS_FIELD_NUMBER: _builtins.int
+    KEY_ID_FIELD_NUMBER: _builtins.int
     node: _builtins.str
     name: _builtins.str
     index: _builtins.int
     size_bytes: _builtins.int
     made_at_ms: _builtins.int
     verified_at_ms: _builtins.int
+    key_id: _builtins.str
     def __init__(
         self,
         *,
@@ -249,10 +251,11 @@ class BackupRow(_message.Message):
         size_bytes: _builtins.int = ...,
         made_at_ms: _builtins.int = ...,
         verified_at_ms: _builtins.int = ...,
+        key_id: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["index", b"index", "made_at_ms", b"made_at_ms", "name", b"name", "node", b"node", "size_bytes", b"size_bytes", "verified_at_ms", b"verified_at_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["index", b"index", "key_id", b"key_id", "made_at_ms", b"made_at_ms", "name", b"name", "node", b"node", "size_bytes", b"size_bytes", "verified_at_ms", b"verified_at_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -29,9 +29,14 @@ def promtool(*arguments: str, folder: Path) -> str:
     return result.stdout
 
 
+PUBLIC_URL = {"series": 'molecule_public_url_info{url="https://n1:7443"}', "values": "1x1000"}
+"""The series ends before some alerts fire, as it does when all nodes are down."""
+
+
 def series(lines: tuple[Line, ...]) -> Iterator[dict[str, str]]:
     for node in sorted({line.node for line in lines}):
         yield {"series": f'up{{job="molecule", instance="{node}"}}', "values": "1x2000"}
+    yield PUBLIC_URL
     for line in lines:
         labels = {**_JOB, "instance": line.node, **line.labels}
         result = ", ".join(f"{name}={json.dumps(value)}" for name, value in labels.items())
@@ -43,13 +48,17 @@ def rule(name: str) -> dict[str, Any]:
     return dict(found)
 
 
+def annotations_of(name: str) -> dict[str, str]:
+    return {**rule(name)["annotations"], "runbook": f"https://n1:7443/docs/runbooks/{name}.md"}
+
+
 def expected(case: Case) -> dict[str, Any]:
     """The alert as Alertmanager would get it."""
     labels = dict(case.labels)
     if getattr(ALERTS[case.alert].condition, "by_node", True) and "node" in labels:
         labels["instance"] = labels.pop("node")
     result = rule(case.alert)
-    annotations = dict(result["annotations"])
+    annotations = annotations_of(case.alert)
     for name, value in case.labels.items():
         annotations = {
             key: text.replace(f"{{{{ $labels.{name} }}}}", value)
@@ -75,9 +84,9 @@ def tried(case: Case, *, fires: bool) -> dict[str, Any]:
 def without_metrics(name: str) -> dict[str, Any]:
     """It fires when nobody tells anything."""
     result = rule(name)
-    alert = {"exp_labels": result["labels"], "exp_annotations": result["annotations"]}
+    alert = {"exp_labels": result["labels"], "exp_annotations": annotations_of(name)}
     judged = {"eval_time": "5m", "alertname": name, "exp_alerts": [alert]}
-    return {"interval": "1m", "alert_rule_test": [judged]}
+    return {"interval": "1m", "input_series": [PUBLIC_URL], "alert_rule_test": [judged]}
 
 
 def written(folder: Path, name: str, tests: Sequence[dict[str, Any]]) -> str:
@@ -103,11 +112,11 @@ def test_a_cluster_that_is_gone_is_missed_though_another_one_is_well(tmp_path: P
     ]
     alert = {
         "exp_labels": {**result["labels"], "job": "dead"},
-        "exp_annotations": result["annotations"],
+        "exp_annotations": annotations_of("NoLeader"),
     }
     judged = {"eval_time": "40m", "alertname": "NoLeader", "exp_alerts": [alert]}
     cases = [
-        {"interval": "1m", "input_series": result, "alert_rule_test": [judged]}
+        {"interval": "1m", "input_series": [*result, PUBLIC_URL], "alert_rule_test": [judged]}
         for result in (series, series[:2])  # alone it is told once, too
     ]
     promtool("test", "rules", written(tmp_path, "NoLeader", cases), folder=tmp_path)

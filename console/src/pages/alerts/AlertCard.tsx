@@ -69,9 +69,9 @@ export function AlertCard({ alert }: { alert: Alert }) {
             {alert.first
               .split("`")
               .map((part, index) => (index % 2 ? <code key={index}>{part}</code> : part))}{" "}
-            <span className="muted">
-              Runbook: <code>{alert.runbook}</code>
-            </span>
+            <a href={`/docs/runbooks/${alert.name}.md`} target="_blank" rel="noreferrer">
+              Runbook
+            </a>
           </div>
         </div>
       )}

@@ -51,7 +51,7 @@ def set_credential(state: ClusterState, command: wire.SetCredential, changes: Ch
         return rejection
 
     _store(state, name, credential, changes)
-    restart_triggers(state, name.environment, changes)
+    restart_triggers(state, name.environment, changes, command.unaffected)
     return Applied()
 
 
@@ -90,7 +90,7 @@ def delete_credential(
     changes.dirty.mark("credentials", join_row_key(name))
     del state.credentials[name]
     state.credentials_version += 1
-    restart_triggers(state, name.environment, changes)
+    restart_triggers(state, name.environment, changes, command.unaffected)
     return Applied()
 
 
@@ -126,10 +126,23 @@ def _store(
     state.credentials_version += 1
 
 
-def restart_triggers(state: ClusterState, environment: str, changes: Changes) -> None:
-    """Restart the environment's triggers, because they keep their clients while they run."""
-    for name in [name for name in state.triggers if name[0] == environment]:
-        unassign_trigger(state, changes, name)
+def restart_triggers(
+    state: ClusterState,
+    environment: str,
+    changes: Changes,
+    unaffected: wire.UnaffectedTriggers | None = None,
+) -> None:
+    """Restart the environment's triggers, because they keep their clients while they run.
+
+    A trigger in `unaffected` keeps running, unless its version or settings have changed since.
+    """
+    current = state.environments.get(environment)
+    kept = set()
+    if unaffected is not None and current and current.digest == unaffected.environment_digest:
+        kept = {(trigger.process, trigger.version) for trigger in unaffected.triggers}
+    for name, trigger in list(state.triggers.items()):
+        if name[0] == environment and (trigger.process, trigger.version) not in kept:
+            unassign_trigger(state, changes, name)
 
 
 def _is_key_id(text: str) -> bool:

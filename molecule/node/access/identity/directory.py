@@ -36,7 +36,9 @@ class IdentityDirectory:
         age_s: Callable[[], float | None],
         now_ms: Callable[[], int],
         has_single_sign_on: bool = False,
+        on_token_used: Callable[[str], None] = lambda _name: None,
     ) -> None:
+        self._on_token_used = on_token_used
         self.has_single_sign_on = has_single_sign_on
         self._state, self._records, self._rights = state, records, rights
         self._barrier, self._age_s, self._now_ms = barrier, age_s, now_ms
@@ -55,6 +57,8 @@ class IdentityDirectory:
         if resolved is None:
             await self._catch_up()  # Another node may have just created it.
             resolved = self._lookup(secret)
+        if resolved is not None and resolved[0].kind is ActorKind.TOKEN:
+            self._on_token_used(resolved[0].name)
         if resolved is not None and self._now_ms() < resolved[1]:
             return resolved[0]
         if secret.startswith(SESSION_PREFIX):

@@ -6,7 +6,10 @@ Invariant: a plaintext value never appears in a command, response or message, an
 decrypts one.
 """
 
+import asyncio
+import contextlib
 from collections.abc import Awaitable, Callable
+from typing import Final
 
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.handlers.connections import credential_commands
@@ -15,16 +18,23 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Outcome, Rejected
 from molecule.cluster.state.credential import CredentialName
 from molecule.cluster.views import credential_views
+from molecule.cluster.views.assigned_work import Work
 from molecule.config import Limits
 from molecule.model import operations
 from molecule.model.errors import Conflict, InvalidInput, LimitExceeded, MoleculeError, NotFound
 from molecule.model.naming import credential_references
 from molecule.node.access import attachments
+from molecule.node.access.work_credentials import WorkCredentials
+from molecule.node.backup.runner import BackupRunner
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.replication import rejections, wire_conversion
 from molecule.node.replication.forwarder import Forwarder
 from molecule.vault.vault import Vault
 from molecule.wire.v1 import commands_pb2 as c
+
+_BACKUP_WAIT_S: Final = 2.0
+_TRIGGER_CHECK_S: Final = 2.0
+"""The time allowed for finding a credential's triggers. Those not checked by then restart."""
 
 
 class CredentialActions:
@@ -38,7 +48,12 @@ class CredentialActions:
         state: Callable[[], ClusterState],
         limits: Limits,
         rewrap_link_keys: Callable[[Actor, float], Awaitable[int]] | None = None,
+        backups: BackupRunner | None = None,
+        work_credentials: WorkCredentials | None = None,
     ) -> None:
+        """Create the handlers. `backups` is None if this node has no backup destination."""
+        self._backups = backups
+        self._work_credentials = work_credentials
         self._rewrap_link_keys = rewrap_link_keys
         self._vault = vault
         self._forwarder = forwarder
@@ -60,7 +75,20 @@ class CredentialActions:
     async def _handle_wrap(self, call: ActionCall[operations.NoArguments]) -> View:
         """Rewrap the credentials of the named environment, or of all if the name is empty."""
         self._check_rules()
-        return await self._wrap(call.actor, call.name, within_s=call.within_s)
+        view = await self._wrap(call.actor, call.name, within_s=call.within_s)
+        if self._backups is None or call.name:
+            return view
+        # Earlier backups hold credentials that only the old key opens, whatever encrypts the file.
+        await call.barrier.catch_up()
+        index = self._state().index
+        try:
+            await self._backups.request_backup(within_s=_BACKUP_WAIT_S)
+        except MoleculeError as error:
+            raise Conflict(
+                "the credentials use the new master key, but no backup does yet: "
+                f"{error.message}. Keep the old key until this command succeeds"
+            ) from None
+        return {**view, "backup_index": index}
 
     def _check_rules(self) -> None:
         if self._state().rules_version < credential_commands.RULES:
@@ -77,6 +105,7 @@ class CredentialActions:
     ) -> View:
         value = read_value(fields, self._limits)
         await self._vault.load()
+        unaffected = await self._unaffected_triggers(name)
         state = self._state()
         _require_not_local(state, actor, name)
         check_precondition(name, fields, exists=name in state.credentials)
@@ -89,6 +118,7 @@ class CredentialActions:
             name=name.name,
             version=version,
             sealed=encrypted,
+            unaffected=unaffected,
             actor=wire_conversion.actor_to_wire(actor),
         )
         outcome = await self._propose(
@@ -109,7 +139,10 @@ class CredentialActions:
         if credential is None:
             raise self._rejection_error(Rejected("unknown_credential"), name)
         command = c.DeleteCredential(
-            environment=name.environment, name=name.name, actor=wire_conversion.actor_to_wire(actor)
+            environment=name.environment,
+            name=name.name,
+            actor=wire_conversion.actor_to_wire(actor),
+            unaffected=await self._unaffected_triggers(name),
         )
         outcome = await self._propose(
             c.Command(version=1, delete_credential=command), within_s=within_s
@@ -117,6 +150,27 @@ class CredentialActions:
         if isinstance(outcome, Rejected):
             raise self._rejection_error(outcome, name)
         return credential_views.credential_view(name, credential)
+
+    async def _unaffected_triggers(self, name: CredentialName) -> c.UnaffectedTriggers | None:
+        """Return the running triggers whose processes certainly do not use the credential."""
+        state = self._state()
+        environment = state.environments.get(name.environment)
+        if environment is None or self._work_credentials is None:
+            return None
+        unaffected = c.UnaffectedTriggers(environment_digest=environment.digest)
+        running = [
+            Work(trigger.environment, trigger.process, trigger.version)
+            for trigger in state.triggers.values()
+            if trigger.environment == name.environment
+        ]
+        with contextlib.suppress(TimeoutError, MoleculeError):
+            async with asyncio.timeout(_TRIGGER_CHECK_S):
+                for work in running:
+                    if name.name not in await self._work_credentials.names(
+                        work, environment.digest
+                    ):
+                        unaffected.triggers.add(process=work.process, version=work.version)
+        return unaffected
 
     async def _wrap(self, actor: Actor, environment: str, *, within_s: float) -> View:
         """Rewrap every data key with this node's first master key, without decrypting any value.

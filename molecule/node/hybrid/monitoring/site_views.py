@@ -117,7 +117,7 @@ def alert_view(site: Site, alert: View) -> View:
     return {
         **row_view(site, alert),
         "text": render_text(known.summary, alert["labels"]) if known else "",
-        "runbook": known.runbook if known else "",
+        "runbook": known.runbook_url() if known else "",
         "firing_for_ms": site.ago_ms(alert["began_at_ms"]),
     }
 

@@ -36,6 +36,7 @@ class Voter:
         self.gateway_ends: dict[str, int] = {}
         self.fails: Callable[[], None] = lambda: None
         self.looks = AlertEvaluator(
+            public_url="https://n1:7443",
             node=name,
             registry=self.metrics.registry,
             state=lambda: node.state,
@@ -74,7 +75,7 @@ async def test_what_another_voter_measures_is_told_once_and_so_is_its_end(node: 
     await leader.look(other, times=20)
     assert leader.heard("ConservationGap") == [("firing", "page")]
     (notice,) = [one for one in leader.told if one.name == "ConservationGap"]
-    assert notice.runbook == "docs/runbooks/ConservationGap.md"
+    assert notice.runbook == "https://n1:7443/docs/runbooks/ConservationGap.md"
     other.metrics.conservation_gap.set(0)
     await leader.look(other, times=10)
     assert leader.heard("ConservationGap") == [("firing", "page"), ("resolved", "page")]

@@ -156,3 +156,36 @@ def test_people_see_who_and_when_and_workers_what_is_sealed() -> None:
     }
     result = credential_views.encrypted_for_workers(replica.state, ENVIRONMENT)
     assert (result.version, [one.sealed.value for one in result.credentials]) == (2, [b"sealed"])
+
+
+@pytest.mark.parametrize(
+    ("change", "keeps_running"),
+    [
+        ({}, True),
+        ({"digest": "older"}, False),
+        ({"version": "older"}, False),
+        ({"rules": 7}, False),
+    ],
+)
+def test_a_trigger_keeps_running_only_if_it_was_checked_as_it_is(change, keeps_running):
+    replica, name = Replica(), (ENVIRONMENT, "ticks")
+    state = replica.state
+    replica.deploy("ticks", trigger_on=True, has_trigger=True)
+    replica.say(
+        assign_trigger=wire.AssignTrigger(
+            epoch=state.epoch,
+            environment=ENVIRONMENT,
+            process="ticks",
+            node="n1",
+            incarnation=state.nodes["n1"].incarnation,
+        )
+    )
+    state.rules_version = change.get("rules", state.rules_version)
+    unaffected = wire.UnaffectedTriggers(
+        environment_digest=change.get("digest", state.environments[ENVIRONMENT].digest)
+    )
+    unaffected.triggers.add(
+        process="ticks", version=change.get("version", state.triggers[name].version)
+    )
+    assert isinstance(put(replica, 1, unaffected=unaffected), Applied)
+    assert (name in state.triggers) is keeps_running
