@@ -249,7 +249,7 @@ def _explain_moves(events: Sequence[TimelineEvent], state: ClusterState) -> Iter
 def _report_of_early_move(state: ClusterState, event: TimelineEvent) -> str:
     """Return the id of the report that lists this move off an unreachable node, if any."""
     for loss in state.losses.values():
-        indexes = (moved.index for moved in loss.executions.values())
+        indexes = (moved.early_index for moved in loss.executions.values())
         if loss.node == event["node"] and event["index"] in indexes:
             return loss.id
     return ""

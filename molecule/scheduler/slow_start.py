@@ -107,7 +107,7 @@ def _nodes_with_expired_lease(state: ClusterState, changes: Changes) -> set[Node
     for loss in reversed(state.losses.values()):
         if loss.index != changes.index:
             break
-        moved_earlier = sum(bool(moved.index) for moved in loss.executions.values())
+        moved_earlier = sum(bool(moved.early_index) for moved in loss.executions.values())
         if loss.reason == "lease_expired" and loss.moved > moved_earlier:
             lost.add(loss.node)
     deaths = [row for row in changes.timeline if row.kind == "worker_died"]

@@ -107,6 +107,7 @@ def restore(state: ClusterState, a: int, b: int, c: int, _d: int) -> dict[str, A
         process=held[a % len(held)][1],
         assume=("done", "verify", "repeat")[b % 3],
         triggers=c % 3 > 0,
+        verify_for_ms=(None, 0, 5_000)[a % 3],
     )
     return {"release_process": result}
 

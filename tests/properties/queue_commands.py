@@ -75,6 +75,7 @@ def collect(state: ClusterState, a: int, b: int, c: int, d: int) -> dict[str, An
         document=str(b),
         count=c % 4,
         last=d % 9 == 5,
+        refers_to=[wire.DocumentRef(digest="ab" * 32, size_bytes=9)] * (b % 2),
         timeout_ms=(3_000, 20_000)[a % 2],
         **_holder(_running(state, a), b, d),
     )

@@ -42,6 +42,8 @@ def test_what_is_counted_is_what_live_and_retained_executions_refer_to(seed: int
         for execution in machine.state.executions.values():
             wanted.update(_refers_to(execution))
         wanted.update(one.digest for one in machine.state.baselines.values())
+        for queue in machine.state.item_queues.values():
+            wanted.update(digest for item in queue.items.values() for digest in item.digests)
         assert {name: use.count for name, use in machine.state.documents.items()} == wanted
 
 

@@ -14,6 +14,7 @@ from molecule.cluster.rules.executions import child_executions, event_reruns, le
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, Version
 from molecule.cluster.state.entry_changes import Changes, DirtyMarks
 from molecule.cluster.state.execution import EndedExecution, Execution
+from molecule.cluster.state.replicated_limits import KEY_AHEAD_MS_MAX
 from molecule.model.naming import part_ids
 from molecule.model.naming.idempotency_keys import (
     batch_item,
@@ -159,6 +160,8 @@ def expire(state: ClusterState, dirty: DirtyMarks, *, commands_now: int) -> None
 
 def _try_remove(state: ClusterState, dirty: DirtyMarks, oldest: EndedExecution) -> bool:
     created_ms = key_created_ms(state, oldest.idempotency_key) or 0
+    if created_ms > state.time_ms + KEY_AHEAD_MS_MAX and batch_item(oldest.idempotency_key):
+        created_ms = 0  # older rules versions accepted any timestamp in the key of a batch
     # Removing a future-dated key would make all keys created before then count as too old.
     if created_ms > state.time_ms:
         return False

@@ -34,7 +34,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
                 token=moved.token,
                 became=moved.became,
                 doubts=moved.doubts,
-                index=moved.index,
+                index=moved.early_index,
             )
             for name, moved in report.executions.items()
         ],

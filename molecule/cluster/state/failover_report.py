@@ -15,7 +15,7 @@ class MovedExecution(NamedTuple):
     token: Token
     became: str
     doubts: int
-    index: int = 0
+    early_index: int = 0
     """Log index at which it left the unreachable node; 0 if it moved when the node was lost."""
 
 

@@ -101,7 +101,7 @@ class ExplanationQueries:
         moved = dict(loss.executions)
         report = await self._visible_part(core_views.failover_report_view(loss))
         executions = [
-            await self._with_outcome(entry, moved[entry["execution"]].index or loss.index)
+            await self._with_outcome(entry, moved[entry["execution"]].early_index or loss.index)
             for entry in report["executions"]
         ]
         return {**report, "executions": executions}

@@ -1,6 +1,7 @@
 """The keys of a batch expire with the batch's timestamp, so a repeated batch never runs again."""
 
 from molecule.model.naming.idempotency_keys import make_key
+from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import NOW_MS, Replica, reason
 from tests.unit.cluster.node_handlers.test_restore_commands import HOUR_MS, check
 
@@ -49,3 +50,14 @@ def test_older_rules_do_not_read_the_timestamp_of_a_batch():
     replica.at_ms += HOUR_MS + 1
     assert repeat(replica, 0) == ""
     assert not replica.state.keys_forgotten
+
+
+def test_a_future_key_from_before_the_upgrade_does_not_block_expiry():
+    replica = Replica(rules=7)
+    key = f"{make_key(NOW_MS + 1_000 * HOUR_MS, bytes(10))}/0"
+    replica.end("e1", replica.start("e1", idempotency_key=key))
+    assert reason(replica.say(activate_rules=wire.FinalizeUpgrade(rules=8))) == ""
+    replica.at_ms += HOUR_MS + 1
+    replica.submit("e2")
+    assert not replica.state.ended
+    assert not replica.state.batches_forgotten

@@ -82,7 +82,7 @@ def test_a_report_includes_the_executions_that_fast_failover_moved() -> None:
     check(replica)
     (report,) = replica.state.losses.values()
     assert (report.reason, report.moved, report.late_words) == ("node_dead", 2, 1)
-    assert {name: moved.index for name, moved in report.executions.items()} == {
+    assert {name: moved.early_index for name, moved in report.executions.items()} == {
         "early": moved_at,
         "late": 0,
     }
