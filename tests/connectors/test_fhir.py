@@ -5,6 +5,7 @@ from urllib.parse import unquote
 import pytest
 
 from molecule.connectors.fhir import search_parameters
+from molecule.connectors.fhir.connector import Response
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
 from molecule.sdk import testing
@@ -80,6 +81,83 @@ def test_a_repeatable_transaction_refuses_a_plain_create():
     entries = [{"action": "create", "resource": patient("1")}]
     with pytest.raises(StepError, match=r"entries\[0\]: the entry is unsafe to repeat"):
         prepared(step("transaction", "repeatable: true"), entries)
+
+
+class Canned:
+    """A client that returns the given resources in turn."""
+
+    base_url = "http://127.0.0.1/fhir"
+
+    def __init__(self, *resources):
+        self._resources = iter(resources)
+
+    async def request(self, _request, _call):
+        return Response(200, {"location": "Patient/7"}, next(self._resources), 1)
+
+
+def outcome(code, severity="warning"):
+    issue = {"severity": severity, "code": code, "details": {"coding": [{"display": "See log"}]}}
+    return {"resourceType": "OperationOutcome", "issue": [issue]}
+
+
+def page(*resources, has_next=False):
+    links = [{"relation": "next", "url": f"{Canned.base_url}/Patient?page=2"}] * has_next
+    entries = [{"resource": resource} for resource in resources]
+    return {"resourceType": "Bundle", "type": "searchset", "entry": entries, "link": links}
+
+
+async def search(*pages, fields=""):
+    return await testing.run_operation(
+        Canned(*pages), step("search", f"resource_type: Patient, {fields}"), {}
+    )
+
+
+@pytest.mark.parametrize(
+    "problem", [outcome("incomplete"), outcome("not-supported"), outcome("processing", "error")]
+)
+async def test_an_incomplete_search_fails_on_any_page(problem):
+    with pytest.raises(StepError, match="incomplete result: See log") as raised:
+        await search(page(patient("1"), has_next=True), page(patient("2"), problem))
+    assert raised.value.error_code == "incomplete_result"
+    assert raised.value.facts["response"]["issues"][0]["code"] == problem["issue"][0]["code"]
+
+
+@pytest.mark.parametrize(
+    ("code", "fields", "count"),
+    [
+        ("processing", "", 1),
+        ("incomplete", "outcomes: report", 1),
+        ("incomplete", "outcomes: output", 2),
+    ],
+)
+async def test_an_accepted_outcome_of_an_earlier_page_is_reported(code, fields, count):
+    reply = await search(page(outcome(code), has_next=True), page(patient("1")), fields=fields)
+    assert len(reply.values) == count
+    assert reply.detail.endswith("the server reports: See log")
+
+
+async def test_a_stored_outcome_is_a_match_and_an_entry_without_a_resource_is_an_error():
+    stored = {"resource": outcome("incomplete"), "search": {"mode": "match"}}
+    assert (await search(page() | {"entry": [stored]})).values == (stored["resource"],)
+    with pytest.raises(StepError, match="entry without a resource"):
+        await search(page() | {"entry": [{"fullUrl": "Patient/7"}]})
+
+
+@pytest.mark.parametrize("type_", ["batch", "transaction"])
+async def test_a_bundle_reports_the_issues_and_further_pages_of_its_searches(type_):
+    entry = {"response": {"status": "200"}, "resource": page(outcome("too-costly"), has_next=True)}
+    request = [{"request": {"method": "GET", "url": "Patient?name=a"}}]
+    reply = await testing.run_operation(Canned({"entry": [entry]}), step(type_), request)
+    assert [issue["code"] for issue in reply.values[0][0]["issues"]] == ["too-costly", "incomplete"]
+    assert "See log; a search in the bundle has more pages" in reply.detail
+
+
+async def test_an_outcome_instead_of_a_resource_is_reported():
+    reply = await testing.run_operation(Canned(outcome("value")), step("create"), patient("1"))
+    assert reply.detail.endswith("the server warns: See log")
+    read = step("read", "resource_type: Patient, resource_id: a")
+    with pytest.raises(StepError, match="sent no resource: See log"):
+        await testing.run_operation(Canned(outcome("suppressed")), read, {})
 
 
 @pytest.mark.server

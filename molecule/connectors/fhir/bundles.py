@@ -9,7 +9,14 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.fhir.connector import ERRORS, Fhir
 from molecule.connectors.fhir.interactions import Entry, http_request, is_repeatable, to_entry
-from molecule.connectors.fhir.outcomes import describe, issues_of, objects
+from molecule.connectors.fhir.outcomes import (
+    describe,
+    issues_of,
+    next_link,
+    objects,
+    search_issues,
+    warnings_note,
+)
 from molecule.connectors.support.target_errors import no_answer
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
@@ -18,6 +25,12 @@ from molecule.model.errors import StepError
 
 _ENTRIES_MAX: Final = 1_000
 _STATUS: Final = re.compile(r"[1-5][0-9]{2}")
+_MORE_PAGES: Final = {
+    "severity": "warning",
+    "code": "incomplete",
+    "message": "a search in the bundle has more pages; use fhir.search to read them all",
+    "expression": [],
+}
 _REPEATABLE: Final = Field.boolean(
     "Refuse entries that are unsafe to repeat: a create without `where`, a patch, or an entry "
     "with `version`. The step is then idempotent."
@@ -79,12 +92,23 @@ def _listed(value: Any) -> list[Any]:
 def _result(entry: Entry) -> dict[str, Any]:
     response = entry["response"] if isinstance(entry.get("response"), dict) else {}
     status = _STATUS.match(str(response.get("status")))
+    resource = entry.get("resource")
+    issues = issues_of(response.get("outcome"))
+    issues += [one for one in issues_of(resource) if one not in issues]
+    if isinstance(resource, dict) and resource.get("type") in ("searchset", "history"):
+        issues += search_issues(resource) + ([_MORE_PAGES] if next_link(resource) else [])
     return {
         "status": int(status[0]) if status else 0,
         "location": response.get("location"),
-        "resource": entry.get("resource"),
-        "issues": issues_of(response.get("outcome") or entry.get("resource")),
+        "resource": resource,
+        "issues": issues,
     }
+
+
+def _warnings(results: list[dict[str, Any]]) -> str:
+    return warnings_note(
+        [issue for one in results if not _is_failed(one) for issue in one["issues"]]
+    )
 
 
 def _is_failed(result: dict[str, Any]) -> bool:
@@ -144,7 +168,7 @@ class FhirTransaction(_BundleOperation):
                     "not_atomic",
                     sent=True,
                 )
-        return Reply((results,), request.target)
+        return Reply((results,), request.target + _warnings(results))
 
 
 @operation(
@@ -193,5 +217,5 @@ class FhirBatch(_BundleOperation):
             if _is_failed(result):
                 message = describe(result["status"], result["issues"])
                 failed.append(FailedRecord(position, [entry], f"http_{result['status']}", message))
-        detail = f"{request.target}, {len(failed)} failed"
+        detail = f"{request.target}, {len(failed)} failed{_warnings(results)}"
         return Reply((results,), detail, failed_records=tuple(failed))

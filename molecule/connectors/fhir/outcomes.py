@@ -6,6 +6,8 @@ from typing import Any, Final
 from molecule.model.errors import StepError
 
 _MESSAGE_LENGTH_MAX: Final = 400
+_INCOMPLETE_CODES: Final = ("incomplete", "too-costly", "timeout", "throttled", "not-supported")
+"""The issue types for a search that was cut short, or that ignored a parameter."""
 _HINTS: Final = {
     401: "check the connection's credential",
     403: "check the client's scopes",
@@ -25,27 +27,67 @@ def issues_of(outcome: Any) -> list[dict[str, Any]]:
     issues = []
     for issue in objects(outcome, "issue"):
         details = issue.get("details")
-        texts = (details.get("text") if isinstance(details, dict) else "", issue.get("diagnostics"))
+        coded = [one.get("display") or one.get("code") for one in objects(details, "coding")]
+        text = details.get("text") if isinstance(details, dict) else ""
+        texts = (text or next(iter(coded), ""), issue.get("diagnostics"))
         paths = issue.get("expression") or issue.get("location")
         issues.append(
             {
                 "severity": issue.get("severity"),
                 "code": issue.get("code"),
-                "message": ": ".join(str(text) for text in texts if text),
+                "message": ": ".join(str(one) for one in texts if one),
                 "expression": paths if isinstance(paths, list) else [],
             }
         )
     return issues
 
 
+def is_search_outcome(entry: Mapping[str, Any]) -> bool:
+    """Return whether a search result's entry is about the search, instead of being found by it."""
+    resource, search = entry.get("resource"), entry.get("search")
+    mode = search.get("mode") if isinstance(search, dict) else None
+    is_outcome = isinstance(resource, dict) and resource.get("resourceType") == "OperationOutcome"
+    return is_outcome and mode not in ("match", "include")
+
+
+def search_issues(bundle: Any) -> list[dict[str, Any]]:
+    """Return the issues that a server reports in a page of search results."""
+    outcomes = [one["resource"] for one in objects(bundle, "entry") if is_search_outcome(one)]
+    return [issue for outcome in outcomes for issue in issues_of(outcome)]
+
+
+def next_link(bundle: Any) -> str:
+    """Return the URL of a search's next page, or an empty string."""
+    links = (link for link in objects(bundle, "link") if link.get("relation") == "next")
+    return str(next(links, {}).get("url") or "")
+
+
+def makes_incomplete(issue: Mapping[str, Any]) -> bool:
+    """Return whether an issue means that a search result is partial or wrong."""
+    if issue["severity"] == "information":
+        return bool(issue["code"] == "incomplete")
+    return issue["severity"] in ("error", "fatal") or issue["code"] in _INCOMPLETE_CODES
+
+
+def summarize(issues: list[dict[str, Any]]) -> str:
+    """Return the distinct issues on one line."""
+    texts = dict.fromkeys(
+        " ".join(map(str, [*issue["expression"], issue["message"] or issue["code"]]))
+        for issue in issues
+    )
+    return " ".join("; ".join(texts).split())[:_MESSAGE_LENGTH_MAX]
+
+
+def warnings_note(issues: list[dict[str, Any]]) -> str:
+    """Return the end of a step's detail that reports the issues of a successful request."""
+    notable = [one for one in issues if one["severity"] != "information" or makes_incomplete(one)]
+    return f"; the server warns: {summarize(notable)}" if notable else ""
+
+
 def describe(status: int, issues: list[dict[str, Any]]) -> str:
     """Return the status, the errors and any advice on one line."""
     errors = [issue for issue in issues if issue["severity"] in ("error", "fatal")] or issues
-    texts = (
-        " ".join(map(str, [*issue["expression"], issue["message"] or issue["code"]]))
-        for issue in errors
-    )
-    summary = " ".join([str(status), *"; ".join(texts).split()])[:_MESSAGE_LENGTH_MAX]
+    summary = f"{status} {summarize(errors)}".rstrip()
     return f"{summary}; {_HINTS[status]}" if status in _HINTS else summary
 
 

@@ -10,6 +10,8 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.fhir import search_parameters
 from molecule.connectors.fhir.connector import ERRORS, Fhir
 from molecule.connectors.fhir.interactions import MEDIA_TYPE, entry_request, to_entry
+from molecule.connectors.fhir.outcomes import issues_of, summarize, warnings_note
+from molecule.expression.expression import data_error
 from molecule.expression.template import Template
 from molecule.model.document import Document
 from molecule.model.effect import Effect
@@ -50,10 +52,14 @@ class _ResourceOperation:
         """Return the resource, or only its type and ID if the server does not send it back."""
         response = await client.request(request, call)
         resource: Any = response.resource
+        issues = issues_of(resource)
+        is_unexpected = issues and not request.body["path"].startswith("/OperationOutcome")
+        if is_unexpected and self._action == "read":
+            raise data_error(f"{request.target}: the server sent no resource: {summarize(issues)}")
         is_missing = resource.get("resourceType") in (None, "OperationOutcome")
         if is_missing and (location := _LOCATION.search(response.headers.get("location", ""))):
             resource = {"resourceType": location[1], "id": location[2]}
-        return Reply((resource,), f"{request.target} -> {response.status}")
+        return Reply((resource,), f"{request.target} -> {response.status}{warnings_note(issues)}")
 
 
 @operation(

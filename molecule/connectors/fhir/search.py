@@ -1,6 +1,6 @@
 """The `fhir.search` operation, which follows a search's `next` links one page per call."""
 
-from typing import Final
+from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -9,14 +9,24 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.fhir import search_parameters
 from molecule.connectors.fhir.connector import ERRORS, Fhir
 from molecule.connectors.fhir.interactions import MEDIA_TYPE, checked_type, http_request
-from molecule.connectors.fhir.outcomes import objects
+from molecule.connectors.fhir.outcomes import (
+    is_search_outcome,
+    issues_of,
+    makes_incomplete,
+    next_link,
+    objects,
+    search_issues,
+    summarize,
+)
 from molecule.connectors.http.paginate import relative_path
 from molecule.connectors.support.target_errors import refused
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
+from molecule.model.errors import StepError
 
 _BYTES_MAX: Final = 64 * 1024 * 1024
+_ISSUES_MAX: Final = 20
 
 
 @operation(
@@ -35,11 +45,21 @@ _BYTES_MAX: Final = 64 * 1024 * 1024
                 minimum=1,
                 maximum=10_000,
             ),
+            "outcomes": Field.choice(
+                "What an OperationOutcome among the results does. `check` fails the step if it "
+                "reports an error or an incomplete result, and `report` never does. Both add it "
+                "to the step's detail. `output` makes it a document, like the matches.",
+                ("check", "report", "output"),
+                default="check",
+            ),
         },
         effect=None,
         connection=True,
         reads_outside=True,
-        errors=f"{ERRORS} limit: more than `pages_max` pages or 64 MiB.",
+        errors=(
+            f"{ERRORS} permanent (`incomplete_result`): the server reports a partial result. "
+            "limit: more than `pages_max` pages or 64 MiB."
+        ),
         across_failover="The search continues from the last checkpointed page.",
         example=Example(
             config="""
@@ -74,6 +94,7 @@ class FhirSearch:
         self._type = config.template("resource_type")
         self._where = config.template("where")
         self._pages_max = config.integer("pages_max")
+        self._outcomes = config.text("outcomes")
         search_parameters.check_literals(self._where.shape, "where")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
@@ -87,18 +108,28 @@ class FhirSearch:
         page = request.body
         response = await client.request(request, call)
         bundle = response.resource
-        if bundle.get("resourceType") != "Bundle":
-            raise data_error(f"{request.target}: the response is not a Bundle")
+        entries = _entries(bundle, request.target)
+        issues = search_issues(bundle)
+        if self._outcomes == "check" and (serious := [*filter(makes_incomplete, issues)]):
+            raise StepError(
+                f"{request.target}: the server reports an incomplete result: {summarize(serious)}; "
+                "narrow the search, or set `outcomes: report` to accept it",
+                error_class=ErrorClass.PERMANENT,
+                error_code="incomplete_result",
+                response={"issues": issues},
+            )
         resources = tuple(
-            resource
-            for entry in objects(bundle, "entry")
-            if isinstance(resource := entry.get("resource"), dict)
-            and resource.get("resourceType") != "OperationOutcome"
+            entry["resource"]
+            for entry in entries
+            if self._outcomes == "output" or not is_search_outcome(entry)
         )
         pages, size = page.get("pages", 0) + 1, page.get("bytes", 0) + response.size_bytes
-        links = (link for link in objects(bundle, "link") if link.get("relation") == "next")
-        url = next(links, {}).get("url")
+        earlier = page.get("issues", [])
+        issues = [*earlier, *(one for one in issues if one not in earlier)][:_ISSUES_MAX]
+        url = next_link(bundle)
         detail = f"{request.target}: {pages} pages"
+        detail += f", total {bundle['total']}" if isinstance(bundle.get("total"), int) else ""
+        detail += f"; the server reports: {summarize(issues)}" if issues else ""
         if not url:
             return Reply(resources, detail)
         if pages >= self._pages_max or size > _BYTES_MAX:
@@ -108,6 +139,20 @@ class FhirSearch:
                 "pages_max",
                 ErrorClass.LIMIT,
             )
-        path = relative_path(client.base_url, page["path"], str(url))
-        following = Request(request.target, {**page, "path": path, "pages": pages, "bytes": size})
-        return Reply(resources, detail, next_request=following)
+        path = relative_path(client.base_url, page["path"], url)
+        progress = {"path": path, "pages": pages, "bytes": size, "issues": issues}
+        return Reply(resources, detail, next_request=Request(request.target, {**page, **progress}))
+
+
+def _entries(bundle: dict[str, Any], target: str) -> list[dict[str, Any]]:
+    """Return the entries of a page. Raises a `data` error unless each has a resource."""
+    if bundle.get("resourceType") != "Bundle":
+        reason = summarize(issues_of(bundle))
+        raise data_error(f"{target}: the response is not a Bundle{reason and ': '}{reason}")
+    entries = objects(bundle, "entry")
+    is_complete = entries == (bundle.get("entry") or [])
+    if not is_complete or not all(isinstance(entry.get("resource"), dict) for entry in entries):
+        raise data_error(
+            f"{target}: the Bundle has an entry without a resource; read it with `http.request`"
+        )
+    return entries

@@ -321,6 +321,10 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "a subquery has more records than one page holds",
         "query the child object separately",
     ),
+    "incomplete_result": (
+        "the server reported that it returned only a part of the result",
+        "narrow the search, or set `outcomes: report` to accept a partial result",
+    ),
     # HL7 v2 acknowledgements
     "hl7_ae": (
         "the receiver reported an error in processing the message (AE)",
