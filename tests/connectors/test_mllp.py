@@ -8,7 +8,7 @@ import hl7
 import pytest
 
 from molecule.component.triggering import SubmissionRefused
-from molecule.connectors.mllp.framing import frame
+from molecule.connectors.mllp.framing import FrameReader, frame
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StaleToken, StepError
 from molecule.model.settings.outbound_list import OutboundList
@@ -191,6 +191,108 @@ async def test_the_sender_classifies_its_failures():
         with pytest.raises(testing.TriggerCrashed):
             await context.task
     assert (await failure()).error_class is ErrorClass.TRANSIENT_DEFINITE
+
+
+@asynccontextmanager
+async def receiver(*codes, header="", closes=True):
+    """Yield a client and the frames that its receiver gets. It answers the first with `codes`."""
+    frames, done = [], asyncio.Event()
+
+    async def serve(reader, writer):
+        stream = FrameReader(reader, 10_000)
+        with suppress(EOFError, OSError):
+            while not (frames and closes):
+                await stream.start()
+                frames.append(await stream.content())
+                for code in codes if len(frames) == 1 else ():
+                    writer.write(
+                        frame(f"MSH|^~\\&|||||||ACK|r|P|2.5{header}\rMSA|{code}|1\r".encode())
+                    )
+        writer.close()
+        done.set()
+
+    async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
+        yield await opened(url=f"mllp://127.0.0.1:{server.sockets[0].getsockname()[1]}"), frames
+        await done.wait()
+
+
+async def send(client, modes, fields=""):
+    accept, application = modes.split("|")
+    message = {"MSH": {"f9": "ADT", "f10": "1", "f15": accept, "f16": application}}
+    return await testing.run_operation(client, f"{SEND[:-1]}, {fields}}}", message)
+
+
+@pytest.mark.parametrize(
+    ("charset", "content"),
+    [
+        ("utf-8", adt(body='OBX|1|FT|^^|\\H\\a\\N\\ \\E\\H\\E\\\\X0A\\||"" ').encode()),
+        ("utf-8", adt().rstrip("\r").encode("utf-8-sig")),
+        ("utf-8", adt().replace("\r", "\r\n").encode() + b"\r\n"),
+        ("windows-1252", adt(body="PID|Zoë €\\X80\\").encode("windows-1252")),
+        ("windows-1252", adt(modes="||||||UNICODE UTF-8", body="PID|ë").encode("windows-1252")),
+    ],
+)
+async def test_a_relayed_message_arrives_byte_for_byte(charset, content):
+    async with listening(f"charset: {charset}") as context:
+        reader, writer = await asyncio.open_connection("127.0.0.1", context.port)
+        writer.write(frame(content))
+        await reader.readuntil(b"\x1c")
+        writer.close()
+    [value] = json.loads(json.dumps(context.cluster.values(), sort_keys=True))
+    async with receiver("AA") as (client, frames):
+        await testing.run_operation(client, SEND, value)
+    assert frames == [content]
+
+
+@pytest.mark.parametrize(
+    ("modes", "codes", "fields", "outcome"),
+    [
+        ("AL|AL", ("CA", "AA"), "", "AA"),
+        ("AL|AL", ("CA",), "", "CA, but no application acknowledgement arrived within ack_wait"),
+        ("AL|AL", ("CA", "AE"), "ack_mode: original", "CA"),
+        ("AL|NE", ("CA",), "ack_mode: strict", "CA"),
+        ("AL|ER", ("CA",), "ack_mode: strict", "CA"),
+        ("ER|ER", (), "", "no reply"),
+        ("NE|NE", (), "", "no reply"),
+    ],
+)
+async def test_the_sender_waits_for_the_replies_that_the_header_requests(
+    modes, codes, fields, outcome
+):
+    async with receiver(*codes) as (client, frames):
+        assert (await send(client, modes, fields)).detail == f"ADT^ 1 -> {outcome}"
+    assert len(frames) == 1
+
+
+@pytest.mark.parametrize(
+    ("modes", "codes", "fields", "error_code"),
+    [
+        ("AL|AL", ("CA", "AE"), "", "hl7_ae"),
+        ("AL|ER", ("CA", "AR"), "", "hl7_ar"),
+        ("ER|NE", ("CE",), "", "hl7_ce"),
+        ("NE|NE", ("AE",), "", "hl7_ae"),
+        ("AL|AL", ("CA",), "ack_mode: strict", "invalid_ack"),
+        ("SU|NE", (), "", "unreachable"),
+    ],
+)
+async def test_a_later_or_unrequested_rejection_fails_the_step(modes, codes, fields, error_code):
+    async with receiver(*codes) as (client, _):
+        with pytest.raises(StepError) as raised:
+            await send(client, modes, fields)
+    assert raised.value.error_code == error_code
+
+
+@pytest.mark.parametrize("modes", ["NE|NE", "ER|ER"])
+async def test_a_silent_receiver_may_keep_the_connection_open(modes):
+    async with receiver(closes=False) as (client, frames):
+        assert (await send(client, modes, "ack_wait: 10ms")).values == (None,)
+    assert len(frames) == 1
+
+
+async def test_an_application_acknowledgement_gets_the_commit_that_it_requests():
+    async with receiver("CA", "AA", header="|||AL|NE", closes=False) as (client, frames):
+        await send(client, "AL|AL")
+    assert [each.split(b"\r")[1] for each in frames[1:]] == [b"MSA|CA|r"]
 
 
 @pytest.mark.server

@@ -112,6 +112,37 @@ def _mode(header: Segment, *, is_accepted: bool) -> str:
     return "" if application in unwanted or (accept and not application) else "A"
 
 
+@dataclass(frozen=True, slots=True)
+class RequestedReplies:
+    """The acknowledgements that a message's MSH-15 and MSH-16 ask for."""
+
+    on_success: bool = True
+    on_failure: bool = True
+    after_commit: bool = False
+    """Whether an application acknowledgement may follow a CA."""
+    confirms_processing: bool = False
+    """Whether that acknowledgement is also sent for a message that was processed."""
+
+    @classmethod
+    def of(cls, header: Segment) -> "RequestedReplies":
+        """Interpret the header of a message."""
+        application = text_at(header, _APPLICATION_TYPE)
+        return cls(
+            bool(_mode(header, is_accepted=True)),
+            bool(_mode(header, is_accepted=False)),
+            application in ("AL", "ER", "SU"),
+            application in ("AL", "SU"),
+        )
+
+
+def commit_acknowledgement(content: bytes, *, now_ms: int) -> bytes | None:
+    """Return the CA that an application acknowledgement asks for, if any."""
+    header = read_header(content)
+    if _mode(header, is_accepted=True) != "C":
+        return None
+    return acknowledgement(header, None, now_ms=now_ms, is_original=False)
+
+
 def rejection(reply: Segment) -> StepError:
     """Return the error for a negative acknowledgement, with its details for `$error`."""
     status = reply["MSA"][0]

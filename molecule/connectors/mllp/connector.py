@@ -4,7 +4,8 @@ import asyncio
 import ipaddress
 import socket
 import ssl
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
 from typing import Final
 
 from molecule.component.config import Config
@@ -12,7 +13,7 @@ from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connectors.http.auth import load_client_certificate
-from molecule.connectors.mllp.framing import FrameReader, frame
+from molecule.connectors.mllp.framing import Exchange
 from molecule.connectors.support import tls
 from molecule.connectors.support.brokers import pool, read_address
 from molecule.connectors.support.outbound_guard import guard_of
@@ -132,28 +133,24 @@ class Mllp:
         address = ipaddress.ip_address(host)
         return not self._senders or any(address in network for network in self._senders)
 
-    async def exchange(self, content: bytes, call: CallContext) -> bytes:
-        """Send a message and return the first reply. Raises `StepError`."""
+    @asynccontextmanager
+    async def exchange(self, content: bytes, call: CallContext) -> AsyncIterator[Exchange]:
+        """Send a message, and keep its connection open for the replies. Raises `StepError`."""
+        deadline = min(call.deadline, asyncio.get_running_loop().time() + call.timeout_s)
         is_sent = False
         try:
-            async with (
-                asyncio.timeout(call.timeout_s),
-                asyncio.timeout_at(call.deadline),
-                self._slots,
-            ):
+            async with asyncio.timeout_at(deadline), self._slots:
                 reader, writer = await self._connect()
                 try:
                     call.before_send()
                     is_sent = True
-                    writer.write(frame(content))
-                    frames = FrameReader(reader, self.message_bytes_max)
-                    await frames.start()
-                    reply = await frames.content()
+                    exchange = Exchange(reader, writer, self.message_bytes_max, deadline)
+                    exchange.send(content)
+                    yield exchange
                 except BaseException:
                     writer.transport.abort()  # Unsent bytes must not leave after the call.
                     raise
                 writer.close()
-                return reply
         except TimeoutError:
             problem = "timed out waiting for the acknowledgement" if is_sent else "timed out"
             raise no_answer(problem, "timed_out", sent=is_sent) from None

@@ -8,6 +8,8 @@ _END: Final = b"\x1c"
 _READ_BYTES: Final = 64 * 1024
 _GAP_BYTES_MAX: Final = 64
 """The number of bytes tolerated between frames, such as the closing CR and extra line breaks."""
+_SHARE_OF_DEADLINE: Final = 0.8
+"""How much of a call's remaining time it may wait for a reply that need not come."""
 
 
 class NotMllp(OSError):
@@ -52,3 +54,44 @@ class FrameReader:
         if not chunk:
             raise EOFError("the peer closed the connection")
         return chunk
+
+
+class Exchange:
+    """The connection of one outgoing message."""
+
+    def __init__(
+        self,
+        reader: asyncio.StreamReader,
+        writer: asyncio.StreamWriter,
+        bytes_max: int,
+        deadline: float,
+    ) -> None:
+        self._frames = FrameReader(reader, bytes_max)
+        self._writer = writer
+        self._deadline = deadline
+
+    def send(self, content: bytes) -> None:
+        """Start to send a message."""
+        self._writer.write(frame(content))
+
+    async def flush(self, *, is_final: bool) -> None:
+        """Wait until everything is sent. With `is_final`, tell the peer that nothing follows."""
+        self._writer.transport.set_write_buffer_limits(high=1, low=0)
+        await self._writer.drain()
+        if is_final and self._writer.can_write_eof():
+            self._writer.write_eof()
+
+    async def reply(self) -> bytes:
+        """Return the next reply. Raises `EOFError` if the peer disconnects."""
+        await self._frames.start()
+        return await self._frames.content()
+
+    async def optional_reply(self, wait_s: float) -> bytes | None:
+        """Return the next reply, or None if the peer disconnects or starts none in time."""
+        remaining_s = self._deadline - asyncio.get_running_loop().time()
+        try:
+            async with asyncio.timeout(min(wait_s, remaining_s * _SHARE_OF_DEADLINE)):
+                await self._frames.start()
+        except (TimeoutError, EOFError):
+            return None
+        return await self._frames.content()

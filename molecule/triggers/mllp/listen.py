@@ -11,6 +11,7 @@ from typing import Final
 
 from molecule.component.config import Config
 from molecule.component.formats.hl7.segments import Segment, text_at
+from molecule.component.formats.hl7.spelling import record_frame, without_escapes
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read
 from molecule.component.formats.records import BadRecord, ReadOptions, UnreadableInput
@@ -29,7 +30,7 @@ from molecule.connectors.mllp.acknowledgements import (
     acknowledgement,
     read_header,
 )
-from molecule.connectors.mllp.send import CHARSET
+from molecule.connectors.mllp.send import FRAME_CHARSETS
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.encoding.payload import encode_value
@@ -51,7 +52,11 @@ _INLINE_BYTES_MAX: Final = 16 * 1024
             "types": Field.texts(
                 "Message types to accept, such as `ADT` or `ORU^R01`. Default: all.", required=False
             ),
-            "charset": CHARSET,
+            "charset": Field.choice(
+                "Character encoding of a message whose MSH-18 is empty.",
+                FRAME_CHARSETS,
+                default="utf-8",
+            ),
             "layout": Field.layout(),
             "dedup": Field.expression(
                 "Expression for a deduplication key, for a sender that reuses control IDs. "
@@ -164,6 +169,7 @@ class MllpListen:
             return Refusal(Condition.DATA_TYPE_ERROR, first.reason)
         if others:
             return Refusal(Condition.SEGMENT_SEQUENCE_ERROR, "send one message per frame")
+        record_frame(first.value["MSH"][0], content)
         return dict(first.value)
 
 
@@ -174,10 +180,10 @@ async def _submit(context: TriggerContext, document: Document) -> Refusal | None
         return Refusal(Condition.DATA_TYPE_ERROR, error.message)
     header = document.value["MSH"][0]
     identity = stamp.idempotency_key or [header.get(name) for name in ("f3", "f4", "f10")]
-    key = messages.key_of(context, "hl7", encode_value(identity))
+    key = messages.key_of(context, "hl7", encode_value(without_escapes(identity)))
     # A resend may have a new time in its header. Any other difference means that the sender reused
     # the control ID, and dropping that message as a duplicate would lose it.
-    compared = encode_value({**document.value, "MSH": header["f9"]})
+    compared = encode_value(without_escapes({**document.value, "MSH": header["f9"]}))
     content = key if stamp.idempotency_key else hashlib.sha256(compared).hexdigest()
     stamp = messages.with_ordering_key(stamp, _NAME)
     try:

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from molecule.component.formats.hl7.segments import InvalidHl7
+from molecule.component.formats.records import CHARSETS
 
 CHARSET_FIELD: Final = 18
 _CODECS: Final[Mapping[str, str]] = {
@@ -23,11 +24,20 @@ _CODECS: Final[Mapping[str, str]] = {
 }
 
 
+def known_codec(declared: str) -> str:
+    """Return the codec for a value of MSH-18, or "" if it is empty or not supported."""
+    return _CODECS.get(declared.strip().upper(), "")
+
+
+def is_codec(name: object) -> bool:
+    """Return whether a message can have been read with this codec."""
+    return name in (*_CODECS.values(), *CHARSETS) and name != "utf-16"
+
+
 def codec_of(declared: str) -> str:
     """Return the codec for a value of MSH-18, or "" if it is empty. Raises `InvalidHl7`."""
-    name = declared.strip().upper()
-    if name and name not in _CODECS:
+    if declared.strip() and not known_codec(declared):
         raise InvalidHl7(
             f"MSH-18: the character set {declared[:40]!r} is not supported; use UNICODE UTF-8"
         )
-    return _CODECS.get(name, "")
+    return known_codec(declared)

@@ -7,7 +7,7 @@ from typing import Final
 from molecule.component.formats.hl7.segments import HEADER_TAGS, TAG, InvalidHl7, delimiters_of
 from molecule.component.formats.settings_reader import SettingsReader
 
-_LINE_ENDS: Final = {"cr": "\r", "lf": "\n", "crlf": "\r\n"}
+_LINE_ENDS: Final = {"cr": "\r", "lf": "\n", "crlf": "\r\n", "keep": ""}
 
 
 @dataclass(frozen=True, slots=True)
@@ -17,6 +17,7 @@ class Hl7Layout:
     delimiters: str = ""
     """The characters of MSH-1 and MSH-2. If empty, each message keeps its own."""
     line_end: str = "\r"
+    """If empty, each message keeps its own."""
     below: Mapping[str, frozenset[str]] = field(default_factory=dict)
     """For each parent tag, the tags of the segments that nest under it."""
 

@@ -8,9 +8,9 @@ import codecs
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Any, Final
 
-from molecule.component.formats.hl7.charsets import CHARSET_FIELD, codec_of
+from molecule.component.formats.hl7.charsets import CHARSET_FIELD, codec_of, known_codec
 from molecule.component.formats.hl7.layout import Hl7Layout
 from molecule.component.formats.hl7.segments import (
     POSITION,
@@ -20,6 +20,13 @@ from molecule.component.formats.hl7.segments import (
     declared_delimiters,
     parse_segment,
     text_at,
+)
+from molecule.component.formats.hl7.spelling import (
+    CHARSET,
+    LINE_END,
+    SPELLING,
+    record_padding,
+    segment_key,
 )
 from molecule.component.formats.records import (
     EXCERPT_BYTES,
@@ -104,13 +111,17 @@ class _Reader:
             raise InvalidHl7(
                 f"the message is larger than the limit of {self._options.record_bytes_max} bytes"
             )
-        texts, codec = self._decode(block)
+        text, codec = self._decode(block)
+        texts, ends = _segment_texts(text)
         if tag == "MSH":
-            return self._message(texts, codec) | self.headers
+            message = self._message(texts, codec)
+            _record_spelling(message[tag][0], texts, ends, codec)
+            return message | self.headers
         if tag in _HEADER_OF:
             self._close(tag, texts[0])
         else:
             self.headers[tag] = [parse_segment(texts[0], declared_delimiters(texts[0]), codec)]
+            _record_spelling(self.headers[tag][0], texts[:1], ends[:1], "utf-8")
             self._counts = {"BTS": 0, "FTS": self._counts["FTS"] + 1 if tag == "BHS" else 0}
         if len(texts) > 1:
             raise InvalidHl7(f"the segments after {tag} belong to no message; MSH is missing")
@@ -125,15 +136,15 @@ class _Reader:
         if stated.isdecimal() and stated.lstrip("0") != str(actual).lstrip("0"):
             raise InvalidHl7(f"{tag}-1 is {stated[:20]}, but the actual count is {actual}")
 
-    def _decode(self, block: _Block) -> tuple[list[str], str]:
-        """Return the text of each segment, and the codec."""
+    def _decode(self, block: _Block) -> tuple[str, str]:
+        """Return the block's text, and the codec."""
         options, content = self._options, b"".join(block.lines)
         codec = options.codec
         if not options.is_text and "charset" not in options.report.detected:
             codec = _declared_codec(block.lines[0], content) or codec
         for attempt in (codec, options.codec):
             try:
-                return _segment_texts(content.decode(attempt)), attempt
+                return content.decode(attempt), attempt
             except UnicodeDecodeError as error:
                 where = f"at byte {error.start} of the message"
         raise InvalidHl7(invalid_charset(codec, where))
@@ -177,10 +188,38 @@ def _declared_codec(header: bytes, content: bytes) -> str:
     return "" if codec == "ascii" else codec
 
 
-def _segment_texts(text: str) -> list[str]:
-    """Split a message into segments. If they end with CR, an LF inside a field is data."""
+def _segment_texts(text: str) -> tuple[list[str], list[str]]:
+    """Return a message's segments, and the characters after each one.
+
+    If segments end with CR, an LF inside a field is data.
+    """
     header = text.partition("\n")[0]
     ends = rf"\r|\n(?=[A-Z][A-Z0-9]{{2}}{re.escape(text[3:4])})" if "\r" in header else r"[\r\n]"
     padding = _PADDING.decode() + "\n"
-    texts = (each.lstrip(padding).rstrip(" \n\x00\x1a\x1c") for each in re.split(ends, text))
-    return [each for each in texts if each]
+    texts: list[str] = []
+    gaps: list[str] = []
+    end = 0
+    for piece in re.split(ends, text):
+        if segment := piece.lstrip(padding).rstrip(" \n\x00\x1a\x1c"):
+            start = text.index(segment, end)
+            texts.append(segment)
+            gaps.append(text[end:start])
+            end = start + len(segment)
+    return texts, [*gaps[1:], text[end:].partition("\x1c")[0]]
+
+
+def _record_spelling(header: Segment, texts: list[str], ends: list[str], codec: str) -> None:
+    delimiters = declared_delimiters(texts[0])
+    line_end = ends[0].lstrip(" ") or "\r"
+    spelling: dict[str, Any] = {} if line_end == "\r" else {LINE_END: line_end}
+    for position, (text, end) in enumerate(zip(texts, ends, strict=True), 1):
+        if entry := record_padding(text, delimiters) | ({} if end == line_end else {"end": end}):
+            spelling[segment_key(text[:3], position)] = entry
+    if not (declared := text_at(header, CHARSET_FIELD)):
+        is_unexpected = codec != "utf-8"
+    else:
+        is_unexpected = not all(map(str.isascii, texts)) and codec != known_codec(declared)
+    if is_unexpected:
+        spelling[CHARSET] = {"codec": codec, "declared": declared}
+    if spelling:
+        header["f2"][0][SPELLING] = spelling

@@ -5,11 +5,12 @@ generated.
 """
 
 import codecs
+import re
 from collections.abc import Iterator
 from itertools import groupby
 from typing import Any, Final
 
-from molecule.component.formats.hl7.charsets import CHARSET_FIELD, codec_of
+from molecule.component.formats.hl7.charsets import CHARSET_FIELD, codec_of, is_codec, known_codec
 from molecule.component.formats.hl7.layout import Hl7Layout
 from molecule.component.formats.hl7.segments import (
     DEFAULT_DELIMITERS,
@@ -24,6 +25,15 @@ from molecule.component.formats.hl7.segments import (
     format_segment,
     text_at,
 )
+from molecule.component.formats.hl7.spelling import (
+    CHARSET,
+    FRAME,
+    frame_start,
+    restore_padding,
+    segment_end,
+    segment_key,
+    spelling_of,
+)
 from molecule.expression.expression import data_error
 
 _TRAILERS: Final = {"FHS": "FTS", "BHS": "BTS"}
@@ -34,10 +44,28 @@ def hl7_bytes(rows: list[Any], layout: Hl7Layout, charset: str) -> bytes:
 
     Raises `StepError` (data).
     """
+    for row in rows:
+        header_of(row)
+    return _encode(_Writer(layout, charset).envelopes(rows, "FHS"), charset)
+
+
+def hl7_frame_content(message: Segment, charset: str | None) -> bytes:
+    """Write one message for MLLP, without batch headers. Raises `StepError` (data).
+
+    A message that came from MLLP keeps its line ends and, unless `charset` is set, its charset.
+    """
+    header = header_of(message)
+    spelling = spelling_of(header)
+    is_relayed = FRAME in spelling
+    charset = charset or (is_relayed and _recorded_codec(header)) or "utf-8"
+    writer = _Writer(Hl7Layout(line_end="" if is_relayed else "\r"), charset)
+    parts = (writer.message(one, is_last=True) for one in (message,))
+    return frame_start(spelling) + _encode(parts, charset)
+
+
+def _encode(lazy_parts: Iterator[tuple[str, str]], charset: str) -> bytes:
     try:
-        for row in rows:
-            header_of(row)
-        parts = list(_Writer(layout, charset).envelopes(rows, "FHS"))
+        parts = list(lazy_parts)
         if charset == "utf-16":
             return codecs.BOM_UTF16_LE + "".join(text for text, _ in parts).encode("utf-16-le")
         return b"".join(text.encode(codec) for text, codec in parts)
@@ -74,31 +102,58 @@ class _Writer:
                 parts = self.envelopes(members, "BHS")
                 count = sum(1 for _ in groupby(members, key=lambda each: each.get("BHS")))
             else:
-                parts, count = map(self._message, members), len(members)
+                parts, count = map(self.message, members), len(members)
             if header is None:
                 yield from parts
                 continue
-            segment, end = header_of(members[0], tag), self._layout.line_end
-            delimiters = self._delimiters(segment)
-            yield format_segment(tag, segment, delimiters) + end, self._charset
+            segment = header_of(members[0], tag)
+            yield self._text([(tag, segment)], self._charset, is_last=False), self._charset
             yield from parts
-            yield f"{_TRAILERS[tag]}{delimiters.field}{count}{end}", self._charset
+            end = segment_end(spelling_of(segment), "", self._layout.line_end, is_last=False)
+            yield f"{_TRAILERS[tag]}{self._delimiters(segment).field}{count}{end}", self._charset
 
-    def _message(self, message: Segment) -> tuple[str, str]:
+    def message(self, message: Segment, *, is_last: bool = False) -> tuple[str, str]:
+        """Return the text and codec of a message. Only the last one may lack its final line end."""
         header = header_of(message)
-        delimiters = self._delimiters(header)
         body = {tag: value for tag, value in message.items() if tag not in HEADER_TAGS}
-        texts = [format_segment("MSH", header, delimiters)]
-        texts += (format_segment(tag, segment, delimiters) for tag, segment in _in_order(body))
-        text = "".join(each + self._layout.line_end for each in texts)
-        declared = "" if text.isascii() else codec_of(text_at(header, CHARSET_FIELD))
-        return text, declared or self._charset
+        declared, recorded = text_at(header, CHARSET_FIELD), _recorded_codec(header)
+        codec = (declared and (recorded or known_codec(declared))) or self._charset
+        text = self._text([("MSH", header), *_in_order(body)], codec, is_last=is_last)
+        if not text.isascii() and not recorded:
+            codec_of(declared)
+        return text, codec
+
+    def _text(self, segments: list[tuple[str, Segment]], codec: str, *, is_last: bool) -> str:
+        """Return the text of a header and the segments that follow it."""
+        header = segments[0][1]
+        delimiters, spelling, texts, ends = self._delimiters(header), spelling_of(header), [], []
+        codec = "utf-8" if codec in ("ascii", "utf-16") else codec  # For hexadecimal escapes.
+        for number, (tag, segment) in enumerate(segments, 1):
+            key = segment_key(tag, segment.get(POSITION) if number > 1 else 1)
+            text = format_segment(tag, segment, delimiters, codec)
+            texts.append(restore_padding(text, spelling.get(key), delimiters))
+            is_final = is_last and number == len(segments)
+            ends.append(segment_end(spelling, key, self._layout.line_end, is_last=is_final))
+        if any("\n" in text for text in texts):
+            # An LF stays unescaped only where a reader cannot take it for the end of a segment.
+            tag_follows = rf"(?=[A-Z][A-Z0-9]{{2}}{re.escape(delimiters.field)})"
+            unsafe = re.compile("\n" + (tag_follows if "\r" in ends[0] else ""))
+            texts = [unsafe.sub(lambda _: delimiters.escaped("\n"), text) for text in texts]
+        return "".join(text + end for text, end in zip(texts, ends, strict=True))
 
     def _delimiters(self, header: Segment) -> Delimiters:
         own = (text_at(header, 1) or DEFAULT_DELIMITERS[0]) + (
             text_at(header, 2) or DEFAULT_DELIMITERS[1:]
         )
         return delimiters_of(self._layout.delimiters or own)
+
+
+def _recorded_codec(header: Segment) -> str:
+    """Return the codec that a message was read with, unless MSH-18 has changed since."""
+    charset = spelling_of(header).get(CHARSET)
+    if isinstance(charset, dict) and charset.get("declared") == text_at(header, CHARSET_FIELD):
+        return str(charset["codec"]) if is_codec(charset.get("codec")) else ""
+    return ""
 
 
 def _in_order(body: Segment) -> list[tuple[str, Segment]]:

@@ -1,9 +1,13 @@
 """HL7 v2 as a format, with the `hl7` library as a second opinion."""
 
+import json
+import random
+
 import hl7
 import pytest
 
 from molecule.component.formats.format_detection import detect_format
+from molecule.component.formats.hl7.spelling import without_escapes
 from molecule.component.formats.layouts import read_layout
 from molecule.component.formats.reading import read
 from molecule.component.formats.records import BadRecord, ReadOptions, UnreadableInput
@@ -71,7 +75,9 @@ def test_a_message_is_written_back_unchanged_even_with_sorted_keys(layout):
     ],
 )
 def test_line_endings_marks_and_frames_do_not_matter(content):
-    assert message(content) == message(RESULT)
+    value = message(content)
+    value["MSH"][0]["f2"][0].pop("spelling", None)
+    assert value == message(RESULT)
 
 
 @pytest.mark.parametrize("text", ["a\rPID|x", "a\nb", '""', "\x1c\x0b", "\\F\\", "^~&#"])
@@ -80,11 +86,12 @@ def test_text_stays_text(text, delimiters):
     content = written({"MSH": {"f10": 1}, "NTE": {"f3": text}}, delimiters=delimiters)
     assert len(hl7.parse(content.decode())) == 2
     assert b"\x1c" not in content
-    assert message(content)["NTE"] == [{"position": 2, "f3": [{"c1": text}]}]
+    [note] = message(content)["NTE"]
+    assert without_escapes(note) == {"position": 2, "f3": [{"c1": text}]}
 
 
 def test_a_line_feed_inside_a_field_is_data_if_segments_end_with_cr():
-    assert message(f"{HEADER}\rNTE|1||a\nb\r")["NTE"][0]["f3"] == [{"c1": "a\nb"}]
+    assert message(f"{HEADER}\rNTE|1||a\nb\r")["NTE"][0]["f3"][0]["c1"] == "a\nb"
 
 
 def test_each_message_has_the_charset_of_its_msh_18():
@@ -135,3 +142,76 @@ def test_input_without_a_message_is_unreadable():
 def test_a_misspelled_key_is_never_dropped(value):
     with pytest.raises(StepError):
         written(value)
+
+
+REPORT = (
+    rf"{HEADER}|||"
+    "\r"
+    r'PID|1|^^|a^&^~||""^|'
+    "\rPV1\r"
+    + (r"OBX|1|FT|||\H\Note:\N\ \E\H\E\ \.sp2\\.br\\X0D0A\\XE9\\Zlocal\ C:\temp ||" + " \r")
+)
+
+
+def stored(value):
+    """A value after a queue, which sorts its keys."""
+    return json.loads(json.dumps(value, sort_keys=True))
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        REPORT.encode(),
+        REPORT.translate(str.maketrans("|^~\\&", "!@%$*")).encode(),
+        b"MSH|^~\\&#|a#b\\P\\|\rNTE|a\nb\x01\t|\\X22\\\\X22\\\r",
+        b"MSH|^~|a&b\\c^\rNTE|\x01\r",
+        f"{HEADER}||||||8859/1\rPID|ë\\XC3A9\\\r".encode("iso-8859-1"),
+        f"{HEADER}||||||ASCII\rPID|ë\r".encode(),
+        f"{HEADER}||||||BIG-5\rPID|許功蓋\r".encode("big5"),
+        f"BHS|^~\\&|A^||\r{REPORT}BTS|1\r".encode(),
+    ],
+)
+def test_an_unchanged_message_is_written_byte_for_byte(content):
+    assert written(stored(message(content))) == content
+
+
+def test_any_text_of_a_segment_is_written_byte_for_byte():
+    chance = random.Random(1)
+    pieces = [*'||^^~&\\\\ aHEXx"é\n', '""', "\\H\\", "\\.br\\", "\\X41\\", "\\E\\", "\\F\\"]
+    for _ in range(300):
+        first, second = ("".join(chance.choices(pieces, k=chance.randrange(12))) for _ in "ab")
+        content = f"MSH|^~\\&|{first.replace(chr(10), '')}\rNTE|{second}\r".encode()
+        assert written(message(content), line_end="keep") == content
+
+
+@pytest.mark.parametrize("end", ["\n", "\r\n"])
+def test_line_ends_become_cr_unless_they_are_kept(end):
+    value = message(REPORT.replace("\r", end))
+    assert written(value) == REPORT.encode()
+    assert written(value, line_end="keep") == REPORT.replace("\r", end).encode()
+
+
+def test_an_edit_changes_only_its_own_field():
+    value = message(REPORT)
+    value["MSH"][0]["f5"] = "ARCHIVE"
+    value["PID"][0]["f3"][0]["c2"] = "\\H\\"
+    expected = REPORT.replace("EHR", "ARCHIVE").replace("a^&^~", "a^\\E\\H\\E\\")
+    assert written(value) == expected.encode()
+
+
+def test_formatting_moves_with_its_field_and_survives_edits_and_other_delimiters():
+    [field] = message(f"{HEADER}\rNTE|\\H\\a\\N\\\r")["NTE"][0]["f1"]
+
+    def text(value, **layout):
+        return written({"MSH": {}, "OBX": {"f1": field | {"c1": value}}}, **layout).split(b"\r")[1]
+
+    assert text("\\H\\a\\N\\", delimiters="|^~$&") == b"OBX|$H$a$N$"
+    assert text("New: \\H\\b|\\N\\") == b"OBX|New: \\H\\b\\F\\\\N\\"
+    assert text("plain \\.sp\\") == b"OBX|plain \\E\\.sp\\E\\"
+
+
+@pytest.mark.parametrize(("before", "after"), [("a\nb", "a\nPID"), ("\\a\\", "\\F\\")])
+def test_edited_text_cannot_use_a_recorded_spelling_to_change_the_structure(before, after):
+    value = message(f"{HEADER}\rNTE|{before}|z\r")
+    value["NTE"][0]["f1"][0]["c1"] = after
+    assert without_escapes(message(written(value))) == without_escapes(value)
