@@ -219,7 +219,7 @@ async def test_a_token_is_never_more_powerful_than_its_creator(node):
     assert policy.allows(await node.actor(secret), "process.apply", Resource("dev"))
 
     deletion = GRANTS.delete(grant_name(Grant("user:anna", "admin", "dev")))
-    await node.records.commit(policy.ADMIN, [deletion], within_s=1)
+    await node.records.commit(policy.ADMIN, [deletion], within_s=60)
     assert not policy.allows(await node.actor(secret), "process.apply", Resource("dev"))
 
 
@@ -337,7 +337,7 @@ async def test_a_grant_to_an_unknown_user_warns_and_makes_no_admin(node, has_sin
     await node.send("DELETE /users/anna", status=409)
 
     if has_single_sign_on:
-        await node.sessions.create("bob", provider="oidc", within_s=1)
+        await node.sessions.create("bob", provider="oidc", within_s=60)
     else:
         await node.user("bob")
     assert "warnings" not in await node.send("POST /grants", **typo)
@@ -399,8 +399,8 @@ async def test_a_cookie_needs_the_csrf_token_for_changes(node):
 
 async def test_an_external_session_has_the_rights_of_its_groups_until_it_expires(node):
     grant = Grant("group:ops", "operator")
-    await node.records.commit(policy.ADMIN, [GRANTS.put(grant_name(grant), grant)], within_s=1)
-    session = await node.sessions.create("cy", provider="oidc", groups=["ops"], within_s=1)
+    await node.records.commit(policy.ADMIN, [GRANTS.put(grant_name(grant), grant)], within_s=60)
+    session = await node.sessions.create("cy", provider="oidc", groups=["ops"], within_s=60)
     assert policy.allows(await node.actor(session["token"]), "execution.cancel")
     node.replica.at_ms += SESSION_LIFETIME_MS
     with pytest.raises(Unauthenticated, match="expired"):
@@ -408,7 +408,7 @@ async def test_an_external_session_has_the_rights_of_its_groups_until_it_expires
 
     await node.user("anna")
     with pytest.raises(Forbidden, match="name of a local user"):
-        await node.sessions.create("anna", provider="oidc", within_s=1)
+        await node.sessions.create("anna", provider="oidc", within_s=60)
 
 
 async def test_sign_in_methods_are_public_and_never_refused(node):

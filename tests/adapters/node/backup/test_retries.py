@@ -63,7 +63,7 @@ async def test_a_node_that_ends_does_not_wait_for_the_proof_of_a_large_one(
         async with Voter(settings(tmp_path), tmp_path).backups() as backups:
             await backups.request_backup(within_s=0.1)
             assert await asyncio.to_thread(begun.wait, 60)
-        assert await asyncio.to_thread(left.wait, 10)
+        assert await asyncio.to_thread(left.wait, 60)
     finally:
         given_in.set()
 

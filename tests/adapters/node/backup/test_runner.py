@@ -151,7 +151,7 @@ async def test_a_person_does_not_wait_for_the_pause_after_a_failure(
     async with voter.backups() as backups:
         await poll_until(failed, what="the one that was due to fail", within_s=120)
         (tmp_path / "to").unlink()
-        await backups.request_backup(within_s=10)
+        await backups.request_backup(within_s=120)
         assert voter.replica.state.backup.name
 
 

@@ -1,6 +1,8 @@
 """Stuck or starved: who had no processor is not to blame for the renewals that it missed."""
 
 import os
+import subprocess
+from subprocess import PIPE
 
 import pytest
 
@@ -73,10 +75,15 @@ def test_as_few_looks_as_at_an_idle_worker_tell_that_it_is_starved() -> None:
 
 
 def test_the_kernel_tells_of_processes_that_are_there() -> None:
-    first = read_cpu_times(os.getpid())
+    # Not this process: earlier tests left threads in it, whose times vanish when they exit.
+    script = "echo; read line; i=0; while [ $i -lt 2000 ]; do i=$((i + 1)); done"
+    with subprocess.Popen(["sh", "-c", script], stdin=PIPE, stdout=PIPE) as process:
+        process.stdout.readline()
+        first = read_cpu_times(process.pid)
+        process.stdin.close()
+        os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
+        later = read_cpu_times(process.pid)
     assert first is not None
-    sum(range(2_000_000))
-    later = read_cpu_times(os.getpid())
     assert later is not None
     assert later.ran_us > first.ran_us
     assert read_cpu_times(2**22 + 1) is None

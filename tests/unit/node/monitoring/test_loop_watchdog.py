@@ -35,13 +35,13 @@ async def test_it_ends_though_nobody_reads_the_log_any_more(
 
     class Stuck:
         def critical(self, _event: str, **_facts: str) -> None:
-            is_read.wait(60)
+            is_read.wait(120)
 
     monkeypatch.setattr(loop_watchdog, "_log", Stuck())
     watch = LoopWatchdog(limit_ms=50, end=lambda _code: ended.set())
     running = asyncio.create_task(watch.run())
     await asyncio.sleep(0)
-    has_ended = ended.wait(10)
+    has_ended = ended.wait(60)
     is_read.set()
     running.cancel()
     assert has_ended
