@@ -15,11 +15,17 @@ from molecule.component.child_execution import PART
 from molecule.component.dispatch_client import ExecutionStarted as Began
 from molecule.config import Limits
 from molecule.definition.resources.build_results import RunnableProcess
-from molecule.engine.checkpoints import commits, positions
+from molecule.engine.checkpoints import commits, environment_values, positions
 from molecule.engine.checkpoints.commits import Committer
 from molecule.engine.control import blocks, failure_propagation, sequences, start_at_step, streaming
-from molecule.engine.flow import compensation
-from molecule.engine.operations import child_executions, effects, shared_effect_keys, waits
+from molecule.engine.flow import compensation, dead_letter_parents
+from molecule.engine.operations import (
+    child_executions,
+    effects,
+    shared_effect_keys,
+    signal_checks,
+    waits,
+)
 from molecule.engine.protocol.events import (
     Committed,
     Event,
@@ -104,7 +110,7 @@ class Interpreter:
             ):
                 self._on_call_result(event)
             case Committed():
-                self._committer.on_committed(run, event.number)
+                self._on_committed(event)
             case TimerFired():
                 self._on_timer(event)
             case _:
@@ -140,11 +146,10 @@ class Interpreter:
 
     def _start(self, event: Started) -> None:
         run = self._run
-        run.started_ms, run.may_repeat = event.at_ms, event.may_repeat
+        run.signals_known_ms, run.may_repeat = event.at_ms, event.may_repeat
         is_part = run.facts.part_of is not None
-        run.inputs = (
-            child_executions.unpack_input(run, event.documents) if is_part else event.documents
-        )
+        unpack = child_executions.unpack_input if is_part else dead_letter_parents.restore
+        run.inputs = unpack(run, event.documents)
         run.sequence = event.sequence
         for signal in event.signals:
             run.signals.setdefault(signal.awaited, deque()).append(signal)
@@ -160,7 +165,8 @@ class Interpreter:
             inputs, error = DocumentList(run.inputs), run.parent_context.error
             run.roots = [Sequence(run.steps, inputs, error=error, first=first)]
             if run.facts.begins_at:
-                start_at_step.start(run, event.documents)
+                start_at_step.start(run, run.inputs)
+        environment_values.start(run)
         run.deferred_roots = run.roots[1:]
         if event.is_cancelled:
             run.is_cancelled = True
@@ -179,6 +185,15 @@ class Interpreter:
             for sequence in list(walk(root)):
                 _resume(run, sequence)
         self._advance()
+
+    def _on_committed(self, event: Committed) -> None:
+        run = self._run
+        self._committer.on_committed(run, event.number)
+        if event.no_new_signal is None:
+            return
+        for frame in signal_checks.on_no_new_signal(run, event.no_new_signal):
+            if run.paused.pop(frame, None) is not None:
+                waits.resume(run, frame)
 
     def _on_call_result(
         self,

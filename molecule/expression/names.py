@@ -68,7 +68,7 @@ class Names:
             if value is NOT_KEPT:
                 raise StepError(
                     f"${name} is not available: this document was redriven from a dead "
-                    "letter, which is stored without the documents it came from",
+                    "letter that was stored without it; submit the original input again",
                     error_class=ErrorClass.DATA,
                     error_code="not_kept",
                 )

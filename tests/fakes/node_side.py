@@ -76,6 +76,7 @@ class NodeSide:
     """The intent and its resolution, by effect key."""
     store: dict[str, bytes] = field(default_factory=dict)
     signals: list[w.SignalArrived] = field(default_factory=list)
+    approvals: list[c.Awaited] = field(default_factory=list)
     ended: c.EndAttempt | None = None
     words: int = 0
     steps: list[str] = field(default_factory=list)
@@ -123,6 +124,8 @@ class NodeSide:
         match command.WhichOneof("kind"):
             case "record_checkpoint":
                 self._checkpoint(body)
+                if body.counts_signals:
+                    return w.WordOutcome(applied=True, value=str(len(self.signals)))
             case "record_intents":
                 for intent in body.intents:
                     known = self.intents.get(intent.effect_key)
@@ -145,6 +148,7 @@ class NodeSide:
     def _checkpoint(self, body: c.RecordCheckpoint) -> None:
         assert body.sequence == self.sequence + 1
         self.undo = body.undo
+        self.approvals = list(body.approvals)
         self.sequence = body.sequence
         inline = body.position.WhichOneof("body") == "inline"
         self.position = body.position.inline if inline else self.store[body.position.stored.digest]

@@ -66,7 +66,7 @@ def execution_view(state: ClusterState, execution: Execution) -> dict[str, Any]:
         view["caught_errors"] = progress.caught_errors
     if progress and progress.sent_to:
         view["sent_to"] = [entry._asdict() for entry in progress.sent_to]
-    if execution.state is ExecutionState.WAITING:
+    if execution.state is ExecutionState.WAITING or (progress and progress.awaited):
         view.update(_wait_view(execution))
     if execution.state is ExecutionState.PENDING:
         view["blocked_by_key"] = not execution.ready_serial

@@ -424,6 +424,8 @@ def _leave_state(state: ClusterState, execution: Execution, changes: Changes) ->
             del node.held[execution.id]
             run_queues.release_share(state, execution)
             changes.nodes[node.id] = None
+            if execution.progress is not None:
+                execution.progress.awaited = ()
         case _S.WAITING:
             state.waits.remove(execution.wait_until_ms, execution.id)
             ensure_progress(execution).awaited = ()

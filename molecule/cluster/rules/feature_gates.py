@@ -65,6 +65,8 @@ FIELDS: Final[dict[str, int]] = {
     "CollectDocument.refers_to": 8,
     "PurgeEnded.versions": 8,
     "RecordCheckpoint.caught_errors": 8,
+    "RecordCheckpoint.approvals": 8,
+    "RecordCheckpoint.counts_signals": 8,
     "EndAttempt.caught_errors": 8,
     "VolatileRecord.caught_errors": 8,
 }

@@ -11,6 +11,7 @@ from molecule.definition.process.model import (
     StepNode,
     TriggerNode,
 )
+from molecule.definition.process.sort_order import keeps_order
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
 
@@ -34,6 +35,7 @@ def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> N
             continue
         if step.config.catches and (step.place.line, step.place.column) not in with_each:
             _check_try(step, findings, many=receives_many)
+        _check_sorts(step, findings)
 
 
 def _check_try(step: StepNode, findings: Findings, *, many: bool) -> None:
@@ -48,6 +50,23 @@ def _check_try(step: StepNode, findings: Findings, *, many: bool) -> None:
         hint = "produce the documents before the `try` and set `each: true`"
     position = (step.place.line, step.place.column)
     findings.warn(position, step.path, what, f"{hint}, or set `each: false` to confirm this")
+
+
+def _check_sorts(block: StepNode, findings: Findings) -> None:
+    """Warn about each `sort` whose order is lost when the documents leave this block."""
+    if block.spec.per == "block:paths":
+        names = [block.component.take] if block.component.take else []
+    elif block.spec.per.startswith("block"):
+        return
+    else:
+        names = [name for name in block.paths if name not in block.spec.closed_paths]
+    for path in (block.paths[name] for name in names if not keeps_order(block.paths[name])):
+        for step, _ in _walk(path, many=True):
+            is_unset = step.type == "sort" and step.component.keep_order is None
+            if is_unset and step.place.file == block.place.file:
+                what = f"the documents return to their input order after {block.path}"
+                hint = "set `keep_order: true` to keep them sorted, or `false` to confirm this"
+                findings.warn((step.place.line, step.place.column), step.path, what, hint)
 
 
 def _fails_for_one_document(step: StepNode) -> bool:

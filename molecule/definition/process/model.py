@@ -219,6 +219,8 @@ class ProcessDefinition:
     """The files of the processes that it calls."""
     reads_parent: bool = True
     """False if no expression in the process reads `$parent`."""
+    reads_environment: bool = True
+    """False if no expression in the process reads `$environment`."""
 
     def types_used(self) -> tuple[str, ...]:
         """Return the sorted component types of the trigger and all steps."""

@@ -142,6 +142,7 @@ class _ProcessParser:
             self.steps.file,
             tuple(sorted(self.steps.used_processes)),
             reads_parent="parent" in self.reader.engine.read,
+            reads_environment="environment" in self.reader.engine.read,
         )
 
     def _check_language_version(self) -> None:

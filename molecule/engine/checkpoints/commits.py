@@ -7,17 +7,25 @@ first checkpoint that reflects it. A checkpoint also holds the request of each i
 """
 
 from collections.abc import Sequence as SequenceOf
+from fractions import Fraction
 from typing import Final
 
 from molecule.component.contract import Request
-from molecule.definition.process.model import MaxFailed, StepNode
-from molecule.engine.checkpoints import effect_codec, positions
+from molecule.definition.process.model import StepNode
+from molecule.definition.process.sort_order import keeps_order
+from molecule.engine.checkpoints import effect_codec, environment_values, positions
 from molecule.engine.flow import compensation
-from molecule.engine.operations import child_executions, effects, request_deadlines, waits
+from molecule.engine.operations import (
+    child_executions,
+    effects,
+    request_deadlines,
+    signal_checks,
+    waits,
+)
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Checkpoint, Commit, Finish, PlannedIntent
 from molecule.engine.state import document_lists
-from molecule.engine.state.document_lists import in_input_order, reinsert
+from molecule.engine.state.document_lists import in_input_order, merge_in_order, reinsert
 from molecule.engine.state.frames import Effects, Paused, Sequence
 from molecule.engine.state.run_state import Run, UnsentUpdates
 from molecule.model.document import Document
@@ -44,7 +52,7 @@ class Committer:
         """Emit a `Commit` or `Finish` instruction if one is due."""
         if self._number or self.is_finished:
             return
-        if run.is_busy and run.wants_commit:
+        if run.is_busy and (run.wants_commit or signal_checks.is_due(run)):
             self._commit(run)
         elif not run.is_busy:
             self.is_finished = True
@@ -96,6 +104,7 @@ class Committer:
                 tuple(updates.dead_letters),
                 updates.answer,
                 tuple(updates.outputs.values()),
+                signal_checks.for_commit(run),
             )
         )
 
@@ -149,6 +158,7 @@ class Committer:
             reasons[ExecutionState.WAITING] = waits.reason_of(first).value
         failed_now = run.documents_failed - run.reported_failed
         run.reported_failed = run.documents_failed
+        environment_values.release_if_unneeded(run)
         checkpoint = self._checkpoint(run) if is_resumable else None
         updates, run.unsent = run.unsent, UnsentUpdates()
         return Finish(
@@ -205,7 +215,7 @@ def attempt_outcome(run: Run) -> tuple[ExecutionState, Failure | None, int]:
     if run.failure is not None:
         ended = ExecutionState.CANCELLED if run.is_cancelled else ExecutionState.FAILED
         return ended, run.failure, 0
-    allowed = _allowed_failures(run.process.definition.options.max_failed, len(run.inputs))
+    allowed = _allowed_failures(run) if run.documents_failed else 0
     if run.documents_failed > allowed and not run.facts.part_of:
         return ExecutionState.FAILED, _too_many_failed(run, allowed), 0
     is_over = run.has_ended or all(root.dropped or root.inner is None for root in run.roots)
@@ -231,10 +241,15 @@ def _first_paused(run: Run) -> Effects | Paused | None:
     return min(timed, key=dues.__getitem__, default=next(iter(dues), None))
 
 
-def _allowed_failures(bound: MaxFailed, documents_in: int) -> int:
-    if bound.percent is not None:
-        return int(documents_in * bound.percent / 100)
-    return bound.count
+def _allowed_failures(run: Run) -> int:
+    definition = run.process.definition
+    bound = definition.options.max_failed
+    if bound.percent is None or run.failure_share is None:
+        return bound.count
+    total = run.failure_share.total(
+        definition.steps, inputs=len(run.inputs), failed=run.documents_failed
+    )
+    return int(total * Fraction(str(bound.percent)) / 100)
 
 
 def _result(run: Run, state: ExecutionState, failure: Failure | None) -> tuple[Document, ...]:
@@ -255,7 +270,10 @@ def _merge_roots(
         # Each step has kept its promised order; only detached documents would need reinserting.
         return ended[0].documents.items
     first = ended[0].documents if ended else ()
-    ordered = in_input_order(run.inputs, [*returned, *first])
+    if keeps_order(run.steps):
+        ordered = merge_in_order(run.inputs, returned, list(first))
+    else:
+        ordered = in_input_order(run.inputs, [*returned, *first])
     detached = (document for root in ended[1:] for document in root.documents)
     return reinsert(run.inputs, ordered, detached)
 

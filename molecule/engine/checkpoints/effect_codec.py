@@ -49,6 +49,8 @@ def encode(
         }
     if frame.may_be_done:
         tree["unsure"] = True
+    if frame.verify_tries:
+        tree["verify_tries"] = [[step, tries] for step, tries in frame.verify_tries.items()]
     if frame.due_ms:
         tree["due"] = frame.due_ms
         tree["held_by"] = frame.held_by.value
@@ -78,6 +80,7 @@ def restore(
     frame.started_at_ms, frame.duration_us = tree.get("started", 0), tree.get("spent", 0)
     frame.failed = failures.from_dict(tree["failed"]) if "failed" in tree else None
     frame.may_be_done = tree.get("unsure", False) or _was_not_answered(frame)
+    frame.verify_tries = dict(tree.get("verify_tries", ()))
     frame.due_ms = tree.get("due", 0)
     frame.started = tree.get("executions", {})
     frame.held_at = tree.get("held_at", "")

@@ -102,6 +102,10 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         tree["caught_errors"] = run.caught_errors
     if run.written.listed:
         tree["written"] = writer.documents(run.written.listed)
+    if run.failure_share is not None:
+        tree["failure_share"] = run.failure_share.encode()
+    if run.pinned_values:
+        tree["environment_values"] = writer.documents(run.pinned_values)
     if run.lost:
         tree["lost"] = sorted(run.lost)
     if run.first_failure is not None:
@@ -167,6 +171,9 @@ def restore(
     run.returned = reader.documents(tree.get("returned", []))
     run.documents_failed = tree["documents_failed"]
     run.caught_errors = tree.get("caught_errors", 0)
+    if run.failure_share is not None and "failure_share" in tree:
+        run.failure_share.add(tree["failure_share"])
+    run.pinned_values = reader.documents(tree.get("environment_values", []))
     run.reported_failed = tree["told_failed"]
     for key, entry in tree["resolved"].items():
         intent = OpenIntent(EffectKey(key), entry["step"], entry["resolution"])

@@ -8,6 +8,7 @@ depends on which child ended first, except in a `foreach` with `ordered: false`.
 """
 
 from molecule.definition.process.model import OnError, StepNode
+from molecule.definition.process.sort_order import keeps_order
 from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
 from molecule.engine.control import parallel_paths, repeat_loop
 from molecule.engine.flow import (
@@ -21,7 +22,13 @@ from molecule.engine.flow import (
 from molecule.engine.operations import child_executions
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.state.document_lists import DocumentList, lineage, merge_in_order
+from molecule.engine.state.document_lists import (
+    DocumentList,
+    in_input_order,
+    interleave,
+    lineage,
+    merge_in_order,
+)
 from molecule.engine.state.frames import (
     BODY,
     DELAY,
@@ -99,7 +106,7 @@ def on_child_ended(run: Run, block: Scope, child: Sequence) -> None:
     match block:
         case Paths():
             if child.name not in block.node.spec.closed_paths:
-                block.outputs.extend(child.documents)
+                _add_path_output(block, child)
             _start_next_path(run, block)
         case Foreach():
             _item_ended(run, block, child)
@@ -172,6 +179,15 @@ def _handle_failure(run: Run, block: Scope, failure: Failure) -> None:
             _start_stage(run, block, FINALLY, _remaining_inputs(run, block), failure)
             return
     _fail(run, block, failure)
+
+
+def _add_path_output(block: Paths, child: Sequence) -> None:
+    if not keeps_order((block.node,)):
+        block.outputs.extend(child.documents)
+        return
+    inputs, outputs = block.inputs.items, child.documents.items
+    ordered = outputs if keeps_order(child.steps) else in_input_order(inputs, outputs)
+    block.outputs = DocumentList(interleave(inputs, block.outputs.items, ordered))
 
 
 def _start_next_path(run: Run, block: Paths) -> None:
@@ -307,7 +323,7 @@ def _complete(run: Run, block: Scope) -> None:
         run.lost |= block.lost
     if _is_unordered(block):
         run.progress.results += 1  # the next owner may see a different completion order
-    if isinstance(block, Paths):
+    if isinstance(block, Paths) and not keeps_order((block.node,)):
         run.complete_in_order(block.sequence, block.outputs)
     elif len(block.inputs) == len(block.sequence.documents) or _is_unordered(block):
         run.complete(block.sequence, block.outputs)  # keep the order that its steps produced

@@ -10,10 +10,17 @@ of its paths are done.
 from collections.abc import Iterable
 
 from molecule.definition.process.model import StepNode
+from molecule.definition.process.sort_order import keeps_order
 from molecule.engine.flow import block_results, compensation, detached_branches
 from molecule.engine.flow.missing_documents import mark_missing
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.state.document_lists import DocumentList, Parents, lineage, reinsert
+from molecule.engine.state.document_lists import (
+    DocumentList,
+    Parents,
+    interleave,
+    lineage,
+    reinsert,
+)
 from molecule.engine.state.frames import Block, Branches, Sequence, root_of
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
@@ -150,7 +157,12 @@ def _finish(run: Run, block: Branches) -> None:
     detached_branches.record_block_in_timeline(
         run, block, len(outputs), next(iter(block.failed.values()), None)
     )
-    run.complete_in_order(block.sequence, outputs)
+    if take and keeps_order(block.node.paths[take]):
+        passing, produced = block.outputs.items, outputs.items[len(block.outputs) :]
+        ordered = interleave(block.sequence.documents.items, passing, produced)
+        run.complete(block.sequence, DocumentList(ordered))
+    else:
+        run.complete_in_order(block.sequence, outputs)
     for other in receivers:
         if not other.active:
             advance(run, other)

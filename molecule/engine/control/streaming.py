@@ -77,6 +77,7 @@ def on_batch_read(run: Run, block: Streamed, event: PartsRead) -> None:
             step_outcomes.apply_on_error(run, block.sequence, block.node, document, batch),
         )
         return
+    run.count_output(block.node, len(batch.documents) + len(batch.bad))
     for bad in batch.bad:
         failure = Failure(ErrorClass.DATA, BAD_RECORD, bad.reason, block.node.path)
         # Once corrected and redriven, the record continues at the `foreach` like the others.

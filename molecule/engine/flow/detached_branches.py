@@ -2,17 +2,21 @@
 
 Invariant: every enclosing block knows which of its inputs were detached, so no document runs the
 steps after a block twice. A top-level step that takes the whole list waits for the documents
-detached before it, so that an aggregate is computed only once.
+detached before it, so that an aggregate is computed only once. Inside a block, a document that such
+a step still needs is not detached.
 """
 
+from collections.abc import Iterator
 from itertools import chain
 
 from molecule.definition.process.model import StepNode
+from molecule.definition.process.subprocess_calls import PROCESS
 from molecule.engine.flow.missing_documents import mark_missing
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import StepNote
 from molecule.engine.state.document_lists import DocumentList, ancestor, lineage, reinsert
 from molecule.engine.state.frames import (
+    BODY,
     NO_DOCUMENT,
     Block,
     Branches,
@@ -224,6 +228,33 @@ def must_wait_for_detached(run: Run, sequence: Sequence) -> bool:
     if first is not sequence and first not in run.deferred_roots:
         run.ready.append(first)
     return first is not sequence
+
+
+def is_needed_by_list_step(sequence: Sequence) -> bool:
+    """Return True if a later step in an enclosing block takes this document along with others."""
+    has_others = False
+    while isinstance(block := sequence.parent, Scope):
+        has_others = has_others or len(sequence.documents) > 1
+        if has_others and any(map(_takes_whole_list, sequence.steps[sequence.index + 1 :])):
+            return True
+        has_others = has_others or len(block.inputs) > 1
+        if has_others and any(map(_takes_whole_list, _later_paths(block))):
+            return True
+        sequence = block.sequence
+    return False
+
+
+def _later_paths(block: Scope) -> Iterator[StepNode]:
+    """Yield the steps that the block may still run on its inputs after the current path."""
+    names = list(block.node.paths)
+    match block:
+        case Branches():
+            names = block.waiting
+        case Try():
+            names = [name for name in names if name not in (BODY, PROCESS, block.stage)]
+        case Foreach() | Paths() | Streamed():
+            names = []
+    return chain.from_iterable(block.node.paths[name] for name in names)
 
 
 def wake_waiting_roots(run: Run, ended: Sequence) -> None:

@@ -120,7 +120,7 @@ class NameResolver:
                 parent = lookup(name)
                 if parent is not None:
                     return parent.value
-        # A dead letter is stored without the document it was split from.
+        # Not every dead letter has its parent; see `dead_letter_parents.py`.
         return NOT_KEPT if self._is_redrive else None
 
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from molecule.component.contract import FailedRecord
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
-from molecule.engine.flow import error_catching
+from molecule.engine.flow import dead_letter_parents, error_catching
 from molecule.engine.flow.missing_documents import mark_missing
 from molecule.engine.flow.step_contexts import EMPTY, ERROR_PROPERTY
 from molecule.engine.protocol.failures import MAY_NOT_RECUR, Failure, as_variable
@@ -92,7 +92,8 @@ def apply_on_error(
             return None
         case OnError.FAIL_DOCUMENT | OnError.DEAD_LETTER:
             counts = node.on_error is OnError.FAIL_DOCUMENT
-            run.dead_letter(document, failure, stood_at=node.path, counts=counts)
+            letter = dead_letter_parents.attach(run, sequence, document)
+            run.dead_letter(letter, failure, stood_at=node.path, counts=counts)
             mark_lost(sequence, document)
             return []
         case OnError.CONTINUE:
@@ -106,19 +107,22 @@ def apply_on_error(
 
 
 def dead_letter_records(
-    run: Run, node: StepNode, document: Document, records: SequenceOf[FailedRecord]
+    run: Run, sequence: Sequence, document: Document, records: SequenceOf[FailedRecord]
 ) -> None:
     """Dead-letter the rejected records of a batch, unless `on_error` is `drop`.
 
     The other records are already written, so `on_error: fail` counts as `fail_document`.
     """
+    node = sequence.steps[sequence.index]
     if node.on_error is OnError.DROP:
         run.count_caught(node, len(records))
         return
     counts = node.on_error in (OnError.FAIL, OnError.FAIL_DOCUMENT)
     for record in records:
         failure = Failure(ErrorClass.DATA, record.code, record.message, node.path)
-        rejected = document.child(record.position, record.value)
+        rejected = dead_letter_parents.attach(
+            run, sequence, document.child(record.position, record.value)
+        )
         run.dead_letter(rejected, failure, stood_at=node.path, counts=counts)
 
 

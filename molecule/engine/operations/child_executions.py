@@ -105,6 +105,8 @@ def pack_result(
         "ended": run.has_ended,
         "failure": failure.to_dict() if failure is not None else None,
     }
+    if run.failure_share is not None:
+        head["failure_share"] = run.failure_share.encode()
     if run.caught_errors:
         head["caught_errors"] = run.caught_errors
     if run.first_failure is not None:
@@ -156,6 +158,8 @@ def _unpack_result(run: Run, sequence: Sequence, signal: StoredSignal) -> Docume
         return outcome if isinstance(outcome, Failure) else purged
     header, rest = signal.result[0].value, list(signal.result[1:])
     run.documents_failed += header["failed"]
+    if run.failure_share is not None and "failure_share" in header:
+        run.failure_share.add(header["failure_share"])
     run.caught_errors += header.get("caught_errors", 0)
     if run.first_failure is None and "first_failure" in header:
         run.first_failure = failures.from_dict(header["first_failure"])

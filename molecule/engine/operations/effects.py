@@ -16,7 +16,13 @@ from molecule.component.contract import Request
 from molecule.component.dispatch_client import ExecutionStarted
 from molecule.component.paging import page_key
 from molecule.component.queue_clients import TakenItems
-from molecule.engine.flow import compensation, error_catching, step_contexts, step_outcomes
+from molecule.engine.flow import (
+    compensation,
+    dead_letter_parents,
+    error_catching,
+    step_contexts,
+    step_outcomes,
+)
 from molecule.engine.operations import (
     in_doubt,
     operation_progress,
@@ -171,7 +177,7 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     operation_progress.count_result(run, frame)
     if event.reply.failed_records and not frame.sequence.dropped:
         document = frame.sequence.documents[frame.next]
-        step_outcomes.dead_letter_records(run, frame.node, document, event.reply.failed_records)
+        step_outcomes.dead_letter_records(run, frame.sequence, document, event.reply.failed_records)
     if event.reply.next_request is not None and not frame.sequence.dropped:
         operation_progress.add_page(run, frame, event.reply.values, event.reply.next_request)
         if event.reply.commit_first:
@@ -232,7 +238,7 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
     if is_once:
         run.confirm(frame.key, "failed_definitely")
     frame.may_be_done |= failure.error_class is ErrorClass.TRANSIENT_UNKNOWN
-    frame.tries += 1
+    in_doubt.count_failed_try(frame)
     delay_ms = retries.delay_ms(frame.node, failure, tries=frame.tries, limits=run.limits)
     if delay_ms is None or in_doubt.is_past_deadline(run, frame, again_ms=run.now_ms + delay_ms):
         operation_progress.count_result(run, frame)
@@ -321,6 +327,7 @@ def _resolve(run: Run, frame: Effects, intent: OpenIntent) -> None:
 
 
 def _act_on(run: Run, frame: Effects, verdict: EffectOutcome, why: str) -> None:
+    frame.verify_tries = {}
     match verdict:
         case EffectOutcome.HAPPENED:
             operation_progress.count_result(run, frame)
@@ -345,7 +352,8 @@ def _abandon(run: Run, frame: Effects) -> None:
     document = frame.sequence.documents[frame.next]
     message = "abandoned while the effect was in doubt"
     failure = Failure(ErrorClass.TRANSIENT_UNKNOWN, "given_up", message, frame.node.path)
-    run.dead_letter(document, failure, stood_at=frame.node.path, counts=True)
+    letter = dead_letter_parents.attach(run, frame.sequence, document)
+    run.dead_letter(letter, failure, stood_at=frame.node.path, counts=True)
     step_outcomes.mark_lost(frame.sequence, document)
     operation_progress.finish_document(frame, [])
     proceed(run, frame)

@@ -10,7 +10,7 @@ from enum import StrEnum
 from typing import Final
 
 from molecule.engine.flow import block_results, compensation, step_contexts
-from molecule.engine.flow.detached_branches import detach
+from molecule.engine.flow.detached_branches import detach, is_needed_by_list_step
 from molecule.engine.flow.missing_documents import mark_missing
 from molecule.engine.protocol.events import OpenIntent
 from molecule.engine.state.document_lists import DocumentList, ancestor
@@ -74,10 +74,23 @@ def is_past_deadline(run: Run, frame: Effects, *, again_ms: int = 0) -> bool:
     """
     if not run.is_late or run.now_ms < again_ms <= run.now_ms + run.limits.wait_in_worker_ms_max:
         return False
+    return _verified_by(frame) is not None
+
+
+def count_failed_try(frame: Effects) -> None:
+    """Count a failed try of the current request; in `verify`, add those of earlier owners."""
+    frame.tries += 1
+    if (verified := _verified_by(frame)) is not None:
+        tries, step = verified.verify_tries, frame.node.path
+        frame.tries = tries[step] = max(frame.tries, tries.get(step, 0) + 1)
+
+
+def _verified_by(frame: Effects) -> Effects | None:
+    """Return the operation whose `verify` steps contain this one, if any."""
     block = frame.sequence.parent
     while isinstance(block, Scope):
         block = block.sequence.parent
-    return isinstance(block, Effects)
+    return block if isinstance(block, Effects) else None
 
 
 def evaluate_verify(run: Run, frame: Effects, child: Sequence) -> tuple[EffectOutcome, str]:
@@ -101,12 +114,14 @@ def leave_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> bool:
     """Leave the current document in doubt; return True if it was moved to a detached branch.
 
     The document stays in place if no other document remains, if it is in a `try` that may be
-    compensated, or if it was split from a document that an enclosing block reuses. `is_fresh` means
-    that this owner sent the request, so a later owner may run `verify`.
+    compensated, if it was split from a document that an enclosing block reuses, or if a list step
+    in an enclosing block needs it. `is_fresh` means that this owner sent the request, so a later
+    owner may run `verify`.
     """
     run.open.pop(frame.key, None)
     is_kept = run.is_closing or not frame.sequence.dropped
     is_held = compensation.blocks_detaching(frame) or _is_split_from_reused_input(frame)
+    is_held = is_held or (not frame.sequence.dropped and is_needed_by_list_step(frame.sequence))
     if is_held or (is_kept and _is_only_document(frame)):
         frame.stage, frame.is_fresh = Stage.IN_DOUBT, is_fresh
         run.doubts.append(frame)

@@ -19,6 +19,8 @@ from molecule.model.naming.site_addresses import OUTBOX_FULL
 # An outbox stays full for as long as a link is down, so `site.send` waits for about a week.
 _OUTBOX_RETRIES_MAX: Final = 10_000
 _OUTBOX_RETRY_CAP_MS: Final = 60_000
+# The outage that caused a doubt often continues, so `verify` waits for about an hour.
+_VERIFY_RETRIES_MAX: Final = 360
 
 
 def is_certainly_not_done(failure: Failure, *, sent: bool) -> bool:
@@ -55,8 +57,9 @@ def _default_policy(node: StepNode, failure: Failure, limits: Limits) -> RetryPo
     if node.effect is not Effect.ONCE:
         errors += (ErrorClass.TRANSIENT_UNKNOWN.value,)
     is_backpressure = node.type == "site.send" and failure.code == OUTBOX_FULL
+    retries_max = _VERIFY_RETRIES_MAX if node.config.in_verify else limits.retry_default_max
     return RetryPolicy(
-        _OUTBOX_RETRIES_MAX if is_backpressure else limits.retry_default_max,
+        _OUTBOX_RETRIES_MAX if is_backpressure else retries_max,
         limits.retry_default_first_ms,
         _OUTBOX_RETRY_CAP_MS if is_backpressure else limits.retry_default_cap_ms,
         errors,

@@ -9,13 +9,12 @@ change of owner.
 """
 
 from collections.abc import Iterable, Mapping
-from dataclasses import replace
 from typing import Final
 
 from molecule.component.approval_pause import Question
 from molecule.component.contract import Pause
 from molecule.engine.flow import step_outcomes
-from molecule.engine.operations import approvals, child_executions, dispatch_results
+from molecule.engine.operations import approvals, child_executions, dispatch_results, signal_checks
 from molecule.engine.protocol.events import Outcome, StoredSignal
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Awaited, StepNote
@@ -124,7 +123,7 @@ def resume(run: Run, frame: Paused) -> None:
         if signal is not None:
             run.progress.results += 1
             _release(run, frame, place, _signal_values(pending, signal))
-        elif 0 < pending.due_ms <= run.now_ms and not _needs_later_attempt(run, pending):
+        elif 0 < pending.due_ms <= run.now_ms and not _needs_signal_check(run, pending):
             _on_due(run, frame, place)
         if frame.sequence.dropped or frame.sequence.inner is not frame:
             return
@@ -139,25 +138,23 @@ def resume(run: Run, frame: Paused) -> None:
         )
         run.close(Failure(ErrorClass.LIMIT, "awaited", f"{message}: {allowed}", frame.node.path))
         return
-    here = (one for one in frame.pending.values() if not _needs_later_attempt(run, one))
+    here = (one for one in frame.pending.values() if not _needs_signal_check(run, one))
     run.pause(frame, _earliest(here))
+    signal_checks.schedule(run, frame)
 
 
-def _needs_later_attempt(run: Run, pending: Pending) -> bool:
-    """Return True if a signal wait expired during this attempt and a later one must decide it.
+def _needs_signal_check(run: Run, pending: Pending) -> bool:
+    """Return True if a signal wait has expired, but its signal may have arrived unnoticed.
 
-    This attempt does not know about signals accepted since it started. Only an attempt that starts
-    after the due time can conclude that no signal arrived.
+    Only a check or an attempt that starts after the due time can conclude that none arrived.
     """
-    return pending.awaited is not None and run.started_ms < pending.due_ms <= run.now_ms
+    return pending.awaited is not None and run.signals_known_ms < pending.due_ms <= run.now_ms
 
 
 def awaited_signals(frames: Iterable[Effects | Paused]) -> tuple[Awaited, ...]:
     """Return the distinct signals that these frames wait for."""
     signals = [
-        replace(pending.awaited, notify=pending.question.notify)
-        if pending.question is not None
-        else pending.awaited
+        pending.announced
         for frame in frames
         if isinstance(frame, Paused)
         for pending in frame.pending.values()

@@ -12,7 +12,7 @@ from molecule.component.contract import Emit, EndExecution, Pause, Reply, Reques
 from molecule.component.http_answer import Answer
 from molecule.component.streaming_split import Parts
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.protocol.instructions import Awaited
+from molecule.engine.protocol.instructions import Awaited, SignalCheck
 from molecule.model.document import Document
 from molecule.model.naming.ids import Digest, EffectKey, SignalId
 from molecule.model.runtime.execution_states import WaitReason
@@ -159,6 +159,8 @@ class Committed:
 
     number: int
     at_ms: int
+    no_new_signal: SignalCheck | None = None
+    """The commit's check, if the cluster answered it and has no signal that the attempt lacks."""
 
 
 @dataclass(frozen=True, slots=True)

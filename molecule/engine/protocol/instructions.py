@@ -29,6 +29,19 @@ class Awaited:
 
 
 @dataclass(frozen=True, slots=True)
+class SignalCheck:
+    """Asks whether signals have arrived that a running attempt does not know about.
+
+    `approvals` may be decided until the next checkpoint. `known` counts the unconsumed signals that
+    the attempt has, other than those that report a finished execution.
+    """
+
+    at_ms: int
+    approvals: tuple[Awaited, ...]
+    known: int
+
+
+@dataclass(frozen=True, slots=True)
 class StepNote:
     """The timeline entry for one run of a step."""
 
@@ -192,6 +205,7 @@ class Commit:
     dead_letters: tuple[FailedDocument, ...]
     answer: Answer | None = None
     outputs: tuple[StepOutput, ...] = ()
+    signal_check: SignalCheck | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -157,6 +157,8 @@ class Effects:
     is_known_not_done: bool = False
     """Whether it is certain that the current request has not happened before."""
     verify: Sequence | None = None
+    verify_tries: dict[str, int] = field(default_factory=dict)
+    """The failed tries of each `verify` step, which every owner starts again from the first."""
     started_at_ms: int = 0
     duration_us: int = 0
     retries: int = 0

@@ -1,6 +1,6 @@
 """The wait state of one document in a paused frame (`frames.py`)."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from molecule.component.approval_pause import Question
 from molecule.engine.protocol.instructions import Awaited
@@ -16,3 +16,9 @@ class Pending:
     """Whether the document fails if no signal arrives in time."""
     question: Question | None = None
     """The approval question, if the awaited signal is a user's decision."""
+
+    @property
+    def announced(self) -> Awaited:
+        """The awaited signal, with the notification route if it is an approval."""
+        awaited = self.awaited or Awaited("")
+        return replace(awaited, notify=self.question.notify) if self.question else awaited

@@ -32,9 +32,11 @@ from molecule.engine.protocol.instructions import (
 )
 from molecule.engine.state.child_execution_steps import child_steps
 from molecule.engine.state.document_lists import DocumentList, Parents, in_input_order
+from molecule.engine.state.failure_share import FailureShare
 from molecule.engine.state.frames import (
     Compensation,
     Effects,
+    Foreach,
     Local,
     Paused,
     Scope,
@@ -150,8 +152,10 @@ class Run:
         self.facts = facts
         self.limits = limits
         self.now_ms = 0
-        self.started_ms = 0
-        """The start time of this attempt, which does not know about signals that arrived later."""
+        self.signals_known_ms = 0
+        """The time up to which this attempt knows about every signal that has arrived."""
+        self.signal_check_ms = 0
+        """When to ask the cluster for new signals, or 0; see `operations/signal_checks.py`."""
         self.parent_context = ParentContext()
         self.steps = _steps_to_run(process, facts)
         self.inputs: tuple[Document, ...] = ()
@@ -207,6 +211,10 @@ class Run:
         self.sequence, self.wants_commit = 0, False
         self.note_count, self.dead_letter_count = 0, 0
         self.documents_failed = 0
+        has_percentage = process.definition.options.max_failed.percent is not None
+        self.failure_share = FailureShare() if has_percentage else None
+        self.parent_bytes = 0
+        """The size of the parents that this attempt has stored with dead letters."""
         self.caught_errors = 0
         """The number of errors that the process handled without storing a dead letter."""
         self.reported_failed = 0
@@ -219,6 +227,10 @@ class Run:
         self.is_cancelled = False
         self.bound_execution = _bound_execution(process, facts)
         self.bound_environment = process.environment.expression_value
+        self.pinned_values = DocumentList()
+        """The environment values that checkpoints hold; see `checkpoints/environment_values.py`."""
+        self.has_earlier_values = False
+        """Whether those values come from an earlier attempt."""
         self.scopes = 0
         self._number = 0
 
@@ -299,12 +311,28 @@ class Run:
         """Complete the sequence's current step with `documents` as its output."""
         if self.observer is not None:
             self.observer.step_completed(sequence.steps[sequence.index], documents)
+        if self.failure_share is not None and not self._is_counted_elsewhere(sequence):
+            self.count_output(sequence.steps[sequence.index], len(documents))
         if self._sampled is not None:
             self._sample(self._sampled, sequence.steps[sequence.index].path, documents)
         sequence.documents = documents
         sequence.index += 1
         sequence.inner = None
         self.ready.append(sequence)
+
+    def _is_counted_elsewhere(self, sequence: Sequence) -> bool:
+        """Return True if the step's output repeats that of a streamed or distributed `foreach`."""
+        if isinstance(sequence.inner, Streamed):
+            return True
+        block = sequence.parent
+        if block is None:
+            return self.facts.part_of is not None
+        return isinstance(block, Foreach) and block.is_spread
+
+    def count_output(self, node: StepNode, count: int) -> None:
+        """Count documents that a step has output, for a `max_failed` percentage."""
+        if self.failure_share is not None:
+            self.failure_share.output[node.path] += count
 
     def _sample(self, sampled: set[str], step: str, documents: DocumentList) -> None:
         """Add to a step's sample until it is first sent, so that a long loop sends it only once."""
@@ -431,6 +459,8 @@ class Run:
         if self.count_dead_letters(1, failure.step, latest=failure):
             self.unsent.dead_letters.append(FailedDocument(document, failure, stood_at))
             self.documents_failed += counts
+            if counts and self.failure_share is not None:
+                self.failure_share.failed[stood_at] += 1
             if counts and self.first_failure is None:
                 # Every later checkpoint stores it, and only its message is used.
                 self.first_failure = replace(failure, response="")

@@ -145,7 +145,12 @@ class ApprovalQueries:
 def pending_correlations(execution: Execution) -> list[str]:
     """Return the correlation ids of the approvals that the execution is waiting for."""
     awaited = execution.progress.awaited if execution.progress is not None else ()
-    return [signal.correlation for signal in awaited if approval_ids.step_for_signal(signal.name)]
+    decided = {signal.awaited for signal in execution.signals.values()} if awaited else set()
+    return [
+        signal.correlation
+        for signal in awaited
+        if approval_ids.step_for_signal(signal.name) and signal not in decided
+    ]
 
 
 def _matches(execution: Execution, query: Mapping[str, str]) -> bool:

@@ -9,7 +9,7 @@ from molecule.component.contract import Emit, StepContext
 from molecule.component.exact_numbers import decimal_of
 from molecule.component.registry import step
 from molecule.component.sort_key import SortKey
-from molecule.component.spec import Example, Field, Spec
+from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.model.document import Document
 from molecule.model.encoding.exact_number import ExactNumber
@@ -26,7 +26,14 @@ from molecule.model.encoding.exact_number import ExactNumber
                 "Sort keys, most significant first: each an expression or `{by, order: "
                 "descending, as: number}` (or `as: text`). Strings compare by Unicode "
                 "code point, so `10` sorts before `9`."
-            )
+            ),
+            "keep_order": Field(
+                FieldKind.BOOLEAN,
+                "Keep the sorted order after an enclosing `decision`, `route`, `branch` or "
+                "`parallel`, instead of returning to input order. By default, the order is kept "
+                "only if the `sort` is the last step of its path.",
+                required=False,
+            ),
         },
         per="list",
         keeps=True,
@@ -53,6 +60,7 @@ class Sort:
 
     def __init__(self, config: Config) -> None:
         self._keys = config.keys("by")
+        self.keep_order = config.boolean("keep_order") if config.has("keep_order") else None
 
     def process_list(self, documents: Sequence[Document], context: StepContext) -> list[Emit]:
         """Emit all documents in sorted order."""

@@ -2621,6 +2621,8 @@ class RecordCheckpoint(_message.Message):
     SAMPLES_FIELD_NUMBER: _builtins.int
     SENT_TO_FIELD_NUMBER: _builtins.int
     CAUGHT_ERRORS_FIELD_NUMBER: _builtins.int
+    APPROVALS_FIELD_NUMBER: _builtins.int
+    COUNTS_SIGNALS_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     sequence: _builtins.int
@@ -2629,6 +2631,8 @@ class RecordCheckpoint(_message.Message):
     """State of compensation. registered: needed if the execution fails; running: in progress."""
     caught_errors: _builtins.int
     """Total of all attempts; 0: unchanged."""
+    counts_signals: _builtins.bool
+    """The outcome's value is the number of unconsumed external signals."""
     @_builtins.property
     def position(self) -> Global___Payload: ...
     @_builtins.property
@@ -2649,6 +2653,10 @@ class RecordCheckpoint(_message.Message):
     def sent_to(self) -> _containers.RepeatedCompositeFieldContainer[Global___SentTo]:
         """Added to the execution's totals."""
 
+    @_builtins.property
+    def approvals(self) -> _containers.RepeatedCompositeFieldContainer[Global___Awaited]:
+        """Approvals that may be decided until the next checkpoint or the end of the attempt."""
+
     def __init__(
         self,
         *,
@@ -2664,10 +2672,12 @@ class RecordCheckpoint(_message.Message):
         samples: _abc.Iterable[Global___StepSample] | None = ...,
         sent_to: _abc.Iterable[Global___SentTo] | None = ...,
         caught_errors: _builtins.int = ...,
+        approvals: _abc.Iterable[Global___Awaited] | None = ...,
+        counts_signals: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "position", b"position"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "caught_errors", b"caught_errors", "consumed", b"consumed", "dead_letters", b"dead_letters", "execution", b"execution", "position", b"position", "samples", b"samples", "sent_to", b"sent_to", "sequence", b"sequence", "steps", b"steps", "token", b"token", "undo", b"undo"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "approvals", b"approvals", "caught_errors", b"caught_errors", "consumed", b"consumed", "counts_signals", b"counts_signals", "dead_letters", b"dead_letters", "execution", b"execution", "position", b"position", "samples", b"samples", "sent_to", b"sent_to", "sequence", b"sequence", "steps", b"steps", "token", b"token", "undo", b"undo"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -69,6 +69,7 @@ _TURN_S: Final = 0.005
 renewal.
 """
 HANDED_BACK: Final = "drained"
+_SIGNAL_ARRIVED: Final = "signal"
 
 
 class HandBackMode(Enum):
@@ -143,6 +144,7 @@ class ExecutionRunner:
         self._in_flight = 0
         self._fence = _Fence(services.lease)
         self._hand_back_mode = HandBackMode.NOT
+        self._hand_back_reason = HANDED_BACK
         self._interpreter: Interpreter | None = None
         self._metrics = AttemptMetrics(services.metrics, order)
         self._internal_clients.keys.trace = self._metrics.trace.child_context
@@ -288,7 +290,7 @@ class ExecutionRunner:
         else:
             if final is not None:
                 self._metrics.record_steps(final)
-            await self._assignment.hand_back(final, reason=HANDED_BACK)
+            await self._assignment.hand_back(final, reason=self._hand_back_reason)
 
     async def _execute(
         self,
@@ -368,11 +370,17 @@ class ExecutionRunner:
             self._sender.withdraw_intents(item.intents)
             item = replace(item, intents=())
         self._metrics.record_steps(item)
-        sent_us = await self._assignment.commit(item)
-        self._sender.register_intents(item.intents, sent_us=sent_us)
+        receipt = await self._assignment.commit(item)
+        self._sender.register_intents(item.intents, sent_us=receipt.sent_us)
         self._internal_clients.keys.sequence = item.checkpoint.sequence
         self._turn_ends_s = time.monotonic() + _TURN_S  # Others ran while the commit was awaited.
-        return Committed(item.number, self._now_ms())
+        check = item.signal_check if receipt.signals is not None else None
+        if check is not None and receipt.signals != check.known:
+            check = None
+            if self._hand_back_mode is HandBackMode.NOT:
+                self._hand_back_reason = _SIGNAL_ARRIVED
+                self.hand_back(at_once=False)
+        return Committed(item.number, self._now_ms(), check)
 
     def _start_timer(self, item: StartTimer) -> None:
         loop = asyncio.get_running_loop()

@@ -8,7 +8,7 @@ Invariant: a rejection for a stale fencing token ends the attempt without any fu
 
 import asyncio
 from collections.abc import Iterable, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
 from itertools import chain
 from typing import Final, Protocol
 
@@ -60,6 +60,16 @@ class CommandRejected(Conflict):
     code = "word_refused"
 
 
+@dataclass(frozen=True, slots=True)
+class CommitReceipt:
+    """The result of a committed checkpoint."""
+
+    sent_us: int
+    """The CLOCK_BOOTTIME at which it was first sent."""
+    signals: int | None
+    """The answer to its `SignalCheck`. None without a check, or before an upgrade is finalized."""
+
+
 class AssignmentClient:
     """Sends the commands of one execution under one fencing token."""
 
@@ -79,23 +89,26 @@ class AssignmentClient:
         self.sent = SentTotals()
         """The requests that the next checkpoint or the end of the attempt will report."""
 
-    async def commit(self, item: Commit) -> int:
-        """Commit a checkpoint, and return the CLOCK_BOOTTIME at which it was first sent.
-
-        Raises `Fenced` or `CommandRejected`.
-        """
+    async def commit(self, item: Commit) -> CommitReceipt:
+        """Commit a checkpoint. Raises `Fenced` or `CommandRejected`."""
         await self._store(item.checkpoint.blobs)
         checkpoint = await self._checkpoint(
             item.checkpoint, item.steps, item.dead_letters, item.answer, item.outputs
         )
+        if item.signal_check is not None:
+            body = checkpoint.record_checkpoint
+            body.counts_signals = True
+            body.approvals.extend(c.Awaited(**asdict(one)) for one in item.signal_check.approvals)
+        confirmations = self._confirmations(item.confirmations, item.checkpoint.sequence)
         commands = [
-            *self._confirmations(item.confirmations, item.checkpoint.sequence),
+            *confirmations,
             checkpoint,
             *self._intents(item.intents, item.checkpoint.sequence),
         ]
         sent_us = kernel_lease.boottime_us()
-        await self._send_commands(commands, report=checkpoint)
-        return sent_us
+        outcomes = await self._send_commands(commands, report=checkpoint)
+        signals = outcomes[len(confirmations)].value if item.signal_check is not None else ""
+        return CommitReceipt(sent_us, int(signals) if signals else None)
 
     async def finish(self, item: Finish) -> None:
         """Commit the end of the attempt. Raises `Fenced` or `CommandRejected`."""
@@ -216,7 +229,9 @@ class AssignmentClient:
             raise Fenced
         return outcome
 
-    async def _send_commands(self, commands: Sequence[c.Command], *, report: c.Command) -> None:
+    async def _send_commands(
+        self, commands: Sequence[c.Command], *, report: c.Command
+    ) -> Sequence[w.WordOutcome]:
         """Send commands. `report` is the one of them that carries the totals of sent requests."""
         sent = self.sent.take()
         if sent:
@@ -236,6 +251,7 @@ class AssignmentClient:
             if not any(command is report and outcome.applied for command, outcome in results):
                 self.sent.add(sent)  # The command that fails the execution reports them instead.
             raise
+        return outcomes
 
     async def _store(self, blobs: Iterable[Blob]) -> None:
         for blob in blobs:

@@ -149,6 +149,10 @@ def record_checkpoint(
     step_records.store_samples(execution, command.samples, changes)
     step_records.store_dead_letters(state, execution, command.dead_letters, changes)
     changes.add_event(state, execution, "checkpoint", {"sequence": progress.sequence})
+    if command.approvals or progress.awaited:
+        signal_commands.open_approvals(state, execution, command.approvals, changes)
+    if command.counts_signals:
+        return Applied(progress.sequence, {"value": signal_commands.count_unconsumed(execution)})
     return Applied(progress.sequence)
 
 

@@ -14,6 +14,7 @@ from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.lifecycle import transitions
 from molecule.cluster.rules.data import document_refs
 from molecule.cluster.rules.executions import child_executions, step_records
+from molecule.cluster.rules.reporting import notification_outbox
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -28,6 +29,7 @@ from molecule.cluster.state.execution import (
 from molecule.cluster.state.hashing import fingerprint
 from molecule.model.naming import approval_ids, completion_signals
 from molecule.model.naming.ids import ExecutionId, SignalId
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
 
@@ -59,8 +61,8 @@ def signal_execution(
 def decide_approval(state: ClusterState, command: wire.DecideApproval, changes: Changes) -> Outcome:
     """Record an approval decision once, and resume the execution that waits for it.
 
-    A decision is accepted only while the execution is waiting. Otherwise an owner could already be
-    acting on the timeout, and an accepted decision must take effect.
+    A decision is accepted only while the execution is waiting or its owner lists the approval.
+    Otherwise an owner could be acting on the timeout, and an accepted decision must take effect.
     """
     signal = command.signal
     execution = state.executions.get(ExecutionId(signal.execution))
@@ -92,6 +94,29 @@ def decide_approval(state: ClusterState, command: wire.DecideApproval, changes: 
     changes.add_event(state, execution, "decided", facts)
     transitions.resume_if_signalled(state, execution, changes, reason="decided")
     return Applied(0, {"state": execution.state.value})
+
+
+def open_approvals(
+    state: ClusterState, execution: Execution, listed: Iterable[wire.Awaited], changes: Changes
+) -> None:
+    """Replace the approvals of a running execution, and announce the new ones."""
+    if execution.state is not ExecutionState.ASSIGNED:
+        return
+    progress = ensure_progress(execution)
+    decided = {signal.awaited for signal in execution.signals.values()}
+    routes = {AwaitedSignal(one.name, one.correlation): one.notify for one in listed}
+    routes = {awaited: route for awaited, route in routes.items() if awaited not in decided}
+    earlier, progress.awaited = set(progress.awaited), tuple(routes)
+    new = {awaited: route for awaited, route in routes.items() if awaited not in earlier}
+    notification_outbox.notify_approvers(state, execution, new, changes)
+
+
+def count_unconsumed(execution: Execution) -> int:
+    """Count the unconsumed signals, other than those that report a finished execution."""
+    return sum(
+        not signal.consumed and not completion_signals.completed_execution(signal.awaited.name)
+        for signal in execution.signals.values()
+    )
 
 
 def _store_signal(

@@ -111,7 +111,7 @@ def notify_approvers(
     state: ClusterState, execution: Execution, routes: Mapping[AwaitedSignal, str], changes: Changes
 ) -> None:
     """Notify the approvers of a waiting execution, using the route of each approval."""
-    if execution.state is not ExecutionState.WAITING:
+    if execution.state not in (ExecutionState.WAITING, ExecutionState.ASSIGNED):
         return
     for awaited, route in routes.items():
         id_ = approval_ids.make_approval_id(execution.id, awaited.correlation)

@@ -52,4 +52,4 @@ def test_what_stands_in_a_block_is_looked_at_once() -> None:
     steps = "".join(f"    {line}\n" for line in (LARGE + SPLIT + SORT).splitlines())
     caught = "  catch: [{steps: [{id: l, type: log, message: a}]}]\n"
     block = f"- id: b\n  type: try\n  each: false\n{caught}  body:\n{steps}"
-    assert lint_warnings(block) == [(5, FAILS)]
+    assert lint_warnings(block) == [(6, FAILS)]

@@ -47,3 +47,17 @@ def test_a_try_that_splits_its_input_is_told_to_split_first():
 )
 def test_no_warning_if_one_document_cannot_fail_the_others(head, steps):
     assert try_warnings(head, *steps) == []
+
+
+@pytest.mark.parametrize(
+    ("more", "after", "count"),
+    [("", ", {id: l, type: log, message: a}", 1), ("", "", 0)]
+    + [
+        (f", keep_order: {keep}", ", {id: l, type: log, message: a}", 0)
+        for keep in ("true", "false")
+    ],
+)
+def test_a_sort_whose_order_is_lost_must_set_keep_order(more, after, count):
+    sort = f"{{id: s, type: sort, by: amount{more}}}"
+    found = lint_warnings(f"- {{id: d, type: decision, if: amount > 0, then: [{sort}{after}]}}")
+    assert sum("`keep_order: true`" in one for one in found) == count

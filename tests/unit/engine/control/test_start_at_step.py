@@ -1,5 +1,7 @@
 """A redriven document resumes at the step that failed, without repeating earlier steps."""
 
+from dataclasses import replace
+
 import pytest
 
 from molecule.engine.control import start_at_step
@@ -104,7 +106,7 @@ def test_a_block_that_failed_keeps_the_document_that_it_got() -> None:
     assert result == [({"n": 1}, "safe", "safe/bad"), ({"n": 2}, "safe", "safe/bad")]
 
 
-def test_what_a_document_was_split_from_is_not_taken_for_nothing() -> None:
+def test_a_redrive_has_its_parent_or_fails_without_it() -> None:
     steps = """
 steps:
   - {id: rows, type: split, path: lines}
@@ -115,7 +117,12 @@ steps:
     given = documents({"order": 7, "lines": [1]})
     execution = Execution(a_process(steps), given, target=target)
     execution.run()
-    finish = redriven(execution, execution.letters[0]).run()
+    letter = execution.letters[0]
+    finish = redriven(execution, letter).run()
+    assert [(one.value, one.properties) for one in finish.documents] == [({"order": 7}, {})]
+
+    of_earlier_release = replace(letter, document=replace(letter.document, properties={}))
+    finish = redriven(execution, of_earlier_release).run()
     assert finish.failure is not None
     assert (finish.state, finish.failure.code) == (ExecutionState.FAILED, "not_kept")
 

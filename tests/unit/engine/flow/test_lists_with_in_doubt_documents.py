@@ -73,3 +73,42 @@ def test_who_waited_since_an_earlier_attempt_sends_its_effect_once() -> None:
     execution.answer("e1/c/0", "done")
     assert values(execution) == [{"all": 1, "n": 1}]
     assert target.step_counts() == {"a": 2, "b": 2, "c": 1}
+
+
+TELL = "{id: tell, type: target.tell}"
+CATCH = "catch: [{errors: [limit], steps: [{id: c, type: stop}]}]"
+TOTAL = f"{SUM}, {{id: put, type: target.put}}"
+EACH = f"{{id: f, type: foreach, steps: [{TELL}]}}"
+
+
+@pytest.mark.parametrize(
+    ("block", "step"),
+    [
+        (f"type: decision, if: n > 0, then: [{TELL}, {TOTAL}]", "b/tell"),
+        (f"type: try, body: [{TELL}, {TOTAL}], {CATCH}", "b/tell"),
+        (f"type: try, body: [{TELL}], finally: [{TOTAL}]", "b/tell"),
+        (f"type: foreach, size: 3, steps: [{TELL}, {TOTAL}]", "b/tell"),
+        (f"type: repeat, max: 1, until: 'true', steps: [{TELL}, {TOTAL}]", "b/tell"),
+        (f"type: branch, paths: {{x: [{TELL}], y: [{TOTAL}]}}", "b/tell"),
+        (
+            f"type: parallel, paths: {{x: [{TELL}, {TOTAL}], y: [{{id: s, type: stop}}]}}",
+            "b/tell",
+        ),
+        (
+            f"type: decision, if: n > 0, then: [{EACH}, {TOTAL}]",
+            "b/f/tell",
+        ),
+    ],
+)
+def test_a_total_inside_a_block_is_computed_once(block, step):
+    execution = in_doubt(f"{{id: b, {block}}}", step=step)
+    execution.answer(next(iter(execution.kept.intents)), "done")
+    assert execution.run().state is ExecutionState.COMPLETED
+    totals = [body for key, body in execution.target.received if "/put/" in key]
+    assert totals == [b'{"all":3,"n":6}']
+    assert execution.target.step_counts()[step] == 3
+
+
+def test_a_total_of_one_iteration_does_not_hold_up_the_other_iterations():
+    execution = in_doubt(f"{{id: b, type: foreach, steps: [{TELL}, {TOTAL}]}}", step="b/tell")
+    assert execution.target.step_counts() == {"b/tell": 3, "b/put": 2}

@@ -230,3 +230,13 @@ def test_the_parent_counts_the_errors_that_its_parts_caught():
         f"steps: [{foreach_step(bad)}]", *({"n": n} for n in range(3))
     )
     assert outcome[-1] == 2
+
+
+@pytest.mark.parametrize(("percent", "state"), [(10, COMPLETED), (9, FAILED)])
+def test_a_percentage_counts_the_documents_that_parts_split(percent, state):
+    inner = "{id: s, type: split, path: rows}, {id: bad, type: raise, code: X, when: $ = 0}"
+    values = [{"rows": list(range(10))}] * 3
+    steps = f"steps: [{foreach_step(inner)}]"
+    assert (
+        assert_same_with_spread(steps, *values, max_failed=MaxFailed(percent=percent))[0] is state
+    )

@@ -10,6 +10,8 @@ from molecule.component.registry import operation
 from molecule.component.spec import Spec
 from molecule.definition.process.model import MaxFailed
 from molecule.engine.checkpoints import commits
+from molecule.engine.protocol.events import RequestFailed
+from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Commit, Instruction, PerformRequest
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
@@ -391,3 +393,25 @@ def test_parts_that_were_in_doubt_stand_where_they_stood(steps: str) -> None:
         execution.answer(f"e1/{name}/0.{part}", "done")
         finish = execution.run()
     assert [document.value for document in finish.documents] == [*range(12)]
+
+
+@pytest.mark.parametrize(("retry", "tries"), [("", 361), (", retry: {max: 3, first: 1m}", 4)])
+def test_an_operator_is_asked_once_verify_has_used_up_its_retries(retry, tries):
+    verify = f"{{steps: [{{id: ask, type: target.ask{retry}}}], done_if: count > 0}}"
+    process = a_process(f"steps: [{{id: tell, type: target.tell, verify: {verify}}}]")
+
+    class Unreachable(Execution):
+        asked = 0
+
+        def _perform(self, item, at_ms):
+            if item.step.id == "tell":
+                return super()._perform(item, at_ms)
+            self.asked += 1
+            failure = Failure(ErrorClass.TRANSIENT_DEFINITE, "connect", "connection refused")
+            return RequestFailed(item.call, at_ms, 10, failure, sent=False)
+
+    target = Target(failures={"tell": [(ErrorClass.TRANSIENT_UNKNOWN, True)]})
+    execution = Unreachable(process, documents({}), target=target)
+    finish = execution.run(attempts_max=400)
+    assert (finish.state, finish.failure.message) == ("IN_DOUBT", "connection refused")
+    assert execution.asked == tries

@@ -6,6 +6,7 @@ from molecule.cluster.apply import StateMachine
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.node.queries.approvals import pending_correlations
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import NOW_MS, Replica, reason
 
@@ -119,3 +120,26 @@ def test_who_decided_outlives_a_restart_of_the_replica() -> None:
     assert twin.state_hash() == machine.state_hash()
     (signal,) = twin.state.executions[ExecutionId("e1")].signals.values()
     assert (signal.choice, signal.actor) == ("approve", "user:ann")
+
+
+def test_a_running_execution_accepts_decisions_on_the_approvals_that_it_lists():
+    replica = Replica()
+    token = replica.start("e1")
+    first = wire.Awaited(name="approval:ok", correlation="c1", notify="desk")
+    second = wire.Awaited(name="approval:ok", correlation="c2")
+    result = replica.checkpoint("e1", token, 1, approvals=[first, second], counts_signals=True)
+    assert result.outcomes[0].facts == {"value": 0}
+    assert list(replica.state.controls.notices) == ["e1.c1"]
+    assert isinstance(decide(replica), Applied)
+    assert pending_correlations(replica.execution("e1")) == ["c2"]
+
+    assert replica.checkpoint("e1", token, 2, counts_signals=True).outcomes[0].facts == {"value": 1}
+    assert reason(decide(replica, of="c2")) == "not_asked"
+
+
+def test_the_approvals_of_a_running_execution_end_with_its_attempt():
+    replica = Replica()
+    token = replica.start("e1")
+    replica.checkpoint("e1", token, 1, approvals=[ASKS])
+    replica.end("e1", token, "PENDING")
+    assert reason(decide(replica)) == "not_asked"

@@ -1,0 +1,42 @@
+"""Store `$parent` with a dead letter, and restore it when the dead letter is redriven."""
+
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import Final
+
+from molecule.engine.flow import step_contexts
+from molecule.engine.state.frames import Sequence
+from molecule.engine.state.run_state import Run
+from molecule.expression.names import NOT_KEPT
+from molecule.model.document import Document, Stored
+from molecule.model.encoding import payload
+from molecule.model.naming.ids import DocumentId
+
+_PROPERTY: Final = "$parent"
+_BYTES_PER_ATTEMPT_MAX: Final = 32 * 1024 * 1024
+"""Bounds the copies, because each of a thousand dead letters may have the same large parent."""
+
+
+def attach(run: Run, sequence: Sequence, document: Document) -> Document:
+    """Return the document with its parent as a property, if the process reads `$parent`."""
+    if not run.process.definition.reads_parent or run.parent_bytes > _BYTES_PER_ATTEMPT_MAX:
+        return document
+    parent = step_contexts.names(run, sequence, document).parent
+    if parent is None or parent is NOT_KEPT or isinstance(parent, Stored):
+        return document
+    run.parent_bytes += len(payload.encode_value(parent))
+    return replace(document, properties={**document.properties, _PROPERTY: parent})
+
+
+def restore(run: Run, documents: Iterable[Document]) -> tuple[Document, ...]:
+    """Register the parents that `attach` stored, and return the documents without them."""
+    restored = []
+    for document in documents:
+        if _PROPERTY not in document.properties:
+            restored.append(document)
+            continue
+        properties = dict(document.properties)
+        parent_id = DocumentId(document.id.rpartition(".")[0])
+        run.parents.add(Document(parent_id, properties.pop(_PROPERTY)))
+        restored.append(replace(document, properties=properties))
+    return tuple(restored)

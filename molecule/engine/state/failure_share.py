@@ -1,0 +1,57 @@
+"""Count documents per step, so that a `max_failed` percentage refers to the right total.
+
+A failed document is a share of the longest list that it was part of: the input, or the output of an
+earlier step such as `split`. A step that combines documents starts again with its own output.
+"""
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from fractions import Fraction
+from typing import Any
+
+from molecule.definition.process.model import StepNode
+
+
+@dataclass(slots=True)
+class FailureShare:
+    """The number of documents that each step has output and has failed, by step path."""
+
+    output: Counter[str] = field(default_factory=Counter)
+    failed: Counter[str] = field(default_factory=Counter)
+
+    def total(self, steps: Iterable[StepNode], *, inputs: int, failed: int) -> Fraction:
+        """Return the number of documents of which the `failed` ones are a share.
+
+        Failures without a step, as in a checkpoint of an earlier release, count against the inputs.
+        """
+        inputs = max(inputs, 1)
+        share = Fraction(failed - self.failed.total(), inputs) + self._share(steps, inputs, inputs)
+        return failed / share if share else Fraction(inputs)
+
+    def _share(self, steps: Iterable[StepNode], inputs: int, longest: int) -> Fraction:
+        share = Fraction()
+        for step in steps:
+            share += Fraction(self.failed[step.path], longest)
+            for inner in (
+                *step.paths.values(),
+                step.undo,
+                step.verify.steps if step.verify else (),
+            ):
+                share += self._share(inner, inputs, longest)
+            if step.path in self.output:
+                combines = any(s.spec.per == "list" and not s.spec.keeps for s in step.all_steps())
+                longest = max(inputs if combines else longest, self.output[step.path])
+        return share
+
+    def encode(self) -> dict[str, Any]:
+        """Return the counts as JSON data, in pairs because step paths are chosen by users."""
+        return {
+            "output": list(map(list, self.output.items())),
+            "failed": list(map(list, self.failed.items())),
+        }
+
+    def add(self, encoded: Mapping[str, Any]) -> None:
+        """Add counts that `encode` returned."""
+        self.output.update(dict(encoded["output"]))
+        self.failed.update(dict(encoded["failed"]))
