@@ -49,6 +49,7 @@ from molecule.worker.node_client import assignment_client
 from molecule.worker.node_client.kernel_lease import Fenced
 from molecule.worker.runtime import component_calls
 from molecule.worker.runtime.process_cache import OpenedProcess
+from molecule.worker.security.redaction import Redactor
 
 _PAUSE_MS_MAX: Final = 1_000
 """The longest real delay between two tries of a failed request; all other time is simulated."""
@@ -66,6 +67,8 @@ class DryRunTargets(MockTargets):
         self._has_failed = False
         self.assumed: dict[str, None] = {}
         """The steps that continued with a default response because none was provided."""
+        self.quoted: dict[str, str] = {}
+        """The secrets that real responses contained, with their names."""
 
     def has_answers(self, step: StepNode) -> bool:
         """Return True if the step is mocked.
@@ -102,10 +105,11 @@ class DryRunTargets(MockTargets):
             )
         result = await self._send_real(item)
         self._has_failed = isinstance(result, Failure)
-        redactor = self._opened.credentials.redactor
         if isinstance(result, Failure):
-            return redactor.failure(result)
-        return redactor.reply(result) if result.may_quote_secrets else result
+            return self._opened.redact_failure(step, result)
+        result, quoted = await self._opened.inspect_reply(step, result)
+        self.quoted |= quoted
+        return result
 
     async def _send_real(self, item: PerformRequest) -> Reply | Failure:
         """Send the request the way a worker does for an execution, so that errors are the same."""
@@ -163,11 +167,15 @@ async def run(order: w.DryRun, services: Services, registry: Registry) -> w.Work
         result = replace(
             result, dead_letters=dead_letters, steps=tuple(redactor.notes(result.steps))
         )
+        quoted = Redactor.of_quotes(targets.quoted.items())
+        failure = quoted.failure(result.failure) if result.failure else None
+        result = replace(result, failure=failure, steps=tuple(quoted.notes(result.steps)))
         steps = case_files.steps_by_name(process.definition)
         assumed = [
             case_files.display_name(path, steps) for path in (*targets.assumed, *approvers.agreed)
         ]
         report = {"at_ms": at_ms, **_report(result, steps), "assumed": assumed}
+        report = quoted.value(report) if targets.quoted else report
     content = lossless_json.dumps(report, option=orjson.OPT_NON_STR_KEYS)
     if len(content) > limits.volatile_bytes_max:
         limit = "volatile_bytes_max"

@@ -105,6 +105,7 @@ class Committer:
                 updates.answer,
                 tuple(updates.outputs.values()),
                 signal_checks.for_commit(run),
+                tuple(run.quoted.items()),
             )
         )
 
@@ -179,6 +180,7 @@ class Committer:
             updates.answer,
             tuple(updates.outputs.values()),
             run.caught_errors,
+            tuple(run.quoted.items()),
         )
 
 

@@ -14,7 +14,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.component.contract import Request
-from molecule.engine.checkpoints import effect_codec, paused_codec, stream_codec
+from molecule.engine.checkpoints import effect_codec, paused_codec, stored_quotes, stream_codec
 from molecule.engine.checkpoints.frame_decoder import FrameDecoder
 from molecule.engine.checkpoints.stream_codec import RecordRange
 from molecule.engine.protocol import failures
@@ -41,7 +41,7 @@ from molecule.engine.state.run_state import Run
 from molecule.engine.state.stream_frame import Streamed
 from molecule.engine.state.written_files import WrittenFiles
 from molecule.model.document import Document, DocumentRef
-from molecule.model.encoding import delayed_requests, lossless_json
+from molecule.model.encoding import delayed_requests, lossless_json, quoted_secrets
 from molecule.model.encoding.delayed_requests import DelayedRequest
 from molecule.model.errors import DamagedData
 from molecule.model.naming.ids import Digest, DocumentId, EffectKey
@@ -112,6 +112,9 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         tree["first_failure"] = run.first_failure.to_dict()
     if delayed := _delayed_requests(run):
         tree[delayed_requests.FIELD] = list(map(asdict, delayed))
+    if run.quoted:
+        new_data = [lossless_json.dumps(tree), *(blob.content for blob in writer.blobs.values())]
+        tree[quoted_secrets.FIELD] = stored_quotes.update(run, new_data)
     content = lossless_json.dumps(tree)
     return EncodedPosition(content, tuple(writer.blobs.values()), tuple(writer.names.values()))
 
@@ -173,6 +176,7 @@ def restore(
     run.caught_errors = tree.get("caught_errors", 0)
     if run.failure_share is not None and "failure_share" in tree:
         run.failure_share.add(tree["failure_share"])
+    stored_quotes.add(run, tree)
     run.pinned_values = reader.documents(tree.get("environment_values", []))
     run.reported_failed = tree["told_failed"]
     for key, entry in tree["resolved"].items():

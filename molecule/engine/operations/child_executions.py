@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from molecule.component.dispatch_client import ExecutionStarted
 from molecule.definition.process.model import StepNode
+from molecule.engine.checkpoints import stored_quotes
 from molecule.engine.flow import early_return, step_contexts, step_outcomes
 from molecule.engine.flow.missing_documents import mark_missing
 from molecule.engine.operations import dispatch_results, same_path
@@ -34,6 +35,7 @@ from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import ParentContext, Run
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding import payload, quoted_secrets
 from molecule.model.naming import completion_signals as dispatched
 from molecule.model.naming.ids import DocumentId
 
@@ -67,6 +69,9 @@ def iteration_sequence(run: Run, block: Foreach, item: DocumentList, name: str) 
         "not_kept": run.is_redrive,
     }
     listed = [Document(HEADER_ID, head), *item, *_parents(run, sequence, item)]
+    if run.quoted:
+        data = [payload.encode_documents(listed)]
+        head[quoted_secrets.FIELD] = stored_quotes.update(run, data)
     whole = Document(item[0].id, [_to_dict(document) for document in listed])
     return Sequence(block.steps, DocumentList([whole]), block, name)
 
@@ -79,6 +84,7 @@ def unpack_input(run: Run, documents: SequenceOf[Document]) -> tuple[Document, .
     run.parent_context = ParentContext(
         tuple(head["rounds"]), error, dead_letters, is_redrive=head["not_kept"]
     )
+    stored_quotes.add(run, head)
     count = head["documents"]
     run.parents = Parents(rest[count:])
     return tuple(rest[:count])
@@ -113,7 +119,10 @@ def pack_result(
         head["first_failure"] = run.first_failure.to_dict()
     if run.written.listed:
         head["written"] = [list(file) for file in run.written]
-    return (Document(HEADER_ID, head), *outputs, *run.returned, *own)
+    result = (Document(HEADER_ID, head), *outputs, *run.returned, *own)
+    if run.quoted:
+        head[quoted_secrets.FIELD] = stored_quotes.update(run, [payload.encode_documents(result)])
+    return result
 
 
 def on_child_started(run: Run, frame: Effects, reply: ExecutionStarted) -> None:
@@ -160,6 +169,7 @@ def _unpack_result(run: Run, sequence: Sequence, signal: StoredSignal) -> Docume
     run.documents_failed += header["failed"]
     if run.failure_share is not None and "failure_share" in header:
         run.failure_share.add(header["failure_share"])
+    stored_quotes.add(run, header)
     run.caught_errors += header.get("caught_errors", 0)
     if run.first_failure is None and "first_failure" in header:
         run.first_failure = failures.from_dict(header["first_failure"])

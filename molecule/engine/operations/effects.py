@@ -174,6 +174,7 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     """Handle a successful reply from the target system."""
     frame.duration_us += event.duration_us
     frame.detail = event.reply.detail
+    run.quoted.update(event.quoted)
     operation_progress.count_result(run, frame)
     if event.reply.failed_records and not frame.sequence.dropped:
         document = frame.sequence.documents[frame.next]

@@ -118,6 +118,8 @@ class RequestPerformed:
     at_ms: int
     duration_us: int
     reply: Reply
+    quoted: tuple[tuple[str, str], ...] = ()
+    """The secrets that the reply's data contains, each with the name of its credential."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -206,6 +206,8 @@ class Commit:
     answer: Answer | None = None
     outputs: tuple[StepOutput, ...] = ()
     signal_check: SignalCheck | None = None
+    quoted: tuple[tuple[str, str], ...] = ()
+    """The secrets that replies have contained, which the shell redacts from what users read."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -248,6 +250,7 @@ class Finish:
     answer: Answer | None = None
     outputs: tuple[StepOutput, ...] = ()
     caught_errors: int = 0
+    quoted: tuple[tuple[str, str], ...] = ()
 
 
 Instruction = RunStep | ReadParts | PrepareRequests | PerformRequest | Commit | StartTimer | Finish

@@ -213,6 +213,10 @@ class Run:
         self.documents_failed = 0
         has_percentage = process.definition.options.max_failed.percent is not None
         self.failure_share = FailureShare() if has_percentage else None
+        self.quoted: dict[str, str] = {}
+        """The secrets that replies have contained, with the names of their credentials."""
+        self.stored_quotes: dict[str, str] = {}
+        """Those of them that the execution's stored data contains."""
         self.parent_bytes = 0
         """The size of the parents that this attempt has stored with dead letters."""
         self.caught_errors = 0

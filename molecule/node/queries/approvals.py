@@ -6,7 +6,7 @@ executions' checkpoints.
 
 import asyncio
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 import orjson
@@ -16,7 +16,8 @@ from molecule.cluster.state.execution import Execution
 from molecule.engine.checkpoints import approval_codec
 from molecule.engine.checkpoints.approval_codec import OpenApproval
 from molecule.model import operations
-from molecule.model.encoding import lossless_json
+from molecule.model.encoding import lossless_json, quoted_secrets
+from molecule.model.encoding.secret_matcher import SecretMatcher
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming import approval_ids
 from molecule.model.naming.ids import ExecutionId, SignalId
@@ -135,11 +136,20 @@ class ApprovalQueries:
 
     async def _pending_questions(self, execution: Execution) -> Mapping[str, OpenApproval]:
         row = await self._store.payload(execution.id, "position")
-        return (
-            approval_codec.open_approvals(await self._payloads.read_row(row))
-            if row is not None
-            else {}
-        )
+        if row is None:
+            return {}
+        position = await self._payloads.read_row(row)
+        approvals = approval_codec.open_approvals(position)
+        if (matcher := quoted_secrets.of_position(position)) is None:
+            return approvals
+        return {name: _redacted(approval, matcher) for name, approval in approvals.items()}
+
+
+def _redacted(approval: OpenApproval, matcher: SecretMatcher) -> OpenApproval:
+    show = matcher.value(lossless_json.loads_stored(approval.question.show))
+    return replace(
+        approval, question=replace(approval.question, show=lossless_json.dumps(show).decode())
+    )
 
 
 def pending_correlations(execution: Execution) -> list[str]:

@@ -16,6 +16,7 @@ from molecule.cluster.state.execution import Execution
 from molecule.cluster.views import volatile_execution_views
 from molecule.config import Limits
 from molecule.model import operations
+from molecule.model.encoding import quoted_secrets
 from molecule.model.errors import LimitExceeded, NotFound, Overloaded, Purged
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
@@ -170,6 +171,8 @@ class CompletionWaiter:
                 omit_documents(result)
                 return
             result.result = b"[]" if row is None else await self._payloads.read_row(row)
+            if view.get("part_of"):
+                result.result = quoted_secrets.redact_part(result.result)
 
 
 async def _wait_for_all(

@@ -6,7 +6,7 @@ from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model import operations
-from molecule.model.encoding import lossless_json
+from molecule.model.encoding import lossless_json, quoted_secrets
 from molecule.model.errors import NotFound
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId
@@ -82,6 +82,8 @@ class StepQueries:
         if row is None and step:
             return view | _missing("not_recorded", document_samples.HOW_TO_RECORD)
         content = b"[]" if row is None else await self._payloads.read_row(row)
+        if execution.get("part_of") and not step:
+            content = await asyncio.to_thread(quoted_secrets.redact_part, content)
         sample = content if step else await asyncio.to_thread(document_samples.of_input, content)
         return {**view, **lossless_json.loads_stored(sample), "state": "available", "hint": ""}
 

@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
 
 from molecule.model import operations
-from molecule.model.encoding import lossless_json
+from molecule.model.encoding import lossless_json, payload, quoted_secrets
 from molecule.model.errors import InvalidInput
 from molecule.model.naming.ids import Digest, EffectKey
 from molecule.node.documents.payload_store import PayloadStore
@@ -36,18 +36,26 @@ class InDoubtRequestQueries:
             )
         doubts = (await self._execution(name, {}))["doubts"]
         doubt = next((doubt for doubt in doubts if doubt["effect_key"] == key), None)
-        content = await self._request_content(name, doubt) if doubt else b""
+        if doubt is None:
+            return {"outcome": "not_stored", "sent": None}
+        row = await self._store.payload(name, "position")
+        checkpoint = await self._payloads.read_row(row) if row else b""
+        content = await self._request_content(checkpoint, doubt)
         if not content or len(content) > SHOWN_BYTES_MAX:
             return {"outcome": "too_large" if content else "not_stored", "sent": None}
-        return {"outcome": "found", "sent": lossless_json.loads_stored(content)["body"]}
+        return {"outcome": "found", "sent": await asyncio.to_thread(_body, content, checkpoint)}
 
-    async def _request_content(self, execution: str, doubt: Mapping[str, Any]) -> bytes:
+    async def _request_content(self, checkpoint: bytes, doubt: Mapping[str, Any]) -> bytes:
         """Return an encoded request. A small one is stored only in the execution's checkpoint."""
         if doubt["request_digest"]:
             return await self._payloads.get(Digest(doubt["request_digest"]))
-        row = await self._store.payload(execution, "position")
-        checkpoint = await self._payloads.read_row(row) if row else b""
         return await asyncio.to_thread(_request_in, checkpoint, EffectKey(doubt["effect_key"]))
+
+
+def _body(request: bytes, checkpoint: bytes) -> Any:
+    if (matcher := quoted_secrets.of_position(checkpoint)) is not None:
+        request = payload.encode_value(matcher.value(payload.decode_value(request)))
+    return lossless_json.loads_stored(request)["body"]
 
 
 def _request_in(checkpoint: bytes, effect: EffectKey) -> bytes:

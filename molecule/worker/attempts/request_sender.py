@@ -205,8 +205,7 @@ class RequestSender:
                 result, sent=guard.sent
             ):
                 self.has_left_doubt = True
-            result = opened.credentials.redactor.failure(result)
+            result = opened.redact_failure(item.step, result)
             return RequestFailed(item.call, self._now_ms(), spent_us, result, guard.sent)
-        if result.may_quote_secrets:
-            result = await asyncio.to_thread(opened.credentials.redactor.reply, result)
-        return RequestPerformed(item.call, self._now_ms(), spent_us, result)
+        result, quoted = await opened.inspect_reply(item.step, result)
+        return RequestPerformed(item.call, self._now_ms(), spent_us, result, tuple(quoted.items()))

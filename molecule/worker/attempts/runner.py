@@ -39,6 +39,7 @@ from molecule.engine.protocol.instructions import (
 )
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import MoleculeError
+from molecule.model.naming import part_ids
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts import attempt_start
@@ -60,6 +61,7 @@ from molecule.worker.runtime.memory_cache import Caches
 from molecule.worker.runtime.process_cache import OpenedProcess, ProcessCache
 from molecule.worker.runtime.record_reader import RecordReader
 from molecule.worker.runtime.step_executor import StepExecutor
+from molecule.worker.security import quoted_secrets
 
 _log = structlog.get_logger()
 
@@ -241,8 +243,7 @@ class ExecutionRunner:
                     for instruction in instructions:
                         if isinstance(instruction, Finish):
                             self.stop()
-                            self._metrics.record_finish(instruction)
-                            await self._assignment.finish(instruction)
+                            await self._finish(instruction)
                             return
                         if not self._may_start(instruction):
                             continue
@@ -285,12 +286,18 @@ class ExecutionRunner:
         instructions = self._interpreter.pause() if self._interpreter is not None else []
         final = next((each for each in instructions if isinstance(each, Commit | Finish)), None)
         if isinstance(final, Finish):
-            self._metrics.record_finish(final)
-            await self._assignment.finish(final)
+            await self._finish(final)
         else:
             if final is not None:
+                final = await quoted_secrets.redact_report(final)
                 self._metrics.record_steps(final)
             await self._assignment.hand_back(final, reason=self._hand_back_reason)
+
+    async def _finish(self, item: Finish) -> None:
+        is_part = part_ids.parent_of(self._order.execution) is not None
+        item = await quoted_secrets.redact_report(item, is_part=is_part)
+        self._metrics.record_finish(item)
+        await self._assignment.finish(item)
 
     async def _execute(
         self,
@@ -369,6 +376,7 @@ class ExecutionRunner:
             # This attempt will not send these requests, so their intents are omitted.
             self._sender.withdraw_intents(item.intents)
             item = replace(item, intents=())
+        item = await quoted_secrets.redact_report(item)
         self._metrics.record_steps(item)
         receipt = await self._assignment.commit(item)
         self._sender.register_intents(item.intents, sent_us=receipt.sent_us)

@@ -15,7 +15,7 @@ from typing import Any, Final
 
 import structlog
 
-from molecule.component.contract import Connector
+from molecule.component.contract import Connector, Reply
 from molecule.component.registry import Registry
 from molecule.component.spec import ConnectorSpec
 from molecule.config import Limits
@@ -23,13 +23,16 @@ from molecule.definition import package as packages
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources import environment_codec
 from molecule.definition.resources.build_results import Connection, RunnableProcess
+from molecule.engine.protocol.failures import Failure
 from molecule.model.alerting.notification_routes import Route
 from molecule.model.errors import NotFound
 from molecule.model.naming import credential_references
 from molecule.model.settings.gate_policy import NO_GATE, GatePolicy
 from molecule.worker.runtime import library_loader
+from molecule.worker.security import quoted_secrets
 from molecule.worker.security.credential_store import Credentials
 from molecule.worker.security.outbound_check import RecentChecks
+from molecule.worker.security.redaction import Redactor
 
 _log = structlog.get_logger(__name__)
 
@@ -67,6 +70,24 @@ class OpenedProcess:
     def connections(self) -> list[Connection]:
         """The connections that have an open client."""
         return [self.process.connections[name] for name in self._clients]
+
+    def _redactors_of(self, step: StepNode) -> list[Redactor]:
+        """Return a redactor for the secrets of each of the step's connections."""
+        environment = self.process.environment.name
+        return [self.credentials.redactor_of(environment, name) for name in step.connections]
+
+    def redact_failure(self, step: StepNode, failure: Failure) -> Failure:
+        """Return the failure of a step's request without any known secret."""
+        failure = self.credentials.redactor.failure(failure)
+        for redactor in self._redactors_of(step):
+            failure = redactor.failure(failure)
+        return failure
+
+    async def inspect_reply(self, step: StepNode, reply: Reply) -> tuple[Reply, dict[str, str]]:
+        """Return the reply with its messages redacted, and the secrets that its data quotes."""
+        if reply.may_quote_secrets:
+            reply = await asyncio.to_thread(self.credentials.redactor.reply, reply)
+        return await quoted_secrets.inspect_reply(reply, step, self._redactors_of(step))
 
     def gate(self, connection: str | None) -> GatePolicy:
         """Return the connection's gate policy, or `NO_GATE` if there is no such connection."""

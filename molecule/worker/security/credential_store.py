@@ -75,13 +75,16 @@ class _Resolver(_GuardedResolver):
 
     tokens: SharedTokens
     environment: str
+    redactor: Redactor
 
     async def shared_token(
         self, name: str, purpose: str, refresh: Refresh, *, rejected: str
     ) -> AccessToken:
-        return await self.tokens.access_token(
+        token = await self.tokens.access_token(
             self.environment, name, purpose, refresh, rejected=rejected
         )
+        self.redactor.learn_rotating((name, purpose), name, token.text)
+        return token
 
 
 class Credentials:
@@ -102,6 +105,8 @@ class Credentials:
         self._tokens = tokens
         self._vault = vault or NoVault()
         self.redactor = redactor or Redactor()
+        """Knows every secret that this worker has resolved, except very short ones."""
+        self._redactors: dict[tuple[str, str], Redactor] = {}
         self.on_node = on_node or NodeSecrets()
         self._encrypted: dict[str, dict[str, w.SealedCredential]] = {}
         self._newest: dict[str, int] = {}
@@ -141,6 +146,18 @@ class Credentials:
                 # This version is no longer used, so its expiry must not raise an alert.
                 self.expiries.pop((environment, name), None)
 
+    def redactor_of(self, environment: str, connection: str) -> Redactor:
+        """Return the redactor for only one connection's secrets, however short they are."""
+        if (environment, connection) not in self._redactors:
+            self._redactors[environment, connection] = Redactor(words=True)
+        return self._redactors[environment, connection]
+
+    def redact(self, environment: str, text: str) -> str:
+        """Return a message without any secret, including the short ones of an environment."""
+        for (name, _), redactor in list(self._redactors.items()):
+            text = redactor.text(text) if name == environment else text
+        return self.redactor.text(text)
+
     def outbound(self, environment: str) -> OutboundGuard:
         """Return the guard with the environment's allow list, which arrives with credentials."""
         if environment not in self._guards:
@@ -179,7 +196,9 @@ class Credentials:
         guard = self.outbound(environment)
         if self._tokens is None:
             return _GuardedResolver(resolve, guard)
-        return _Resolver(resolve, guard, self._tokens, environment)
+        return _Resolver(
+            resolve, guard, self._tokens, environment, self.redactor_of(environment, connection)
+        )
 
     def value(self, environment: str, connection: str, reference: str) -> str:
         """Return the secret that a connection's credential reference points to.
@@ -193,6 +212,7 @@ class Credentials:
         else:
             value = self._decrypt(environment, connection, reference)
         self.redactor.learn(reference, value)
+        self.redactor_of(environment, connection).learn(reference, value)
         self.expiries[environment, reference] = secret_expiry.expires_s(value)
         return value
 

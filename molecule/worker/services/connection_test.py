@@ -49,8 +49,8 @@ async def run(
         result = w.ConnectionTested(
             code="open", error=escape_invalid(f"{type(error).__name__}: {error}")
         )
-    redactor = packages.credentials.redactor
-    result.seen, result.error = redactor.text(result.seen), redactor.text(result.error)
+    result.seen = packages.credentials.redact(order.environment, result.seen)
+    result.error = packages.credentials.redact(order.environment, result.error)
     result.spent_us = (time.perf_counter_ns() - began_ns) // 1_000
     return result
 

@@ -81,7 +81,7 @@ class TriggerRunner(TriggerContext):
         self.environment = order.environment
         self.health = TriggerHealthTracker(
             error_length_max=services.limits.trigger_error_length_max,
-            redact=services.packages.credentials.redactor.text,
+            redact=lambda text: services.packages.credentials.redact(order.environment, text),
         )
 
     @property

@@ -96,7 +96,7 @@ def test_a_secret_that_a_connector_has_cut_is_taken_out_too(left: int) -> None:
 
 
 def test_long_keys_do_not_crowd_out_what_was_learnt_before(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("molecule.worker.security.redaction._SECRETS_MAX", 1_000)
+    monkeypatch.setattr("molecule.model.encoding.secret_matcher._SECRETS_MAX", 1_000)
     redactor = Redactor()
     redactor.learn("crm-token", SECRET)
     for number in range(4):
