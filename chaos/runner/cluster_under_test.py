@@ -26,6 +26,7 @@ from chaos.runner.recording_target import RecordingTarget
 from chaos.runner.servers import Server
 from chaos.runner.socket_owners import SocketOwners
 from chaos.runner.volumes import Volume
+from molecule import tls_client
 from molecule.cli.client.polling import poll_until
 from molecule.cli.local import cluster_folder, process_sessions
 from molecule.cli.local.cluster_folder import Layout
@@ -225,8 +226,7 @@ async def open_cluster(
             if Requirement.RELEASE in needs
             else LocalCluster(place)
         )
-        trust = ssl.create_default_context(cafile=place.ca)
-        trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # as in `LocalCluster.client`
+        trust = tls_client.create_context(place.ca)
         headers = {"authorization": f"Bearer {place.token}"}
         http = httpx2.AsyncClient(verify=trust, timeout=20.0, trust_env=False, headers=headers)
         cluster = ClusterUnderTest(local, links, target, http, trust=trust)

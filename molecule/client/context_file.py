@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import urlsplit
 
+from molecule import tls_client
 from molecule.client.errors import ContextError
 
 CONTEXT_VARIABLE: Final = "MOLECULE_CONTEXT"
@@ -87,7 +88,7 @@ class Context:
         verified.
         """
         try:
-            tls = ssl.create_default_context(cafile=str(self.ca))
+            tls = tls_client.create_context(self.ca)
         except OSError as error:
             raise ContextError(
                 f"cannot load the CA certificate {self.ca}",
@@ -95,8 +96,6 @@ class Context:
                 hint=f"fix `ca` in {self.source}",
             ) from None
         tls.minimum_version = ssl.TLSVersion.TLSv1_3
-        # Python 3.13 enables strict X.509 checks, which certificates from older releases fail.
-        tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if allow_expired:
             tls.verify_flags |= _NO_CHECK_TIME
         return tls

@@ -140,7 +140,9 @@ def _exporter_factory(target: str | None, config: NodeConfig, role: str) -> Call
             from opentelemetry.sdk.resources import OTELResourceDetector, Resource
             from opentelemetry.sdk.trace.export import SpanExportResult
 
-            exporter = OTLPSpanExporter(endpoint=target)
+            from molecule.telemetry.otlp_session import create_session
+
+            exporter = OTLPSpanExporter(endpoint=target, session=create_session())
         defaults = {
             "service.name": "molecule",
             "service.namespace": config.cluster,

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
+from molecule import tls_client
 from molecule.model.errors import CredentialUnavailable, VaultUnavailable
 from molecule.model.settings.vault_settings import VaultSettings
 
@@ -94,7 +95,7 @@ class VaultClient:
     @functools.cached_property
     def _tls(self) -> ssl.SSLContext:
         try:
-            return ssl.create_default_context(cafile=self.settings.ca)
+            return tls_client.create_context(self.settings.ca)
         except OSError as error:
             raise CredentialUnavailable(
                 f"cannot load the Vault CA {self.settings.ca}: {error.strerror}"

@@ -7,6 +7,7 @@ from urllib.parse import unquote, urljoin
 
 import httpx2
 
+from molecule import tls_client
 from molecule.component.imported_api import Description
 from molecule.model.errors import InvalidConfig
 
@@ -71,7 +72,10 @@ class _Reader:
 
     def _download(self, url: str) -> bytes:
         content, deadline = bytearray(), time.monotonic() + _TIMEOUT_S
-        with httpx2.stream("GET", url, follow_redirects=True, timeout=_TIMEOUT_S) as response:
+        trust = tls_client.accept_private_cas(httpx2.create_ssl_context())
+        with httpx2.stream(
+            "GET", url, verify=trust, follow_redirects=True, timeout=_TIMEOUT_S
+        ) as response:
             if not response.is_success:
                 raise InvalidConfig(
                     f"the server answered {response.status_code}; check the URL or, if it needs "

@@ -6,7 +6,6 @@ Invariant: secret values are sent only to the API server.
 """
 
 import base64
-import ssl
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,6 +14,7 @@ from typing import Final, Self
 
 import httpx2
 
+from molecule import tls_client
 from molecule.cli.client.failures import Failure
 from molecule.cli.local import cluster_folder
 from molecule.rpc import certificates
@@ -53,9 +53,7 @@ class KubernetesClient:
     """A Kubernetes API client that uses the pod's service account. Use as a context manager."""
 
     def __init__(self, url: str, *, token: str, ca: Path) -> None:
-        trust = ssl.create_default_context(cafile=str(ca))
-        # Python 3.13 enables strict X.509 checks, which the CAs of older clusters fail.
-        trust.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        trust = tls_client.create_context(ca)
         self._client = httpx2.Client(
             base_url=url,
             verify=trust,

@@ -15,6 +15,7 @@ from typing import Annotated, Any, Final
 import httpx2
 from cyclopts import App, Parameter
 
+from molecule import tls_client
 from molecule.cli.client import output
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import parse_duration_ms
@@ -131,8 +132,7 @@ def check(
     """Check that the node at each URL is ready, and fail with the reasons if any is not."""
     trust = _unverified_ssl_context()
     if ca is not None:
-        trust = ssl.create_default_context(cafile=str(ca))
-        trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # See `Context.ssl_context`.
+        trust = tls_client.create_context(ca)
     not_ready = []
     with httpx2.Client(verify=trust, trust_env=False, timeout=10.0) as client:
         for url in urls:

@@ -12,13 +12,13 @@ import fcntl
 import json
 import os
 import signal
-import ssl
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
 import httpx2
 
+from molecule import tls_client
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.polling import PollTimeout, poll_until
 from molecule.cli.local import ca_files, cluster_folder, node_log, process_sessions, serve
@@ -235,8 +235,7 @@ class LocalCluster:
 
     def client(self, *, timeout_s: float = 5.0) -> httpx2.AsyncClient:
         """Return an HTTP client that trusts this cluster's CA and sends the admin token."""
-        context = ssl.create_default_context(cafile=str(self.files.ca))
-        context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # See `Context.ssl_context`.
+        context = tls_client.create_context(self.files.ca)
         return httpx2.AsyncClient(
             verify=context,
             timeout=timeout_s,

@@ -4,13 +4,13 @@ Invariant: the token is sent only to a server whose CA matches it, and is not us
 """
 
 import asyncio
-import ssl
 import time
 from collections.abc import Mapping
 from typing import Any, Final
 
 import httpx2
 
+from molecule import tls_client
 from molecule.cli.client.doctor_finding import Finding
 from molecule.cli.client.failures import Failure
 from molecule.cli.install import node_enrollment
@@ -50,8 +50,7 @@ def run_checks(address: str, token: JoinToken, node: LocalNode) -> list[Finding]
 
 def _ask_cluster(url: str, token: JoinToken, node: str) -> tuple[Mapping[str, Any], ClockReading]:
     """Return the cluster's description of itself and a reading of its clock, or raise `Failure`."""
-    context = ssl.create_default_context(cadata=node_enrollment.fetch_verified_ca(url, token))
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # See `Context.ssl_context`.
+    context = tls_client.create_context(ca_pem=node_enrollment.fetch_verified_ca(url, token))
     body = {"secret": token.secret, "node": node}
     try:
         with httpx2.Client(verify=context, trust_env=False, timeout=_TIMEOUT_S) as client:

@@ -10,13 +10,13 @@ the same unresponsive or demoted server.
 import asyncio
 import contextlib
 import re
-import ssl
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 from urllib.parse import urlsplit
 
+from molecule import tls_client
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.registry import connector
@@ -116,7 +116,7 @@ class Redis:
         address = self._address
         tls_options: dict[str, Any] = {
             "ssl_ca_certs": await asyncio.to_thread(tls.check_ca_path, address.ca),
-            "ssl_exclude_verify_flags": [ssl.VERIFY_X509_STRICT],  # See `tls.create_context`.
+            "ssl_exclude_verify_flags": [tls_client.DISABLED_CHECKS],
         }
         connection_class: type[Connection] = SSLConnection if address.is_encrypted else Connection
         options: dict[str, Any] = {

@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import urlsplit
 
+from molecule import tls_client
 from molecule.component.spec import Field
 from molecule.connectors.support.node_files import NODE
 from molecule.model.errors import InvalidConfig
@@ -51,13 +52,7 @@ def create_context(ca: str | None, *, with_system_cas: bool = False) -> ssl.SSLC
     """
     path = check_ca_path(ca)
     try:
-        context = ssl.create_default_context(cafile=None if with_system_cas else path)
-        if path and with_system_cas:
-            context.load_verify_locations(path)
+        return tls_client.create_context(path, with_system_cas=with_system_cas)
     except OSError as error:
         reason = "it contains no PEM certificate" if isinstance(error, ssl.SSLError) else error
         raise InvalidConfig(f"ca: {ca} cannot be read: {reason}") from None
-    # Python 3.13 enables strict X.509 checks, which reject the many private CAs that have no key
-    # identifiers.
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    return context

@@ -18,6 +18,7 @@ from urllib.parse import quote_plus
 import httpx2
 import orjson
 
+from molecule import tls_client
 from molecule.model.errors import IdentityProviderUnavailable, Overloaded
 from molecule.model.settings.oidc_settings import OidcSettings
 
@@ -104,7 +105,7 @@ class ProviderHttp:
         with (
             httpx2.Client(
                 verify=self._tls,
-                proxy=self._settings.proxy,
+                proxy=self._proxy(),
                 trust_env=False,
                 timeout=self._timeout_s,
                 headers={"accept": "application/json"},
@@ -131,13 +132,16 @@ class ProviderHttp:
 
     @cached_property
     def _tls(self) -> ssl.SSLContext:
-        context = ssl.create_default_context()
-        if self._settings.ca is not None:
-            try:
-                context.load_verify_locations(self._settings.ca)
-            except OSError as error:
-                raise self.unavailable(f"`oidc.ca` cannot be loaded: {error.strerror}") from None
-        return context
+        try:
+            return tls_client.create_context(self._settings.ca, with_system_cas=True)
+        except OSError as error:
+            raise self.unavailable(f"`oidc.ca` cannot be loaded: {error.strerror}") from None
+
+    def _proxy(self) -> httpx2.Proxy | None:
+        url = self._settings.proxy
+        if url is None:
+            return None
+        return httpx2.Proxy(url, ssl_context=self._tls if url.startswith("https:") else None)
 
     def _read_secret(self) -> str | None:
         """Read the client secret for each request, so that replacing it needs no restart."""

@@ -11,6 +11,7 @@ from http import HTTPStatus
 from typing import Final
 from urllib.parse import urlsplit
 
+from molecule import tls_client
 from molecule.connectors.support.proxies import DIRECT, Proxies, Proxy
 from molecule.connectors.support.unreachable import unreachable
 from molecule.model.errors import (
@@ -165,7 +166,7 @@ async def _connect_to_proxy(proxy: Proxy) -> tuple[asyncio.StreamReader, asyncio
     url = urlsplit(proxy.url)
     if url.scheme == "http":
         return await asyncio.open_connection(url.hostname, url.port or 80)
-    context = await asyncio.to_thread(ssl.create_default_context)
+    context = await asyncio.to_thread(tls_client.create_context)
     return await asyncio.open_connection(url.hostname, url.port or 443, ssl=context)
 
 
