@@ -12,6 +12,8 @@ from molecule.component.imported_api import (
     ImportResult,
     Input,
     Unsupported,
+    operation_name,
+    unique_name,
 )
 from molecule.component.registry import api_protocol
 from molecule.component.spec import Field, Spec
@@ -23,7 +25,6 @@ from molecule.model.errors import InvalidConfig
 
 _ROOT: Final = re.compile(rb"<(?:[\w.-]{1,40}:)?(?:definitions|description)\s[^>]*/wsdl")
 _DETECTION_BYTES: Final = 64 * 1024
-_NOT_IN_NAME: Final = re.compile(r"[^A-Za-z0-9_.-]")
 _SUMMARY_LENGTH_MAX: Final = 200
 
 
@@ -61,8 +62,9 @@ class SoapProtocol:
             if address.scheme in ("http", "https") and not origin:
                 origin = f"{address.scheme}://{address.netloc.rpartition('@')[2]}"
             for name in names:
-                key = _NOT_IN_NAME.sub("_", name)
-                key = _NOT_IN_NAME.sub("_", f"{port.name}.{name}") if key in operations else key
+                key = operation_name(name)
+                if key in operations:
+                    key = unique_name(operation_name(f"{port.name}.{name}"), operations)
                 try:
                     operations[key] = _translate(port, definitions.operation(port, name), schemas)
                 except InvalidConfig as error:
