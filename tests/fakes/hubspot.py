@@ -27,6 +27,7 @@ class FakeHubSpot:
         self.requests = 0
         self.search_window = 10_000
         self.shows_properties = True
+        self.ignored = set()
 
     def put(self, object_, properties):
         id_ = str(sum(map(len, self.objects.values())) + 1)
@@ -81,6 +82,7 @@ class FakeHubSpot:
         object_, inputs = request.match_info["object"], (await request.json())["inputs"]
         if len(inputs) > 100 or len({each["id"] for each in inputs}) < len(inputs):
             return _failure(400, "VALIDATION_ERROR", "Too many inputs, or duplicate IDs")
+        inputs = [each for each in inputs if each["id"] not in self.ignored]
         invalid = [each for each in inputs if "@" not in each["properties"].get("email", "@")]
         if invalid and not self.multi_status:
             return _failure(400, "VALIDATION_ERROR", "Property values were not valid")

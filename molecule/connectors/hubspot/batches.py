@@ -23,7 +23,7 @@ _REJECTED: Final = (400, 409)
 async def write_batch(
     client: HubSpot, path: str, request: Request, call: CallContext, *, traced: bool
 ) -> Reply:
-    """Send the next batch of a request. With `traced`, HubSpot's errors can name their records."""
+    """Send the next batch of a request. With `traced`, each record gets one result or error."""
     entries, failed = record_batches.split_invalid(request)
     if not entries:
         return record_batches.batch_reply(request, (), failed)
@@ -33,6 +33,8 @@ async def write_batch(
         entry["record"] | ({TRACE_ID: str(entry["position"])} if traced else {}) for entry in batch
     ]
     results, errors = await _send(client, path, inputs, call)
+    if traced and not errors and len(results) < len(batch):
+        errors = [{"category": "no_result", "message": "HubSpot did not confirm this record"}]
     by_trace = {
         str(trace): error
         for error in errors

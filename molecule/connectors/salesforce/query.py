@@ -104,7 +104,7 @@ class SalesforceQuery:
                 error_class=ErrorClass.LIMIT,
                 error_code="records_max",
             )
-        following = None if page["done"] else Request("query", {"page": _next_page(page)})
+        following = None if page["done"] else Request("query", {"page": next_page(page)})
         await self._complete_subqueries(client, page["records"], call)
         records = tuple(map(plain_record, page["records"]))
         return Reply(records, f"{total} records", next_request=following)
@@ -117,7 +117,7 @@ class SalesforceQuery:
             if not _is_subquery(value):
                 continue
             while not value.get("done", True):
-                path = _next_page(value)
+                path = next_page(value)
                 key = EffectKey(f"{call.effect_key}.{path.rpartition('/')[2]}")
                 page = await page_of(
                     await client.request("GET", path, replace(call, effect_key=key))
@@ -135,7 +135,8 @@ class SalesforceQuery:
             await self._complete_subqueries(client, value["records"], call)
 
 
-def _next_page(page: dict[str, Any]) -> str:
+def next_page(page: dict[str, Any]) -> str:
+    """Return the path of the page after one that is not `done`."""
     path = str(page.get("nextRecordsUrl"))
     if not _NEXT_PAGE.fullmatch(path):
         raise unexpected_response()

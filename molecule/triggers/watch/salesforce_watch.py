@@ -22,10 +22,16 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
-from molecule.connectors.http.json_api import standalone_call
+from molecule.connectors.http.json_api import standalone_call, unexpected_response
 from molecule.connectors.salesforce import soql
 from molecule.connectors.salesforce.connector import Salesforce
-from molecule.connectors.salesforce.query import INCLUDE_DELETED, page_of, plain_record, query_path
+from molecule.connectors.salesforce.query import (
+    INCLUDE_DELETED,
+    next_page,
+    page_of,
+    plain_record,
+    query_path,
+)
 from molecule.connectors.salesforce.records import OBJECT
 from molecule.model.document import Document
 from molecule.model.encoding.payload import encode_value
@@ -42,6 +48,7 @@ from molecule.triggers.messages import (
 from molecule.triggers.progress_store import ProgressStore
 
 _STAMP: Final = "SystemModstamp"
+_EMPTY_PAGES_MAX: Final = 100
 _STORED_VERSIONS_MAX: Final = 500
 """Every voter stores the position. The cluster's `dedup_window` covers the versions left out."""
 
@@ -139,6 +146,7 @@ class SalesforceWatch:
             page = await page_of(response)
             if settled_ms is None:
                 settled_ms = _server_time_ms(response.headers, context) - self._lookback_ms
+            page = await _first_with_records(client, page)
             records = [plain_record(record) for record in page["records"]]
             has_more = bool(records) and (not page["done"] or len(records) == self._records_max)
             changes = [record for record in records if window.add(record)]
@@ -233,6 +241,15 @@ class _Window:
         """Return the position to commit."""
         newest = list(self._versions.items())[-_STORED_VERSIONS_MAX:]
         return {"since_ms": self.since_ms, "versions": dict(newest)}
+
+
+async def _first_with_records(client: Salesforce, page: dict[str, Any]) -> dict[str, Any]:
+    """Skip empty pages that are not the last one. Taking one for the end would lose changes."""
+    for _ in range(_EMPTY_PAGES_MAX):
+        if page["records"] or page["done"]:
+            return page
+        page = await page_of(await client.request("GET", next_page(page), standalone_call()))
+    raise unexpected_response()
 
 
 def _stamp_ms(record: Record) -> int:

@@ -65,6 +65,14 @@ async def test_in_matches_values_with_capitals(hub, shows_properties, name, valu
         assert [record["id"] for record in reply.values] == expected
 
 
+async def test_a_record_without_a_result_is_not_counted_as_written(hub):
+    hub.ignored = {"b@example.com"}
+    records = [{"email": f"{name}@example.com"} for name in "abc"]
+    reply = await run_operation(hub.client, UPSERT, records)
+    assert [(one.value, one.code) for one in reply.failed_records] == [(records[1], "no_result")]
+    assert len(hub.objects["contacts"]) == 2
+
+
 async def test_filter_without_a_value(hub):
     with pytest.raises(StepError) as raised:
         await run_operation(hub.client, SEARCH, {"city": None})

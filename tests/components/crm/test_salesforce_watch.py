@@ -41,6 +41,13 @@ async def test_equal_timestamps_across_pages_and_crashes(crm, crash_point, age_s
     assert before + names(cluster) == list("abcde")
 
 
+async def test_an_empty_page_is_not_the_end(crm):
+    crm.org.put("Account", {"Name": "a"}, at=NOW_S - 3600)
+    crm.page_size = 0
+    crm.after_request = lambda _: setattr(crm, "page_size", 2)
+    assert names(await testing.run_trigger(crm.client, watch())) == ["a"]
+
+
 async def test_late_commit_and_second_change_within_a_second(crm):
     id_ = crm.org.put("Account", {"Name": "first"})
     cluster = await testing.run_trigger(crm.client, watch())
