@@ -10,16 +10,17 @@ from pathlib import Path
 
 import pytest
 
-from molecule.connectors.pgp import child
+from molecule.connectors.pgp import child, packets, secret_keys
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from tests.components.builders import a_client, performed
 
-pytestmark = [
-    pytest.mark.server,
-    pytest.mark.skipif(not shutil.which("gpg"), reason="gpg is not installed"),
-]
+pytestmark = pytest.mark.server
 
+PROGRAMS = {
+    "system": shutil.which("gpg"),
+    "2.5": shutil.which("gpg", path=Path(__file__).parents[2] / ".servers/gnupg/bin"),
+}
 CONTENT = "sku,name\r\n1,Käse\n".encode()
 PASSPHRASE = "correct horse"
 TO_US = ("--encrypt", "-r", "shop@example.com")
@@ -29,21 +30,53 @@ AS_BANK = ("-u", "bank@example.com")
 class GnuPG:
     """A keyring with our protected key, the bank's RSA key and an expired key."""
 
-    def __init__(self, home):
+    def __init__(self, program, home):
+        self.program = program
         self.home = home
+        self.is_recent = program == PROGRAMS["2.5"]
+
+    def generate(self, name, primary, subkey, *options):
+        """Create a protected key, and return the connection settings with both of its halves."""
+        (kind, size), (subkey_kind, subkey_size) = primary.split(), subkey.split()
+        size_name = "Length" if size.isdecimal() else "Curve"
+        parameters = (
+            f"Key-Type: {kind}\nKey-{size_name}: {size}\nKey-Usage: sign\n"
+            f"Subkey-Type: {subkey_kind}\nSubkey-{size_name}: {subkey_size}\n"
+            f"Subkey-Usage: encrypt\nName-Email: {name}\n"
+        )
+        self(*options, "--gen-key", content=parameters.encode())
+        return self.exported(name)
+
+    def exported(self, name):
+        return {
+            "private_key": self("-a", "--export-secret-keys", name).decode(),
+            "public_key": self("-a", "--export", name).decode(),
+        }
 
     def __call__(self, *arguments, content=b"", passphrase=PASSPHRASE):
+        if not self.is_recent:
+            arguments = [one for one in arguments if one != "--allow-old-cipher-algos"]
         options = ["--batch", "--trust-model", "always", "--pinentry-mode", "loopback"]
-        command = ["gpg", "--homedir", self.home, *options, "--passphrase", passphrase, *arguments]
+        command = [
+            self.program,
+            "--homedir",
+            self.home,
+            *options,
+            "--passphrase",
+            passphrase,
+            *arguments,
+        ]
         return subprocess.run(command, input=content, capture_output=True, check=True).stdout
 
 
-@pytest.fixture(scope="module")
-def gpg():
+@pytest.fixture(scope="module", params=PROGRAMS)
+def gpg(request):
+    if not (program := PROGRAMS[request.param]):
+        pytest.skip("gpg is not installed")
     # The agent's socket needs a short path.
     with tempfile.TemporaryDirectory() as home:
         Path(home, "gpg-agent.conf").write_text("s2k-count 65536\n")
-        gpg = GnuPG(home)
+        gpg = GnuPG(program, home)
         try:
             gpg("--quick-gen-key", "shop@example.com", "future-default", "default", "never")
             gpg("--quick-gen-key", "bank@example.com", "rsa2048", "sign,encr", passphrase="")
@@ -56,7 +89,8 @@ def gpg():
             }
             yield gpg
         finally:
-            subprocess.run(["gpgconf", "--homedir", home, "--kill", "gpg-agent"], check=True)
+            gpgconf = Path(program).with_name("gpgconf")
+            subprocess.run([gpgconf, "--homedir", home, "--kill", "gpg-agent"], check=True)
 
 
 class InlineChild:
@@ -86,11 +120,11 @@ def inline_child(monkeypatch):
 without_child_process = pytest.mark.usefixtures("inline_child")
 
 
-async def connect(gpg, **changes):
+async def connect(gpg, allow_legacy="none", **changes):
     secrets = {name: text for name, text in (gpg.secrets | changes).items() if text}
     settings = ", ".join(f'{name}: "env:{name.upper()}"' for name in secrets)
     values = {f"env:{name.upper()}": text for name, text in secrets.items()}
-    client = a_client("pgp", f"{{{settings}}}", values)
+    client = a_client("pgp", f"{{{settings}, allow_legacy: {allow_legacy}}}", values)
     await client.open()
     return client
 
@@ -119,7 +153,8 @@ def as_bytes(value):
         ("-a",),
         ("-z0",),
         ("--compress-algo", "bzip2"),
-        ("--cipher-algo", "CAST5"),
+        ("--cipher-algo", "CAST5", "--allow-old-cipher-algos", "--rfc4880"),
+        ("--cipher-algo", "AES128"),
         ("--throw-keyids",),
     ],
 )
@@ -233,3 +268,99 @@ async def test_decompression_is_bounded(gpg, block_bytes, blocks):
 async def test_connection_test_lists_the_fingerprints(gpg):
     fingerprint = gpg("--with-colons", "-k", "bank@").split(b"fpr:::::::::")[1][:40].decode()
     assert f"public key {fingerprint}" in await (await connect(gpg)).test()
+
+
+@without_child_process
+@pytest.mark.parametrize(
+    ("primary", "subkey"),
+    [
+        ("RSA 2048", "RSA 2048"),
+        ("ECDSA nistp256", "ECDH nistp256"),
+        ("ECDSA nistp521", "ECDH nistp521"),
+    ],
+)
+async def test_default_output_for_other_key_types(gpg, primary, subkey):
+    name = f"{subkey.split()[1]}@example.com"
+    keys = gpg.generate(name, primary, subkey)
+    message = gpg("--encrypt", "-r", name, content=CONTENT)
+    assert (b":aead encrypted" in gpg("--list-packets", content=message)) == gpg.is_recent
+    assert await run(gpg, "decrypt", message, **keys) == CONTENT
+    assert gpg("-d", content=await run(gpg, "encrypt, armor: false", CONTENT, **keys)) == CONTENT
+
+
+@without_child_process
+@pytest.mark.parametrize("gpg", ["2.5"], indirect=True)
+async def test_ocb_chunks_and_passphrases(gpg):
+    content, options = bytes(range(256)), ("--force-ocb", "--chunk-size", "6", "-z0")
+    message = gpg("--symmetric", *options, content=content, passphrase="shared")
+    assert await run(gpg, "decrypt", message, shared_passphrase="shared") == content
+    error = await failure(gpg, "decrypt", message, shared_passphrase="wrong")
+    assert "`shared_passphrase` is wrong" in error.message
+    (_, _, end), (tag, body, _) = packets.split(message)
+    header, chunk = 19, 64 + 16
+    for damaged in (body[: header + 2 * chunk] + body[-16:], body[:-1] + bytes([body[-1] ^ 1])):
+        value = message[:end] + packets.packet(tag, damaged)
+        error = await failure(gpg, "decrypt", value, shared_passphrase="shared")
+        assert "integrity check failed" in error.message
+
+
+@without_child_process
+async def test_a_secret_with_leading_zero_bits_can_sign(gpg):
+    """GnuPG 2.5 writes about half of all Ed25519 secrets this way."""
+    for attempt in range(40):
+        name = f"zero{attempt}@example.com"
+        keys = gpg.generate(name, "EDDSA ed25519", "ECDH cv25519")
+        primary = secret_keys.secret_keys(gpg("--export-secret-keys", name))[0]
+        if primary.unlock(PASSPHRASE)[0].bit_length() < 256:
+            break
+    signed = await run(gpg, "sign, as: inline", CONTENT, **keys)
+    assert gpg("--decrypt", content=signed.encode()) == CONTENT
+
+
+@without_child_process
+@pytest.mark.parametrize(
+    ("primary", "subkey"), [("DSA 1024", "ELG 1024"), ("RSA 2048", "RSA 2048")]
+)
+async def test_legacy_keys_work_once_they_are_allowed(gpg, primary, subkey):
+    name = f"legacy-{primary[:3]}@example.com"
+    weak = "--allow-weak-key-signatures"
+    keys = gpg.generate(name, primary, subkey, "--cert-digest-algo", "SHA1", weak)
+    message = gpg("-es", "-r", name, "-u", name, "--digest-algo", "SHA256", content=CONTENT)
+    assert await run(gpg, "decrypt", message, **keys) == CONTENT
+    error = await failure(gpg, "decrypt", message, **keys, passphrase="wrong")
+    assert "check `passphrase`" in error.message
+    for step in ("encrypt", "sign", "decrypt, require_signature: true"):
+        assert "`allow_legacy: keys`" in (await failure(gpg, step, message, **keys)).message
+
+    keys["allow_legacy"] = "keys"
+    assert await run(gpg, "decrypt, require_signature: true", message, **keys) == CONTENT
+    ours = await run(gpg, "encrypt, sign: true", CONTENT, **keys)
+    output = gpg("--status-fd", "1", "--decrypt", content=ours.encode())
+    assert CONTENT in output
+    assert b"GOODSIG" in output
+
+    signed = gpg("--sign", "-u", name, "--digest-algo", "SHA1", content=CONTENT)
+    assert "`allow_legacy: keys_and_sha1`" in (await failure(gpg, "verify", signed, **keys)).message
+    assert await run(gpg, "verify", signed, **keys | {"allow_legacy": "keys_and_sha1"}) == CONTENT
+
+
+@without_child_process
+async def test_an_elgamal_key_shares_a_message_with_other_recipients(gpg):
+    keys = gpg.generate("shared@example.com", "DSA 1024", "ELG 1024")
+    everyone = {"public_key": keys["public_key"] + gpg("-a", "--export", "shop@").decode()}
+    message = await run(
+        gpg, "encrypt", CONTENT, allow_legacy="keys", shared_passphrase="shared", **everyone
+    )
+    for one in (keys, {}, {"private_key": None, "shared_passphrase": "shared"}):
+        assert await run(gpg, "decrypt", message, **one) == CONTENT
+
+
+@without_child_process
+@pytest.mark.parametrize("edit", ["revkey\ny\n0\n\ny", "expire\n1"])
+async def test_a_revoked_or_expired_elgamal_subkey_is_not_used(gpg, edit):
+    name, past = f"{edit[:6]}@example.com", ("--faked-system-time", "20200101T000000")
+    gpg.generate(name, "DSA 1024", "ELG 1024", *past)
+    later = ("--faked-system-time", "20200201T000000", "--command-fd", "0")
+    gpg(*later, "--edit-key", name, content=f"key 1\n{edit}\nsave\n".encode())
+    error = await failure(gpg, "encrypt", CONTENT, allow_legacy="keys", **gpg.exported(name))
+    assert "ask for a current key" in error.message

@@ -5,177 +5,110 @@ cannot be inspected first. A memory limit on a separate process bounds it instea
 
 rPGP unpacks messages, because it reads every cipher and compression that GnuPG writes. Sequoia
 creates messages and checks all signatures, because it enforces key expiry, revocation and usage.
+Neither offers ElGamal or GnuPG's OCB packet, which `session_keys` and `symmetric` add.
 
 Standard input and output each carry one line of JSON, followed by the content. This file imports
-nothing from the package, so that the process starts quickly.
+only its small sibling modules, so that the process starts quickly.
 """
 
 import contextlib
 import json
-import re
 import resource
+import secrets
 import sys
-from collections.abc import Callable, Iterator
 from datetime import UTC, datetime
 from typing import Any, Final
 
-_ARMOR: Final = re.compile(rb"-----BEGIN PGP ([A-Z ]+)-----")
-_KEY_BLOCK: Final = re.compile(r"-----BEGIN PGP .*?-----END PGP [A-Z ]+-----", re.DOTALL)
+from molecule.connectors.pgp import packets, session_keys
+from molecule.connectors.pgp.armor import armor_of, armored, to_binary
+from molecule.connectors.pgp.decryption import open_message
+from molecule.connectors.pgp.jobs import LOCKED_KEY, Failure, Job, failing_as
+from molecule.connectors.pgp.keyring import (
+    LEGACY_POLICIES,
+    policy_of,
+    private_keys,
+    public_keys,
+    unlocked,
+)
+from molecule.connectors.pgp.secret_keys import (
+    KeyPacket,
+)
+
 _BASE_MEMORY_BYTES: Final = 128 * 1024 * 1024
 _COPIES: Final = 8
 """An allowance for the copies of the content that the libraries hold at once."""
-_REASON_LENGTH_MAX: Final = 300
-
-Job = dict[str, Any]
-
-
-class _Failure(Exception):
-    """An expected failure. Its arguments are the error code and the message."""
-
-
-@contextlib.contextmanager
-def _failing_as(code: str, problem: str) -> Iterator[None]:
-    try:
-        yield
-    except (RuntimeError, ValueError) as error:
-        if "out of memory" in str(error).lower():
-            raise MemoryError from None
-        raise _Failure(code, f"{problem} ({_reason(error)})") from None
-
-
-def _reason(error: Exception) -> str:
-    return " ".join(str(error).partition("Stack backtrace")[0].split())[:_REASON_LENGTH_MAX]
-
-
-def _load_keys(job: Job, field: str, split: Callable[[bytes], list[Any]]) -> list[Any]:
-    if field not in job:
-        raise _Failure("bad_key", f"the connection has no `{field}`: set it in the environment")
-    try:
-        keys = [key for block in _KEY_BLOCK.findall(job[field]) for key in split(block.encode())]
-    except RuntimeError:
-        # The library's message may contain part of the key.
-        keys = []
-    if not keys:
-        option = "--export-secret-keys" if field == "private_key" else "--export"
-        problem = f"`{field}` is not an armored OpenPGP key: export it with `gpg --armor {option}`"
-        raise _Failure("bad_key", problem)
-    return keys
-
-
-def _public_keys(job: Job) -> list[Any]:
-    from pysequoia import Cert
-
-    return _load_keys(job, "public_key", Cert.split_bytes)
-
-
-def _private_keys(job: Job) -> list[Any]:
-    from pysequoia import Tsk
-
-    keys = _load_keys(job, "private_key", Tsk.split_bytes)
-    if any(bytes(key) == bytes(key.extract_certificate()) for key in keys):
-        problem = "`private_key` holds a public key: export it with `gpg --export-secret-keys`"
-        raise _Failure("bad_key", problem)
-    return keys
-
-
-def _unlock(unlock: Callable[[str | None], Any], job: Job) -> Any:
-    """Return a signer or decryptor. With several keys, only some may have a passphrase."""
-    with contextlib.suppress(RuntimeError):
-        return unlock(None)
-    with _failing_as("bad_key", "cannot use `private_key`: check `passphrase` and its expiry"):
-        return unlock(job.get("passphrase"))
+_LEGACY_PROBLEMS: Final = {
+    "keys": "the key uses DSA, ElGamal, 1024-bit RSA or a SHA-1 self-signature",
+    "keys_and_sha1": "the signature uses SHA-1",
+}
 
 
 def _encrypt(job: Job, content: bytes) -> bytes:
     import pysequoia
 
-    signer = _unlock(_private_keys(job)[0].signer, job) if job["sign"] else None
+    signer = unlocked(private_keys(job)[0].signer, job) if job["sign"] else None
     passwords = [job["shared_passphrase"]] if "shared_passphrase" in job else []
-    recipients = [] if passwords and "public_key" not in job else _public_keys(job)
+    recipients = [] if passwords and "public_key" not in job else public_keys(job)
     for key in recipients:
         _check_current(key)
-    with _failing_as("bad_key", "cannot encrypt to `public_key`: ask for a current key"):
-        return pysequoia.encrypt(content, recipients, signer, passwords, armor=job["armor"])
+    with failing_as("bad_key", "cannot encrypt to `public_key`: ask for a current key"):
+        elgamal = [_elgamal_subkeys(job, key) for key in recipients]
+        if not any(elgamal):
+            return pysequoia.encrypt(content, recipients, signer, passwords, armor=job["armor"])
+        # Sequoia does not reveal its session key, except to the holder of a passphrase.
+        temporary = secrets.token_hex(32)
+        others = [key for key, subkeys in zip(recipients, elgamal, strict=True) if not subkeys]
+        message = pysequoia.encrypt(content, others, signer, [temporary, *passwords], armor=False)
+        subkeys = [subkey for subkeys in elgamal for subkey in subkeys]
+        message = session_keys.readdress(message, temporary, subkeys)
+        return armored(message) if job["armor"] else message
+
+
+def _elgamal_subkeys(job: Job, key: Any) -> list[KeyPacket]:
+    """Return the ElGamal subkeys of a key that has no better one, if they are allowed."""
+    import pysequoia
+
+    if job.get("allow_legacy") not in LEGACY_POLICIES:
+        return []
+    try:
+        pysequoia.encrypt(b"", [key])
+    except RuntimeError:
+        return session_keys.elgamal_subkeys(bytes(key))
+    return []
 
 
 def _check_current(key: Any) -> None:
-    with _failing_as("bad_key", f"the public key {key.fingerprint} is not usable"):
+    with failing_as("bad_key", f"the public key {key.fingerprint} is not usable"):
         is_expired = key.expiration is not None and key.expiration <= datetime.now(UTC)
         if is_expired or key.is_revoked:
             state = "has expired" if is_expired else "is revoked"
-            raise _Failure("bad_key", f"the public key {key.fingerprint} {state}: replace it")
+            raise Failure("bad_key", f"the public key {key.fingerprint} {state}: replace it")
 
 
 def _sign(job: Job, content: bytes) -> bytes:
     from pysequoia import SignatureMode, sign
 
     modes = {"detached": SignatureMode.DETACHED, "inline": SignatureMode.INLINE}
-    signer = _unlock(_private_keys(job)[0].signer, job)
-    with _failing_as("bad_key", "cannot sign with `private_key`"):
+    signer = unlocked(private_keys(job)[0].signer, job)
+    with failing_as("bad_key", "cannot sign with `private_key`"):
         mode = modes.get(job["as"], SignatureMode.CLEAR)
         return sign(signer, content, mode=mode, armor=job["armor"])
-
-
-def _armor_of(content: bytes) -> re.Match[bytes] | None:
-    """Find the armor's first line. A binary packet starts with a high bit, but so does a BOM."""
-    text = content.removeprefix(b"\xef\xbb\xbf")
-    return _ARMOR.search(content) if text[:1] < b"\x80" else None
-
-
-def _binary(content: bytes) -> bytes:
-    from openpgp.armor import Dearmor
-
-    armor = _armor_of(content)
-    return Dearmor(content[armor.start() :]).readall() if armor else content
 
 
 def _decrypt(job: Job, content: bytes) -> bytes:
     from openpgp.composed import Message
 
-    with _failing_as("not_decrypted", "cannot decrypt: the input is not an OpenPGP message"):
-        message = Message.from_bytes(_binary(content))
+    with failing_as("not_decrypted", "cannot decrypt: the input is not an OpenPGP message"):
+        message = Message.from_bytes(to_binary(content))
         if message.kind != "encrypted":
-            raise _Failure("not_decrypted", "cannot decrypt: the message is not encrypted")
-    with _failing_as("not_decrypted", "cannot decrypt: the message is corrupt or unsupported"):
-        decrypted = _open_message(job, message)
+            raise Failure("not_decrypted", "cannot decrypt: the message is not encrypted")
+    with failing_as("not_decrypted", "cannot decrypt: the message is corrupt or unsupported"):
+        decrypted = open_message(job, message)
         plaintext = _bounded(job, decrypted.as_data_vec())
         signatures = decrypted.signatures()
     if job["require_signature"]:
         _check_signatures(job, plaintext, [signature.to_bytes() for signature in signatures])
     return plaintext
-
-
-def _open_message(job: Job, message: Any) -> Any:
-    from openpgp.composed import SignedSecretKey
-
-    packets = message.public_key_encrypted_session_key_packets()
-    recipients = {
-        packet.recipient_key_id or packet.recipient_fingerprint or "" for packet in packets
-    }
-    has_passphrase = bool(message.symmetric_key_encrypted_session_key_packets())
-    if "private_key" in job or "shared_passphrase" not in job:
-        is_hidden = any(packet.recipient_is_anonymous for packet in packets)
-        for private in _private_keys(job) if packets else ():
-            key = SignedSecretKey.from_bytes(bytes(private))
-            parts: list[Any] = [key.primary_key, *(subkey.key for subkey in key.secret_subkeys)]
-            if recipients & {name for part in parts for name in (part.key_id, part.fingerprint)}:
-                try:
-                    return message.decrypt(job.get("passphrase"), key)
-                except ValueError:
-                    # Raises a more specific error if the passphrase is the cause.
-                    _unlock(private.decryptor, job)
-                    raise
-            if is_hidden:
-                with contextlib.suppress(ValueError):
-                    return message.decrypt(job.get("passphrase"), key)
-    if has_passphrase and "shared_passphrase" in job:
-        problem = "cannot decrypt: `shared_passphrase` is wrong, or the message is corrupt"
-        with _failing_as("not_decrypted", problem):
-            return message.decrypt_with_password(job["shared_passphrase"])
-    needed = [f"the key {name.upper()}" for name in sorted(recipients)[:5]]
-    needed += ["a `shared_passphrase`"] if has_passphrase else []
-    problem = f"the message needs {' or '.join(needed)}, which the connection does not have"
-    raise _Failure("not_decrypted", f"cannot decrypt: {problem}")
 
 
 def _verify(job: Job, content: bytes) -> bytes:
@@ -184,35 +117,39 @@ def _verify(job: Job, content: bytes) -> bytes:
     from pysequoia.packet import PacketPile
 
     if "signature" in job:
-        with _failing_as("bad_signature", "invalid signature: it is not an OpenPGP signature"):
-            packets = PacketPile.from_bytes(_binary(bytes.fromhex(job["signature"])))
-        _check_signatures(job, content, [bytes(packet) for packet in packets])
+        with failing_as("bad_signature", "invalid signature: it is not an OpenPGP signature"):
+            pile = PacketPile.from_bytes(to_binary(bytes.fromhex(job["signature"])))
+        _check_signatures(job, content, [bytes(packet) for packet in pile])
         return b""
-    armor = _armor_of(content)
+    armor = armor_of(content)
     if armor and armor[1] == b"SIGNED MESSAGE":
-        keys = _public_keys(job)
-        with _failing_as("bad_signature", "invalid signature: it does not match `public_key`"):
-            verified = pysequoia.verify(content[armor.start() :], lambda _: keys)
+        keys = public_keys(job)
+        with failing_as("bad_signature", "invalid signature: it does not match `public_key`"):
+            verified = pysequoia.verify(
+                content[armor.start() :], lambda _: keys, policy=policy_of(job)
+            )
         return _bounded(job, verified.bytes or b"")
-    with _failing_as("bad_signature", "invalid signature: the input is not a signed message"):
-        message = Message.from_bytes(_binary(content))
+    with failing_as("bad_signature", "invalid signature: the input is not a signed message"):
+        message = Message.from_bytes(to_binary(content))
         plaintext, signatures = _bounded(job, message.as_data_vec()), message.signatures()
     _check_signatures(job, plaintext, [signature.to_bytes() for signature in signatures])
     return plaintext
 
 
 def _check_signatures(job: Job, content: bytes, signatures: list[bytes]) -> None:
-    """Raise `_Failure` unless one of the signatures is valid and from one of the public keys."""
+    """Raise `Failure` unless one of the signatures is valid and from one of the public keys."""
     from pysequoia import Sig, verify
 
-    keys = _public_keys(job)
+    keys = public_keys(job)
     problem = "the message is not signed"
     for packet in signatures:
         issuer = "an unknown key"
         try:
             signature = Sig.from_bytes(_with_header(packet))
             issuer = (signature.issuer_fingerprint or signature.issuer_key_id or "?").upper()
-            if verify(content, lambda _: keys, signature=signature).valid_sigs:
+            if verify(
+                content, lambda _: keys, signature=signature, policy=policy_of(job)
+            ).valid_sigs:
                 return
         except RuntimeError:
             pass
@@ -220,12 +157,12 @@ def _check_signatures(job: Job, content: bytes, signatures: list[bytes]) -> None
             f"it names {issuer}; the content was modified, that key is not a current key in "
             "`public_key`, or the hash is too weak, as SHA-1 is"
         )
-    raise _Failure("bad_signature", f"invalid signature: {problem}")
+    raise Failure("bad_signature", f"invalid signature: {problem}")
 
 
 def _with_header(packet: bytes) -> bytes:
     """Add the packet header, which rPGP leaves out, to the body of a signature."""
-    return packet if packet[:1] >= b"\x80" else b"\xc2\xff" + len(packet).to_bytes(4) + packet
+    return packet if packet[:1] >= b"\x80" else packets.packet(2, packet)
 
 
 def _bounded(job: Job, content: bytes) -> bytes:
@@ -236,13 +173,13 @@ def _bounded(job: Job, content: bytes) -> bytes:
 
 def _describe_keys(job: Job, _content: bytes) -> bytes:
     lines = []
-    for key in _private_keys(job) if "private_key" in job else ():
+    for key in private_keys(job) if "private_key" in job else ():
         try:
-            _unlock(key.decryptor, job)
-        except _Failure:
-            _unlock(key.signer, job)
+            unlocked(key.decryptor, job)
+        except Failure:
+            unlocked(key.signer, job)
         lines.append(f"private key {key.extract_certificate().fingerprint.upper()}")
-    for key in _public_keys(job) if "public_key" in job else ():
+    for key in public_keys(job) if "public_key" in job else ():
         _check_current(key)
         lines.append(f"public key {key.fingerprint.upper()}")
     return (", ".join(lines) or "the shared passphrase can be read").encode()
@@ -257,13 +194,28 @@ _ACTIONS: Final = {
 }
 
 
+def _explained(failure: Failure, job: Job, content: bytes) -> tuple[str, ...]:
+    """Name the value of `allow_legacy` with which a failed job would succeed, if there is one."""
+    code, message = failure.args
+    levels = ["none", *LEGACY_POLICIES]
+    if code in ("bad_key", "bad_signature") and message != LOCKED_KEY:
+        for level in levels[levels.index(job.get("allow_legacy", "none")) + 1 :]:
+            with contextlib.suppress(Failure, MemoryError):
+                _ACTIONS[job["action"]](job | {"allow_legacy": level}, content)
+                return code, (
+                    f"pgp.{job['action']}: {_LEGACY_PROBLEMS[level]}, which is outdated; get a "
+                    f"modern key, or set `allow_legacy: {level}` on the connection"
+                )
+    return code, message
+
+
 def run_job(job: Job, content: bytes) -> bytes:
     """Return a line with the failure's code and message, if any, followed by the result."""
     failure: tuple[str, ...] = ()
     try:
         content = _ACTIONS[job["action"]](job, content)
-    except _Failure as error:
-        failure, content = error.args, b""
+    except Failure as error:
+        failure, content = _explained(error, job, content), b""
     except MemoryError:
         failure, content = ("bytes_max", ""), b""
     return json.dumps(failure).encode() + b"\n" + content

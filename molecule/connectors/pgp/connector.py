@@ -39,7 +39,16 @@ _FIELDS: Final = {
     "pgp",
     ConnectorSpec(
         summary="OpenPGP keys for `pgp.encrypt`, `pgp.decrypt`, `pgp.sign` and `pgp.verify`.",
-        fields=_FIELDS,
+        fields={
+            **_FIELDS,
+            "allow_legacy": Field.choice(
+                "Outdated cryptography to accept. `keys`: DSA, ElGamal and 1024-bit RSA keys, and "
+                "keys with SHA-1 self-signatures. `keys_and_sha1`: also SHA-1 signatures on "
+                "content, which can be forged.",
+                ("none", "keys", "keys_and_sha1"),
+                default="none",
+            ),
+        },
         addresses=tuple(_FIELDS),
         example=Example(config='{private_key: "env:OUR_KEY", public_key: "env:BANK_KEY"}'),
     ),
@@ -54,6 +63,7 @@ class Pgp:
                 "set private_key, public_key or shared_passphrase to env:NAME or file:PATH"
             )
         self._credential = credential
+        self._policy = {"allow_legacy": settings.text("allow_legacy")}
         self._secrets: dict[str, str] = {}
         self._children = asyncio.Semaphore(_CHILDREN_MAX)
 
@@ -77,7 +87,7 @@ class Pgp:
 
     async def run(self, action: str, content: bytes, options: Mapping[str, Any]) -> bytes:
         """Return the result of an action of `child.py`. Raises `StepError` if it fails."""
-        job = json.dumps({"action": action, **options, **self._secrets}).encode()
+        job = json.dumps({"action": action, **options, **self._policy, **self._secrets}).encode()
         async with self._children:
             pipe = asyncio.subprocess.PIPE
             process = await asyncio.create_subprocess_exec(
